@@ -1,6 +1,6 @@
 /**
- * The rules of the house that no linter knows: width, length, words, headers, who may import whom, what is reachable, what
- * the documentation must name. Exceptions are in `tidy/exceptions.ts`, each with its reason.
+ * Enforces the conventions that the linter cannot: file headers, import rules, reachability, and
+ * consistency between the code and the documentation. `tidy/exceptions.ts` lists the exceptions.
  */
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
@@ -38,7 +38,7 @@ const pages = allFiles.filter((path) => path.endsWith('.md') && !path.startsWith
 const manifests = allFiles.filter((path) => posix.basename(path) === 'package.json');
 const documentation = pages.map(textOf).join('\n');
 
-/** Places of all nodes that `matches`, as path and line. */
+/** Returns the path and line of every syntax node that matches. */
 function placesOf(
   of: readonly SourceFile[],
   matches: (node: SyntaxNode, source: SourceFile) => boolean,
@@ -54,8 +54,8 @@ function placesOf(
 
 const fileOf = (place: string): string => place.replace(/:\d+$/, '');
 
-describe('every source', () => {
-  test('of a package, and every helper of tests, begins with what it is for', () => {
+describe('source files', () => {
+  test('start with a comment, unless they are tests', () => {
     const helpers = sources.filter(
       ({ path }) => path.endsWith('.ts') && !path.endsWith('.test.ts'),
     );
@@ -63,7 +63,7 @@ describe('every source', () => {
     expect(bare.map(({ path }) => path)).toEqual([]);
   });
 
-  test('holds nothing that was to be done later, or only for a moment', () => {
+  test('contain no to-do markers and no focused tests', () => {
     const words = new RegExp(['TODO', 'FIX'.concat('ME'), 'XX'.concat('X')].join('\\b|\\b'));
     const others = sources.filter(({ path }) => path !== 'test/tidy.test.ts');
     expect(others.filter(({ text }) => words.test(text)).map(({ path }) => path)).toEqual([]);
@@ -75,7 +75,7 @@ describe('every source', () => {
     expect(only).toEqual([]);
   });
 
-  test('does not give up its types', () => {
+  test('in packages use no any types or double casts', () => {
     const any = placesOf(packageSources, ({ type }) => type === 'TSAnyKeyword');
     expect(any).toEqual([]);
     const casts = placesOf(packageSources, (node, source) =>
@@ -84,13 +84,13 @@ describe('every source', () => {
     expect(casts.filter((place) => !(fileOf(place) in exceptions.doubleCasts))).toEqual([]);
   });
 
-  test('of a package decides for every code where it decides by codes', () => {
+  test('in packages handle every code in a table of codes', () => {
     const partial = /Partial<(Readonly<)?Record<[^,]*(Code|Fault|Reason|Refusal|\['code'\])/;
     const places = packageSources.filter(({ text }) => partial.test(text));
     expect(places.map(({ path }) => path)).toEqual([]);
   });
 
-  test('of a package writes to no console', () => {
+  test('in packages do not use the console', () => {
     const written = placesOf(
       packageSources,
       ({ type, object }, source) =>
@@ -99,16 +99,16 @@ describe('every source', () => {
     expect(written).toEqual([]);
   });
 
-  test('of a package reads text that people give in one way', () => {
+  test('in packages read user input through the shared text reader', () => {
     const found = placesOf(packageSources, readsText).map(fileOf);
     expect([...new Set(found)].sort()).toEqual(Object.keys(exceptions.otherReaders).sort());
   });
 
-  test('of a package reads JSON and YAML in files as people leave them', () => {
+  test('in packages parse user-edited JSON and YAML with the lenient parsers', () => {
     expect(placesOf(packageSources, readsStrictly)).toEqual([]);
   });
 
-  test('can be reached from where something starts', () => {
+  test('are all reachable from an entry point', () => {
     expect(unreachable(Object.keys(exceptions.startedByName))).toEqual([]);
   });
 });
@@ -119,7 +119,7 @@ test('every exception is for a file that exists', () => {
   expect(listed.filter((path) => !allFiles.includes(path))).toEqual([]);
 });
 
-describe('the rooms', () => {
+describe('packages', () => {
   const sourcesOf = (room: string): SourceFile[] =>
     packageSources.filter(({ path }) => path.startsWith(`packages/${room}/`));
 
@@ -132,7 +132,7 @@ describe('the rooms', () => {
       ).toEqual([]);
     }
     const manifest = JSON.parse(textOf(`packages/${room}/package.json`));
-    // A package that the build joins into a few files is no dependency at installation.
+    // A bundled package is a development dependency, not a runtime one.
     const { dependencies = {}, devDependencies = {} } = manifest;
     const declared = Object.keys({ ...dependencies, ...devDependencies }).flatMap(
       (name) => roomOf(name) ?? [],
@@ -140,7 +140,7 @@ describe('the rooms', () => {
     expect(declared.toSorted()).toEqual([...allowed].sort());
   });
 
-  test('reach into one another only through what they export', () => {
+  test('import each other only through their exports', () => {
     const inside = sources.flatMap((source) => {
       const room = source.path.split('/').slice(0, 2).join('/');
       const leaving = specifiersIn(source).filter((specifier) => {
@@ -153,15 +153,15 @@ describe('the rooms', () => {
     expect(inside.filter((line) => !scripts.test(line))).toEqual([]);
   });
 
-  test('have no files that import one another in a circle', () => {
+  test('have no import cycles', () => {
     expect(circles()).toEqual([]);
   });
 
-  test('have folders whose imports run one way', () => {
+  test('have layered directories that import only downward', () => {
     expect(importsThatRunBack()).toEqual([]);
   });
 
-  test('are drawn in the README as the law says: an arrow means imports', () => {
+  test('match the dependency diagram in the README', () => {
     const picture = /```mermaid\n([\s\S]*?)```/.exec(textOf('README.md'))?.[1] ?? '';
     const drawn = [...picture.matchAll(/^ *(\w+) --> (.+)$/gm)].map(([, from, to = '']) => [
       from,
@@ -172,7 +172,7 @@ describe('the rooms', () => {
     expect(Object.fromEntries(drawn)).toEqual(Object.fromEntries(expected));
   });
 
-  test('of gateway and client are used by the process of an orderer, not by what orders', () => {
+  test('use gateway and client only in the process directory of the orderer', () => {
     const users = sourcesOf('orderer').filter((source) =>
       specifiersIn(source).some((specifier) => /^@cairn\/(client|gateway)\b/.test(specifier)),
     );
@@ -180,7 +180,7 @@ describe('the rooms', () => {
     expect(paths.filter((path) => !path.startsWith('packages/orderer/src/process/'))).toEqual([]);
   });
 
-  test('know NATS in one file', () => {
+  test('import the NATS client in only one file', () => {
     const files = packageSources.filter((source) => specifiersIn(source).includes('nats'));
     expect(files.map(({ path }) => path)).toEqual(['packages/transport/src/nats/nats-bus.ts']);
   });
@@ -188,20 +188,23 @@ describe('the rooms', () => {
   const impure =
     /^(setTimeout|setInterval|setImmediate|queueMicrotask|performance|process|require)$/;
 
-  test.each(['ledger', 'raft'])('%s is pure: no clock, chance, timers, input or output', (room) => {
-    const own = sourcesOf(room);
-    const imported = own.flatMap(specifiersIn).filter((specifier) => /^node:/.test(specifier));
-    expect(imported).toEqual([]);
-    const found = placesOf(own, (node, source) => {
-      const text = textAt(source, node);
-      if (node.type === 'MemberExpression') return /^(Math\.random|Date\.now)$/.test(text);
-      // A date that is given its time only writes it down.
-      if (node.type === 'NewExpression') return /^new Date\(\s*\)/.test(text);
-      if (node.type === 'AwaitExpression') return true;
-      return node.type === 'Identifier' && impure.test(text);
-    });
-    expect(found).toEqual([]);
-  });
+  test.each(['ledger', 'raft'])(
+    '%s is pure: it uses no clock, randomness, timers or I/O',
+    (room) => {
+      const own = sourcesOf(room);
+      const imported = own.flatMap(specifiersIn).filter((specifier) => /^node:/.test(specifier));
+      expect(imported).toEqual([]);
+      const found = placesOf(own, (node, source) => {
+        const text = textAt(source, node);
+        if (node.type === 'MemberExpression') return /^(Math\.random|Date\.now)$/.test(text);
+        // A date constructed from a given time does not read the clock.
+        if (node.type === 'NewExpression') return /^new Date\(\s*\)/.test(text);
+        if (node.type === 'AwaitExpression') return true;
+        return node.type === 'Identifier' && impure.test(text);
+      });
+      expect(found).toEqual([]);
+    },
+  );
 });
 
 test('every dependency has an exact version', () => {
@@ -223,7 +226,7 @@ describe('the documentation', () => {
     expect(metricNames.filter((name) => !metrics.includes(`| \`${name}\` |`))).toEqual([]);
   });
 
-  test('names every variable that is read, in settings, options or sources', () => {
+  test('mentions every environment variable that the code reads', () => {
     const { otherVariables } = exceptions;
     const inSources = [...packageSources, ...sources.filter(({ path }) => /^deploy\//.test(path))]
       .flatMap(stringsIn)
@@ -234,7 +237,7 @@ describe('the documentation', () => {
     expect([...all, ...Object.keys(otherVariables)].filter((name) => !named.has(name))).toEqual([]);
   });
 
-  test('names no metric that does not exist', () => {
+  test('mentions only metrics that exist', () => {
     const metrics = documentation.match(/\bcairn_[a-z]+_[a-z_]+[a-z]\b/g) ?? [];
     const all = [...metricNames, ...postgresMetrics.map(({ name }) => name)];
     const isMetric = (name: string) =>
@@ -242,8 +245,8 @@ describe('the documentation', () => {
     expect(metrics.filter((name) => !isMetric(name))).toEqual([]);
   });
 
-  test('names no command that does not exist', () => {
-    // The changelog has the names of earlier releases, which still work.
+  test('mentions only commands that exist', () => {
+    // The changelog uses command names from earlier releases, which still work.
     const ofCommands = commands.flatMap(({ name, formerly = name }) => [name, formerly]);
     const names = new Set([...ofCommands, 'completion']);
     const inPages = documentation.matchAll(/(?:`|\$ |^|npx )cairn ([a-z]+)/gm);
@@ -252,9 +255,9 @@ describe('the documentation', () => {
     expect(named.filter((name) => !names.has(name))).toEqual([]);
   });
 
-  test('names no file, function or class that does not exist', () => {
+  test('mentions only files, functions and classes that exist', () => {
     const spans = [...documentation.matchAll(/`([\w./#-]+)`/g)].map(([, span = '']) => span);
-    // The tutorial's files exist only as listings, which begin with their names.
+    // The tutorial's files exist only as code listings, which start with the file name.
     const isListed = (file: string) => documentation.includes(`\n// ${file}\n`);
     const files = spans.filter((span) => /[a-z]\.(ts|js)$/.test(span) && !isListed(span));
     const paths = sources.map(({ path }) => `/${path.replace('/src/', '/')} /${path}`).join(' ');
@@ -275,7 +278,7 @@ describe('the documentation', () => {
   const headingsOf = (page: string): string[] =>
     [...textOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => slugOf(heading));
 
-  test.each(pages)('%s has links that lead somewhere', (page) => {
+  test.each(pages)('%s has no broken links', (page) => {
     const links = [...textOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
     const dead = links.filter((link) => {
       if (/^https?:/.test(link)) return false;
@@ -288,7 +291,7 @@ describe('the documentation', () => {
   });
 });
 
-test('no file speaks of the machine it was written on', () => {
+test("no file contains a path from a developer's machine", () => {
   const local = new RegExp(['/work/', '/root/', '/home/\\w+/', '/tmp/cairn/'].join('|'));
   const texts = allFiles.filter((path) => /\.(ts|js|json|md|ya?ml|txt)$|\/run$/.test(path));
   const found = texts.filter((path) => path !== 'test/tidy.test.ts' && local.test(textOf(path)));

@@ -1,6 +1,6 @@
 /**
- * An orderer joins a channel that has a long history while the channel is written to, and is killed again and again on the
- * way: how long it takes to have a vote, and what it needs for that.
+ * Adds an orderer to a busy channel with a long history, and kills it repeatedly while it catches
+ * up. Measures how long it takes to become a voter, and how much memory it uses.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 import { memoryOf } from './memory.ts';
 
 export interface CatchUpOptions {
-  /** In the channel before it joins. */
+  /** The number of transactions in the channel before the orderer joins. */
   readonly transactions: number;
   readonly kills: number;
 }
@@ -18,9 +18,9 @@ export interface CatchUpOptions {
 export interface CatchUpResult {
   readonly height: number;
   readonly kills: number;
-  /** From the command that adds it to its vote. */
+  /** The time from the command that adds the orderer until it becomes a voter. */
   readonly joinedAfterMs: number;
-  /** The most that any of its processes had, without and with the pages of its data file. */
+  /** The peak memory of any of its processes, without and with the mapped data file. */
   readonly allocatedMb: number;
   readonly residentMb: number;
   readonly submittedMeanwhile: number;
@@ -85,7 +85,7 @@ async function fill(channel: ChannelClient, transactions: number): Promise<void>
   }
 }
 
-/** Submits one transaction after the other, without waiting for receipts. */
+/** Keeps submitting transactions without waiting for their receipts. */
 class Writer {
   readonly #channel: ChannelClient;
   readonly #open = new Set<Promise<void>>();

@@ -1,6 +1,4 @@
-/**
- * The chaos run in short, and the checker's own test: what it cannot catch, it does not check.
- */
+/** A short chaos run, and tests that the checker detects each kind of violation. */
 import { generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { check, type Evidence, readChain } from './checker.ts';
@@ -8,8 +6,8 @@ import { History, type Outcome, payloadOf } from './history.ts';
 import { runKills } from './kills.ts';
 import { sampleChain } from './sample-chain.ts';
 
-describe('Fifteen seconds of dying leaders', () => {
-  test('break no promise', { timeout: 120_000 }, async () => {
+describe('Killing leaders for fifteen seconds', () => {
+  test('violates no guarantee', { timeout: 120_000 }, async () => {
     const options = {
       transactions: 6_000,
       seconds: 15,
@@ -32,7 +30,7 @@ describe('Fifteen seconds of dying leaders', () => {
 
 const keys = generateKeyPairSync('ed25519');
 
-/** Three acknowledged, one unknown that is there, one unknown and one refused that are not. */
+/** A valid history: three acknowledged, one unknown but committed, one unknown and one rejected. */
 function soundEvidence(): Evidence & { readonly chains: Map<string, Buffer[]> } {
   const chain = sampleChain(
     keys,
@@ -62,43 +60,43 @@ const transactionOf = (id: string) => ({ id, payload: payloadOf(id) });
 const checksOf = (evidence: Evidence) => check(evidence).map((fault) => fault.check);
 
 describe('The checker', () => {
-  test('finds nothing where nothing is wrong', () => {
+  test('accepts a valid history', () => {
     expect(check(soundEvidence())).toEqual([]);
   });
 
-  test('finds an acknowledged transaction that is lost', () => {
+  test('detects a lost acknowledged transaction', () => {
     const evidence = soundEvidence();
     for (const [name, chain] of evidence.chains) evidence.chains.set(name, chain.slice(0, -1));
     expect(checksOf(evidence)).toEqual(['C1']);
   });
 
-  test('finds one that is not where its receipt says', () => {
+  test('detects a transaction that is not at the position in its receipt', () => {
     const evidence = soundEvidence();
     const attempt = evidence.history.attempts.get('a')!;
     attempt.outcome = { kind: 'acknowledged', place: { block: 1, index: 1, blockHash: '' } };
     expect(checksOf(evidence)).toEqual(['C1']);
   });
 
-  test('finds a receipt with another hash', () => {
+  test('detects a receipt with a wrong hash', () => {
     const evidence = soundEvidence();
     const attempt = evidence.history.attempts.get('a')!;
     attempt.outcome = { kind: 'acknowledged', place: { block: 1, index: 0, blockHash: '00' } };
     expect(checksOf(evidence)).toEqual(['C5']);
   });
 
-  test('finds a refused one that is in the chain', () => {
+  test('detects a rejected transaction in the chain', () => {
     const evidence = soundEvidence();
     evidence.history.attempts.get('u')!.outcome = { kind: 'refused', code: 'NOT_LEADER' };
     expect(checksOf(evidence)).toEqual(['C2']);
   });
 
-  test('finds one that nobody submitted', () => {
+  test('detects a transaction that was never submitted', () => {
     const evidence = soundEvidence();
     evidence.history.attempts.delete('u');
     expect(checksOf(evidence)).toEqual(['C2']);
   });
 
-  test('finds one that is there twice', () => {
+  test('detects a duplicate transaction', () => {
     const chain = sampleChain(
       keys,
       [['a'], ['a']].map((ids) => ids.map(transactionOf)),
@@ -109,13 +107,13 @@ describe('The checker', () => {
     expect(checksOf(evidence)).toEqual(['C2']);
   });
 
-  test('finds an answer that never came', () => {
+  test('detects a submission that was never answered', () => {
     const evidence = soundEvidence();
     evidence.history.attempts.get('never')!.outcome = { kind: 'open' };
     expect(checksOf(evidence)).toEqual(['C1']);
   });
 
-  test('finds orderers that differ, in a byte or in length', () => {
+  test('detects chains that differ in content or length', () => {
     const evidence = soundEvidence();
     const other = [...evidence.chains.get('orderer2')!];
     other[2] = Buffer.from(other[2]!);
@@ -125,7 +123,7 @@ describe('The checker', () => {
     expect(checksOf(evidence)).toEqual(['C3', 'C3']);
   });
 
-  test('finds a block that was served and is not in the chain', () => {
+  test('detects a served block that is not in the chain', () => {
     const served = [{ by: 'orderer2', number: 1, hash: 'ff' }];
     expect(checksOf({ ...soundEvidence(), served })).toEqual(['C3']);
   });
@@ -134,14 +132,14 @@ describe('The checker', () => {
     ['header', 120],
     ['signature', 150],
     ['body', 230],
-  ])('finds a flipped bit in the %s', (_, offset) => {
+  ])('detects a flipped bit in the %s', (_, offset) => {
     const evidence = soundEvidence();
     const [, second] = evidence.chains.get('orderer1')!;
     second![offset]! ^= 1;
     expect(checksOf(evidence)[0]).toBe('C4');
   });
 
-  test('finds an order that time contradicts', () => {
+  test('detects an order that contradicts real time', () => {
     const evidence = soundEvidence();
     const [earlier, later] = ['c', 'a'].map((id) => evidence.history.attempts.get(id)!);
     Object.assign(earlier!, { submittedMs: 1, endedMs: 2 });
@@ -149,7 +147,7 @@ describe('The checker', () => {
     expect(checksOf(evidence)).toContain('C6');
   });
 
-  test('finds two leaders of one term', () => {
+  test('detects two leaders in one term', () => {
     const leaders = [
       { orderer: 'orderer1', term: 2 },
       { orderer: 'orderer2', term: 2 },

@@ -1,15 +1,15 @@
 /**
- * Holds what clients were told against what is in the chain. Pure, and linear in both.
+ * Compares the clients' history with the chains. The checks are pure, and run in linear time.
  *
- *   C1 every acknowledged transaction is in the chain, at its receipt's place, with its own bytes
- *   C2 every id is in the chain at most once; refused ones not at all; nothing is there that nobody submitted
- *   C3 the chains of all orderers are byte-equal, and so is whatever any of them ever served
- *   C4 numbers, links, roots, signatures, terms: the independent verifier accepts the chain
- *   C5 the hash in every receipt is that of the block in the chain
- *   C6 what ended before another began comes before it in the chain
- *   C8 no term has two leaders
+ *   C1 Every acknowledged transaction is in the chain, unchanged and at its receipt's position.
+ *   C2 No id appears twice, no rejected id appears, and every id was actually submitted.
+ *   C3 All orderers have identical chains, which include every block that was ever served.
+ *   C4 The independent verifier accepts the chain's numbers, links, roots, signatures and terms.
+ *   C5 Every receipt has the correct block hash.
+ *   C6 If one submission ended before another began, it comes first in the chain.
+ *   C8 No term has two leaders.
  *
- * `kills.ts` adds what only some runs promise, C7 and C9, and `questions.ts` adds C10.
+ * `kills.ts` adds C7 and C9, which apply only to some runs. `read-checker.ts` adds C10.
  */
 import { createHash } from 'node:crypto';
 import { ChainFault, IndependentVerifier } from '../support/independent-verifier.ts';
@@ -22,10 +22,10 @@ export interface Fault {
   readonly sentence: string;
 }
 
-/** By who has it: an orderer's name, or an orderer's directory. */
+/** Keyed by source: an orderer's name or its data directory. */
 export type Chains = ReadonlyMap<string, readonly Buffer[]>;
 
-/** A block that somebody was given while the cluster ran. */
+/** A block that a client received during the run. */
 export interface Served {
   readonly by: string;
   readonly number: number;
@@ -36,15 +36,15 @@ export interface Evidence {
   readonly history: History;
   readonly chains: Chains;
   readonly served: readonly Served[];
-  /** Lines "became leader" of all logs. */
+  /** The "became leader" lines from all logs. */
   readonly leaders: readonly { readonly orderer: string; readonly term: number }[];
-  /** The channel was used before the history began. */
+  /** Allows unknown ids, for a channel that was in use before the history began. */
   readonly strangersAllowed?: boolean;
 }
 
 interface Found extends Place {
   readonly payload: string;
-  /** Place in the whole channel. */
+  /** The transaction's position in the whole channel. */
   readonly position: number;
 }
 
@@ -63,7 +63,7 @@ export function check(evidence: Evidence): Fault[] {
     ...checkEqual(chains),
     ...checkServed(served, content),
     ...checkOutcomes(history, content),
-    ...(evidence.strangersAllowed === true ? [] : checkStrangers(history, content)),
+    ...(evidence.strangersAllowed === true ? [] : checkUnknownIds(history, content)),
     ...checkOrder(history, content),
     ...checkLeaders(leaders),
     ...history.contradictions.map(
@@ -72,7 +72,7 @@ export function check(evidence: Evidence): Fault[] {
   ];
 }
 
-/** C4, and the content for the other checks: without the config blocks' transactions. */
+/** Checks C4, and extracts the data transactions for the other checks. */
 export function readChain(chain: readonly Buffer[]): ChainContent {
   const verifier = new IndependentVerifier();
   const transactions = new Map<string, Found>();
@@ -96,7 +96,7 @@ export function readChain(chain: readonly Buffer[]): ChainContent {
     }
   } catch (error) {
     if (!(error instanceof ChainFault)) throw error;
-    // An id that is there twice is told by the verifier, too.
+    // The verifier also detects duplicate ids, which belong to C2.
     const about = error.message.includes('twice') ? 'C2' : 'C4';
     return { transactions, hashes, faults: [{ check: about, sentence: error.message }] };
   }
@@ -160,14 +160,14 @@ function checkPlace(id: string, told: Place, found: Found | undefined): Fault[] 
   ];
 }
 
-/** C2: nothing that nobody submitted. */
-function checkStrangers(history: History, { transactions }: ChainContent): Fault[] {
+/** C2: every transaction in the chain was submitted. */
+function checkUnknownIds(history: History, { transactions }: ChainContent): Fault[] {
   return [...transactions.keys()]
     .filter((id) => !history.attempts.has(id))
     .map((id) => ({ check: 'C2', sentence: `${id} is in the chain, and nobody submitted it` }));
 }
 
-/** C6, from the end to the beginning: nothing later in the chain may have ended before this one began. */
+/** C6: walks backward, checking that no later transaction ended before this one began. */
 function checkOrder(history: History, { transactions }: ChainContent): Fault[] {
   const faults: Fault[] = [];
   let earliest: Attempt | null = null;

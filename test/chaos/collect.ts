@@ -1,6 +1,4 @@
-/**
- * The evidence of a run: every orderer's chain as it serves it, as it has it on disk, and what the logs say.
- */
+/** Collects the evidence of a run: each orderer's served chain, its stored chain, and its logs. */
 import { openLmdbDisk, verifyStore } from '@cairn/store';
 import { headers, type NatsConnection } from 'nats';
 import type { TestCluster } from '../support/cluster.ts';
@@ -10,7 +8,7 @@ const REQUESTS_AT_ONCE = 16;
 const READ_PAUSE_MS = 200;
 const MAP_BYTES = 1024 ** 4;
 
-/** The canonical bytes of blocks 0 to height - 1 from this very orderer. */
+/** Fetches the canonical bytes of blocks 0 to height - 1 from one specific orderer. */
 async function fetchChain(
   nats: NatsConnection,
   channel: string,
@@ -47,7 +45,7 @@ async function fetchBytes(
   return Buffer.from(reply.data);
 }
 
-/** What lies in the data directory of a stopped orderer, with every record's checksum checked. */
+/** Reads the chain from a stopped orderer's data directory, verifying every checksum. */
 async function readDirectory(directory: string, channel: string): Promise<Buffer[]> {
   const disk = await openLmdbDisk({
     directory,
@@ -71,7 +69,7 @@ async function readDirectory(directory: string, channel: string): Promise<Buffer
   return chain;
 }
 
-/** From every member as it serves it; then all are stopped, and from every directory. */
+/** Fetches the chain from each member, then stops all orderers and reads their data directories. */
 export async function collectChains(
   cluster: TestCluster,
   channel: string,
@@ -104,7 +102,7 @@ export function leadersInLogs(
   );
 }
 
-/** How long each planned change of leaders took: from the end of the old one's work to the start of the new one's. */
+/** Returns the time without a leader during each leadership transfer. */
 export function handoversInLogs(cluster: TestCluster, channel: string): number[] {
   const lines = cluster.names
     .flatMap((orderer) => cluster.log(orderer))
@@ -121,7 +119,7 @@ export function handoversInLogs(cluster: TestCluster, channel: string): number[]
   return handoversMs;
 }
 
-/** Log lines of level error and above, by orderer. */
+/** Returns the log lines at level error or above, each prefixed with its orderer. */
 export function errorsInLogs(cluster: TestCluster): string[] {
   return cluster.names.flatMap((orderer) =>
     cluster
@@ -131,7 +129,7 @@ export function errorsInLogs(cluster: TestCluster): string[] {
   );
 }
 
-/** Reads while the cluster is disturbed: events, and random blocks of random orderers. */
+/** Reads events, and random blocks from random orderers, while faults are injected. */
 export class Reader {
   readonly served: Served[] = [];
   readonly #nats: NatsConnection;
@@ -181,7 +179,7 @@ export class Reader {
       const { block } = reply.json<{ block?: { number: number; hash: string } }>();
       if (block !== undefined) this.served.push({ by: orderer, number, hash: block.hash });
     } catch {
-      // Nobody answers: it is down.
+      // The orderer is down.
     }
   }
 }

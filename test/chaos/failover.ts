@@ -1,7 +1,8 @@
 /**
- * How long nobody is served when a leader goes: killed, stopped on purpose, or paused under load.
+ * Measures how long submissions are delayed when a leader is killed, stopped or paused.
  *
- * Measured from the signal to the next receipt, with a client that asks again every few milliseconds and so adds nothing.
+ * The delay runs from the signal to the next receipt. The client retries every few milliseconds, so
+ * it adds almost no delay of its own.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
@@ -16,7 +17,7 @@ import { Workload } from './workload.ts';
 export interface FailoverOptions {
   readonly rounds: number;
   readonly orderers: number;
-  /** Round trip between two orderers. */
+  /** The round-trip time between two orderers. */
   readonly apartMs: number;
 }
 
@@ -63,7 +64,9 @@ export async function runFailover(
   }
 }
 
-/** Everything is well, then the signal; the time to the next receipt. The orderer is back when it returns. */
+/**
+ * Signals the leader and returns the time until the next receipt. Restarts the orderer afterward.
+ */
 async function gapAfter(
   cluster: TestCluster,
   nats: NatsConnection,
@@ -82,7 +85,7 @@ async function gapAfter(
   return gapMs;
 }
 
-/** The number of the block of the first receipt: a new request every few milliseconds, so no lost one holds up the rest. */
+/** Sends a request every few milliseconds, and returns the block number of the first receipt. */
 function receiptOf(nats: NatsConnection): Promise<number> {
   return new Promise((resolve) => {
     const submitOnce = async (): Promise<void> => {
@@ -92,14 +95,14 @@ function receiptOf(nats: NatsConnection): Promise<number> {
         clearInterval(timer);
         resolve(answer.json.block);
       } catch {
-        // Delivered to a leader that is gone, and so never answered.
+        // The request went to a leader that has exited, so it timed out.
       }
     };
     const timer = setInterval(() => void submitOnce(), ASK_AGAIN_MS);
   });
 }
 
-/** A leader that stops in good order still commits what it has: only a successor's block counts. */
+/** A stopping leader still commits pending entries, so wait for a block from its successor. */
 async function receiptNotBy(
   cluster: TestCluster,
   nats: NatsConnection,
@@ -139,7 +142,7 @@ async function pauseLeader(cluster: TestCluster, nats: NatsConnection): Promise<
   };
 }
 
-/** Of sorted or unsorted samples, by the nearest rank. */
+/** Returns the nearest-rank percentile. The samples need not be sorted. */
 export function percentile(samples: readonly number[], percent: number): number {
   const sorted = [...samples].sort((left, right) => left - right);
   const rank = Math.max(1, Math.ceil((percent / 100) * sorted.length));

@@ -1,18 +1,16 @@
 /**
- * Disturbs the cluster at a steady pace.
+ * Injects faults into a cluster at regular intervals, following one of these plans.
  *
- *   leader    kills the leader every time
- *   mixed     every time something else
- *   wipes     an orderer loses its data directory, one after the other, and has to become a voter again
- *   hangs     as "wipes", and every second orderer is paused for 13 s while it receives the chain
- *   copies    an older copy of an orderer's data directory is put back, after the leader has changed
- *   restarts  the leader is restarted, and the next one once it is ready, as in an upgrade; every second one is drained
- *             before
- *   upgrade   each orderer of another release is restarted with this one; then one loses its data directory, and orderers
- *             are restarted as above
- *   members   three members are replaced by others in one change, every second time while the leader is killed
+ *   leader    Kills the leader.
+ *   mixed     Injects a different kind of fault each time.
+ *   wipes     Deletes each orderer's data directory in turn, and waits until it votes again.
+ *   hangs     Like wipes, but pauses every other orderer for 13 s while it catches up.
+ *   copies    Restores an older copy of a data directory, after the leader has changed.
+ *   restarts  Restarts the leader, draining it first every other time, and waits until it is ready.
+ *   upgrade   Upgrades each orderer from another release, wipes one, and continues with restarts.
+ *   members   Replaces three members at once, and kills the leader during every other change.
  *
- * Whatever it does it undoes a little later, so that the cluster is whole between two disturbances, if it can be.
+ * Each fault is undone shortly afterward, so that the cluster can recover before the next one.
  */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -57,26 +55,28 @@ export const plans = [
 export type Plan = (typeof plans)[number];
 
 export const REPLACED = 3;
-/** A leader is killed within this time after a change of members has begun. */
+/** The leader is killed within this time after a membership change starts. */
 const KILL_WITHIN_MS = 1_500;
 const HEAL_TIMEOUT_MS = 120_000;
-/** Longer than a NATS server waits for a client that does not read: ten seconds by default. */
+/** Longer than the NATS server's default write deadline of ten seconds. */
 const HANG_MS = 13_000;
 /** A wiped orderer is paused once it has received this many blocks. */
 const HANG_AT_HEIGHT = 500;
-/** An orderer raises the number of its start a minute after it: copies from before are recognised by it. */
+/** An orderer increments its start count a minute after starting, which exposes older copies. */
 const RAISED_AFTER_MS = 65_000;
 
 export class FaultInjector {
   readonly done: InjectedFault[] = [];
-  /** How long each wiped or restarted member took to be ready again, or each change of members to be finished. */
+  /**
+   * The time for each wiped or restarted member to recover, or each membership change to finish.
+   */
   readonly healedMs: number[] = [];
   readonly #cluster: TestCluster;
   readonly #channel: ChannelClient;
   readonly #everyMs: number;
   readonly #plan: Plan;
-  readonly #undoing: Promise<void>[] = [];
-  /** Orderers whose data directory was copied and has not been put back yet. */
+  readonly #pendingUndos: Promise<void>[] = [];
+  /** Orderers whose data directory was copied but not yet restored. */
   #copied: string[] = [];
   #stopped = false;
 
@@ -91,7 +91,7 @@ export class FaultInjector {
     this.#plan = options.plan;
   }
 
-  /** Returns when everything is undone. */
+  /** Injects faults until stopped. Resolves when all of them are undone. */
   async run(): Promise<void> {
     let nextMs = performance.now() + this.#everyMs;
     while (!this.#stopped) {
@@ -100,7 +100,7 @@ export class FaultInjector {
       nextMs = performance.now() + this.#everyMs;
       await this.#disturb();
     }
-    await Promise.all(this.#undoing);
+    await Promise.all(this.#pendingUndos);
   }
 
   stop(): void {
@@ -112,7 +112,7 @@ export class FaultInjector {
     this.done.push(which);
     const leader = await this.#cluster.waitForLeader(this.#channel.name);
     await this.#do(which, leader);
-    if (this.#plan !== 'leader') await Promise.all(this.#undoing);
+    if (this.#plan !== 'leader') await Promise.all(this.#pendingUndos);
   }
 
   #next(): InjectedFault {
@@ -221,7 +221,10 @@ export class FaultInjector {
     this.healedMs.push(performance.now() - startMs);
   }
 
-  /** Every second one while its orderer runs. Returns when another orderer leads and all copies are old. */
+  /**
+   * Copies each data directory, every other one while in use. Resolves once the copies are
+   * outdated.
+   */
   async #copyAll(): Promise<void> {
     const cluster = this.#cluster;
     for (const [at, name] of cluster.names.entries()) {
@@ -252,7 +255,7 @@ export class FaultInjector {
     if (done.exitCode !== 0) throw new Error(`cairn orderer drain ${name}: ${done.stderr}`);
   }
 
-  /** In good order, and until it is ready: what every upgrade does. */
+  /** Restarts an orderer gracefully and waits until it votes, as a rolling upgrade does. */
   async #restart(name: string): Promise<void> {
     const startMs = performance.now();
     await this.#cluster.stop(name);
@@ -261,7 +264,7 @@ export class FaultInjector {
     this.healedMs.push(performance.now() - startMs);
   }
 
-  /** Three members, the leader sometimes among them, make room for three that are none. */
+  /** Replaces three random members, possibly including the leader, with three non-members. */
   async #replace(): Promise<void> {
     const { directory, names } = this.#cluster;
     const { config } = await this.#channel.configuration();
@@ -292,7 +295,7 @@ export class FaultInjector {
   }
 
   #later(undo: () => Promise<void>): void {
-    this.#undoing.push(sleep(this.#everyMs / 5).then(undo));
+    this.#pendingUndos.push(sleep(this.#everyMs / 5).then(undo));
   }
 }
 

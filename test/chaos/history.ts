@@ -1,8 +1,8 @@
 /**
- * What clients did and were told: one record for each transaction id, from its first submission to what is known of it.
+ * The clients' history: one record per transaction id, with its timing and outcome.
  *
- * Invariant: an id has one record and one payload, which follows from the id; the outcome is the strongest thing anybody
- * was told (a receipt over all else).
+ * Each id has one payload, which is derived from the id. The outcome is the most definite reply
+ * that any client received, so a receipt overrides all others.
  */
 import { createHash } from 'node:crypto';
 
@@ -15,7 +15,7 @@ export interface Place {
 export type Outcome =
   | { readonly kind: 'open' }
   | { readonly kind: 'acknowledged'; readonly place: Place }
-  /** Told that it will never be in a block. */
+  /** The transaction will never be in a block. */
   | { readonly kind: 'refused'; readonly code: string }
   | { readonly kind: 'unknown' };
 
@@ -26,13 +26,13 @@ export interface Acknowledged {
 
 export interface Attempt {
   readonly id: string;
-  /** Monotonic time of its first submission and of the first receipt. */
+  /** The monotonic times of the first submission and the first receipt. */
   readonly submittedMs: number;
   endedMs: number;
   outcome: Outcome;
 }
 
-/** A receipt that contradicts another of the same id, or a conflict that was not told. */
+/** Two different receipts for one id, or a conflict that was not reported. */
 export interface Contradiction {
   readonly id: string;
   readonly sentence: string;
@@ -41,7 +41,7 @@ export interface Contradiction {
 export class History {
   readonly attempts = new Map<string, Attempt>();
   readonly contradictions: Contradiction[] = [];
-  /** In the order in which the receipts came. */
+  /** In the order in which the receipts arrived. */
   readonly acknowledged: Acknowledged[] = [];
   openCount = 0;
 
@@ -79,7 +79,7 @@ export class History {
 
 const FILLER = 'the quick brown fox jumps over the lazy dog, '.repeat(16);
 
-/** The one payload of an id: its own name and 0 to 500 bytes more. */
+/** Derives an id's payload: the id itself, followed by up to 500 bytes of filler. */
 export function payloadOf(id: string): string {
   const length = createHash('sha256').update(id).digest().readUInt16BE(0) % 500;
   return `${id}|${FILLER.slice(0, length)}`;

@@ -1,5 +1,5 @@
 /**
- * A process that sends hostile messages until it is killed: every kind in turn, as fast as told.
+ * A process that sends every kind of hostile message in turn, at a given rate, until it is killed.
  *
  *   node hostile-client.js '{"server", "seed", "inbox", "channel", "orderers", "victimInbox", "perSecond"}'
  */
@@ -30,7 +30,7 @@ export function connectHostile(
   });
 }
 
-/** The library writes whatever `encode` returns: the bytes need not be headers. */
+/** The NATS client sends whatever `encode` returns, so the headers can be malformed. */
 export function publishHostile(nats: NatsConnection, message: HostileMessage): void {
   const { subject, payload, reply, headers } = message;
   nats.publish(subject, payload, {
@@ -39,7 +39,7 @@ export function publishHostile(nats: NatsConnection, message: HostileMessage): v
   });
 }
 
-/** Streams and reads that a hostile client opens stay open only if it acknowledges what comes. */
+/** Acknowledges everything, which keeps the hostile client's streams and reads open. */
 function acknowledgeAll(nats: NatsConnection, inbox: string): void {
   nats.subscribe(`${inbox}.>`, {
     callback: (error, message) => {

@@ -1,8 +1,8 @@
 /**
- * What a hostile client sends: one row for each kind of message, the smallest that once did harm.
+ * The kinds of hostile message. Each row is the smallest message that once caused a problem.
  *
- * Each row makes the `n`th message of its kind. Headers are given as raw bytes, because a client library would refuse to
- * write most of them.
+ * A row generates the `n`th message of its kind. Headers are raw bytes, because a client library
+ * would reject most of them.
  */
 
 export interface HostileMessage {
@@ -14,9 +14,9 @@ export interface HostileMessage {
 
 export interface Target {
   readonly channel: string;
-  /** The orderer that named subjects address. */
+  /** The orderer to address in orderer-specific subjects. */
   readonly orderer: string;
-  /** The inbox prefix of a user that did nothing. */
+  /** The inbox prefix of an uninvolved user. */
   readonly victimInbox: string;
   readonly ownInbox: string;
 }
@@ -38,7 +38,7 @@ const manyLines = headerBlock(
 const longLine = headerBlock(`Cairn-Wait-Ms: 10000\r\nX: ${'a'.repeat(MEGABYTE - 100)}\r\n`);
 const foldedLines = headerBlock(`X: a\r\n${' b\r\n'.repeat(200_000)}`);
 
-/** A frame whose count and lengths are right and whose transactions are not. */
+/** Builds a batch with a valid count and valid lengths, but invalid transactions. */
 function frameOfJunk(count: number, length: number): Uint8Array {
   const frame = Buffer.alloc(5 + count * (5 + length));
   frame[0] = 1;

@@ -1,8 +1,9 @@
 /**
- * An honest client beside a hostile one: what the hostile messages cost the orderers, and what the honest client notices.
+ * Measures the cost of hostile messages to the orderers, and their effect on a well-behaved client.
  *
- * First each kind of message alone, with the CPU time that it takes on an orderer's main thread; then all kinds together
- * for as long as told, while an honest user submits at a steady pace.
+ * First, it sends each kind of message alone and measures the CPU time on the orderers' main
+ * threads. Then it sends all kinds together, while the well-behaved client submits at a constant
+ * rate.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,14 +26,14 @@ import { settle } from './settle.ts';
 export interface HostileOptions {
   readonly seconds: number;
   readonly orderers: number;
-  /** Honest submissions and hostile messages a second. */
+  /** The rates of valid submissions and of hostile messages. */
   readonly honestPerSecond: number;
   readonly hostilePerSecond: number;
 }
 
 export interface KindCost {
   readonly name: string;
-  /** Main-thread CPU of the orderer that it cost most; the median of some messages. */
+  /** The median main-thread CPU time per message, on the busiest orderer. */
   readonly cpuMs: number;
 }
 
@@ -110,7 +111,7 @@ async function attack(
   };
 }
 
-/** What the hostile client submitted last may still be waiting for its block. */
+/** The hostile client's last submissions may still be waiting for their block. */
 async function untilNothingIsOrdered(cluster: TestCluster): Promise<void> {
   const heights = async () => [...(await cluster.metricOfAll(HEIGHT)).values()].join();
   await until(
@@ -129,7 +130,7 @@ async function honestChannel(cluster: TestCluster): Promise<ChannelClient> {
   return client.channel(CHANNEL, { genesis: cluster.genesis() });
 }
 
-/** Submits one transaction after another at a steady pace, whatever becomes of those before. */
+/** Submits transactions at a constant rate, regardless of earlier outcomes. */
 class HonestClient {
   readonly history = new History();
   readonly refusals = new Map<string, number>();
@@ -144,7 +145,7 @@ class HonestClient {
     this.#everyMs = 1000 / perSecond;
   }
 
-  /** Returns when every submission has ended. */
+  /** Resolves when every submission has finished. */
   async run(seconds: number): Promise<void> {
     const open = new Set<Promise<void>>();
     const startMs = performance.now();
@@ -236,7 +237,7 @@ async function sendOne(
   await nats.flush();
 }
 
-/** Of the orderer that works most, in a fixed time after `send`. */
+/** Returns the median CPU time of the busiest orderer in a fixed interval after `send`. */
 async function medianCost(
   cluster: TestCluster,
   send: (trial: number) => Promise<void>,
@@ -247,7 +248,7 @@ async function medianCost(
     await send(trial);
     await sleep(TRIAL_MS);
     const after = cluster.names.map((name) => mainThreadMs(cluster.process(name)));
-    // An orderer that ended before has nothing to say; one that ends now has the highest cost there is.
+    // An orderer that had already exited is ignored. One that exits now has an infinite cost.
     costs.push(
       Math.max(0, ...after.map((ms, at) => ms - before[at]!).filter((ms) => !Number.isNaN(ms))),
     );
@@ -255,14 +256,14 @@ async function medianCost(
   return percentile(costs, 50);
 }
 
-/** CPU time of the thread that runs the event loop, as Linux counts it; infinite for a process that has ended. */
+/** Reads the main thread's CPU time on Linux. Returns infinity if the process has exited. */
 function mainThreadMs({ pid, isRunning }: GuardedProcess): number {
   if (!isRunning()) return Number.POSITIVE_INFINITY;
   const [runningNs = ''] = readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8').split(' ');
   return Number(runningNs) / 1e6;
 }
 
-/** Resident memory of every orderer, against what it had when the watch began. The highest growth of any. */
+/** Tracks the largest growth in any orderer's resident memory. */
 class MemoryWatch {
   readonly #cluster: TestCluster;
   readonly #start: ReadonlyMap<string, ResidentMemory>;

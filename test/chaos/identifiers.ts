@@ -1,6 +1,6 @@
 /**
- * Ids of every temper: words, UUIDv7 of now, and UUIDv7 whose time lies minutes in the past or the future, as clients with
- * queues or wrong clocks make them.
+ * Generates a mix of ids: plain strings, current UUIDv7s, and UUIDv7s dated minutes in the past or
+ * future, as clients with queues or wrong clocks produce them.
  */
 import { randomBytes } from 'node:crypto';
 
@@ -13,7 +13,7 @@ export function transactionId(n: number): string {
   return uuidV7(Date.now() + skewMs);
 }
 
-/** RFC 9562, 5.7. */
+/** See RFC 9562, section 5.7. */
 function uuidV7(timeMs: number): string {
   const bytes = randomBytes(16);
   bytes.writeUIntBE(timeMs, 0, 6);

@@ -1,6 +1,4 @@
-/**
- * Transactions through the death of leader after leader, then the whole reckoning.
- */
+/** Submits transactions while injecting faults, and then checks all guarantees. */
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { type Chains, check, digestOf, type Evidence, type Fault } from './checker.ts';
 import { collectChains, errorsInLogs, handoversInLogs, leadersInLogs, Reader } from './collect.ts';
@@ -17,13 +15,13 @@ export interface KillRunOptions {
   readonly plan: Plan;
   readonly orderers: number;
   /**
-   * Blocks before the first disturbance: of one transaction each, or with "hangs" of so many that an
-   * orderer can be paused while it receives them.
+   * The number of blocks to create before the first fault. Each has one transaction, except with
+   * "hangs", where they are large enough to pause an orderer while it catches up.
    */
   readonly blocksBefore: number;
-  /** Round trip between two orderers. */
+  /** The round-trip time between two orderers. */
   readonly apartMs: number;
-  /** With "upgrade": `bin/cairn.js` of the release that the orderers begin with. */
+  /** For "upgrade": the `bin/cairn.js` of the release that the orderers start with. */
   readonly program?: string;
 }
 
@@ -36,17 +34,17 @@ export interface KillRunResult {
   readonly unknown: number;
   readonly disturbances: readonly InjectedFault[];
   readonly healedMs: readonly number[];
-  /** Time without a leader at each planned change. */
+  /** The time without a leader during each leadership transfer. */
   readonly handoversMs: readonly number[];
   readonly height: number;
   readonly transactionsInChain: number;
   readonly leaders: number;
   readonly digests: ReadonlyMap<string, string>;
   readonly served: number;
-  /** How often was asked for what receipts prove, by the way in which it was asked. */
+  /** The number of reads that were checked against receipts, by interface. */
   readonly questions: ReadonlyMap<string, ReadCounts>;
   readonly longestGapMs: number;
-  /** How often the NATS server closed a connection that did not read in time. */
+  /** How many times the NATS server disconnected a slow consumer. */
   readonly slowConsumers: number;
   readonly loadSeconds: number;
   readonly logErrors: readonly string[];
@@ -59,7 +57,7 @@ export async function runKills(
   options: KillRunOptions,
   say: (line: string) => void,
 ): Promise<KillRunResult> {
-  // Three more orderers than members, to replace them.
+  // The "members" plan needs three spare orderers as replacements.
   const isOfMembers = options.plan === 'members';
   const members = Array.from({ length: options.orderers }, (_, at) => `orderer${at + 1}`);
   const batch =
@@ -92,12 +90,12 @@ async function disturb(
   const reader = new Reader(bare, cluster, CHANNEL);
   const everyMs = options.everySeconds * 1000;
   const before = blocksBefore * perBlock(options.plan);
-  const disturber = new FaultInjector(cluster, sdk, { everyMs, plan: options.plan });
+  const injector = new FaultInjector(cluster, sdk, { everyMs, plan: options.plan });
   const progress = setInterval(() => {
     const { submitted } = workload;
     const open = history.openCount;
     say(
-      `${submitted} of ${before + transactions} submitted, ${open} open, ${disturber.done.length} disturbances`,
+      `${submitted} of ${before + transactions} submitted, ${open} open, ${injector.done.length} disturbances`,
     );
   }, 5_000);
   if (before > 0) await workload.run({ transactions: before, seconds: 1, openMax: 2_000 });
@@ -105,10 +103,10 @@ async function disturb(
   const questions = new ReadChecker(cluster, { sdk, bare }, history);
   const asking = questions.run();
   const startMs = performance.now();
-  const disturbing = disturber.run();
+  const disturbing = injector.run();
   await workload.run({ transactions, seconds });
   const loadSeconds = (performance.now() - startMs) / 1000;
-  disturber.stop();
+  injector.stop();
   reader.stop();
   questions.stop();
   clearInterval(progress);
@@ -134,12 +132,12 @@ async function disturb(
     faults: [
       ...check(evidence),
       ...questions.faults,
-      // Orderers restarted in good order disturb no client that uses the library.
+      // Graceful restarts must cause no errors for clients that use the library.
       ...(['restarts', 'upgrade'].includes(options.plan) ? errorsOf(history) : []),
       ...(['hangs', 'upgrade'].includes(options.plan) ? pausesOf(longestGapMs) : []),
     ],
-    disturbances: disturber.done,
-    healedMs: disturber.healedMs,
+    disturbances: injector.done,
+    healedMs: injector.healedMs,
     handoversMs: handoversInLogs(cluster, CHANNEL),
     loadSeconds,
     height,
@@ -185,7 +183,7 @@ function errorsOf({ attempts }: History): Fault[] {
     .map(({ id, outcome }) => ({ check: 'C7', sentence: `${id} ended as ${outcome.kind}` }));
 }
 
-/** An orderer that receives the chain, or hangs meanwhile, does not hold up the others. */
+/** C9: an orderer that is catching up, or hangs while doing so, must not stall the others. */
 function pausesOf(longestGapMs: number): Fault[] {
   if (longestGapMs <= GAP_MS_MAX) return [];
   const sentence = `no transaction was acknowledged for ${Math.round(longestGapMs)} ms`;
@@ -206,7 +204,7 @@ function countTransactions(chains: Chains): number {
   return chain.reduce((count, bytes) => count + bytes.readUInt32BE(106), 0) - 1;
 }
 
-/** The longest time under load, which began at `startMs`, in which nothing was acknowledged. */
+/** Returns the longest time without a receipt since the load started at `startMs`. */
 function longestGap(history: History, startMs: number): number {
   const times = [...history.attempts.values()]
     .filter(({ id, outcome }) => id !== LAST_ID && outcome.kind === 'acknowledged')

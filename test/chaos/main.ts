@@ -1,33 +1,32 @@
 /**
- * `npm run chaos`: a real cluster under disturbance, and the reckoning.
+ * `npm run chaos`: injects faults into a real cluster, and then checks all guarantees.
  *
  *   npm run chaos -- --transactions 200000 --seconds 120 --kill-every 10 --orderers 5
- *                                       transactions while the leader is killed again and again
- *   npm run chaos -- --faults mixed     kills and pauses of the leader, followers, a majority, all, or the broker
- *   npm run chaos -- --faults wipes     one orderer after the other loses its data directory and has to vote again; with
- *                                      "--blocks 100000" of a chain that has so many blocks already
- *   npm run chaos -- --faults hangs     the same, and every second one hangs for 13 s while it receives the chain: no client
- *                                      waits longer than a second for a receipt
- *   npm run chaos -- --faults copies    an older copy of each data directory is put back, and its orderer has to vote again
- *   npm run chaos -- --faults restarts  the leader is stopped and started again and again, as in an upgrade: no client sees an error
+ *                                       submit transactions while the leader is killed repeatedly
+ *   npm run chaos -- --faults mixed     kill or pause the leader, followers, a majority, all orderers
+ *                                       or the broker
+ *   npm run chaos -- --faults wipes     delete each data directory in turn (--blocks 100000 starts
+ *                                       with a chain of that length)
+ *   npm run chaos -- --faults hangs     also pause every other orderer for 13 s while it catches up
+ *   npm run chaos -- --faults copies    restore an older copy of each data directory
+ *   npm run chaos -- --faults restarts  restart the leader gracefully, which must cause no errors
  *   npm run chaos -- --faults upgrade --from CLONE --kill-every 5 --seconds 120
- *                                      orderers of another release, built in CLONE, are upgraded one by one: no client sees an
- *                                      error or waits longer than a second
- *   npm run chaos -- --faults members   three of the members are replaced in one change, also while the leader is killed
- *   npm run chaos -- --failover 20      20 times: how long no transaction is ordered after a leader has gone
- *   npm run chaos -- --apart 160        with so many ms between two orderers and back; also with the others
- *   npm run chaos -- --newcomer 1000000 an orderer joins a channel of so many transactions, and is killed five times on the way
+ *                                       perform a rolling upgrade from the release built in CLONE
+ *   npm run chaos -- --faults members   replace three members at once, and kill the leader meanwhile
+ *   npm run chaos -- --failover 20      measure the delay after a leader fails, 20 times
+ *   npm run chaos -- --apart 160        add this round-trip time in ms between orderers
+ *   npm run chaos -- --newcomer 1000000 add an orderer to a channel with this many transactions, and
+ *                                       kill it five times while it catches up
  *   npm run chaos -- --exchanges 20 --rate 500
- *                                       members leave and come back, keys are replaced and orderers restart while so many
- *                                       transactions a second never pause: every exchange of voters has its handover, and
- *                                       no block waits two seconds for its certificate
+ *                                       change members, rotate keys and restart orderers under this
+ *                                       load, and check handovers and the certification lag
  *   npm run chaos -- --wallet --seconds 300 --from CLONE
- *                                       eight processes withdraw from three accounts while leaders are killed and paused; with
- *                                       --from, every other orderer runs the release that is built in CLONE
+ *                                       run eight processes that withdraw from three accounts while
+ *                                       leaders fail (--from runs every other orderer from CLONE)
  *   npm run chaos -- --hostile --seconds 300
- *                                       an honest client beside one that sends every kind of hostile message
+ *                                       run a well-behaved client next to a hostile one
  *
- * Ends with 1 if anything that was promised did not hold.
+ * Exits with 1 if any guarantee was violated.
  */
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
@@ -90,7 +89,7 @@ const sayLoad = (): void => {
   );
 };
 
-/** The number of broken promises. */
+/** Returns the number of violations. */
 async function runKilling(plan: Plan): Promise<number> {
   const result = await runKills(
     {
@@ -137,13 +136,13 @@ async function runExchanging(exchanges: number): Promise<number> {
   return result.withoutHandover.length + Number(isLate) + Number(!result.isProved);
 }
 
-/** What an honest client may expect beside a hostile one. */
+/** The service level that a well-behaved client must get during an attack. */
 const PROMPT_SHARE_MIN = 0.8;
 const GROWTH_MB_MAX = 100;
 const MESSAGE_CPU_MS_MAX = 20;
 const HONEST_PER_SECOND = 200;
 
-async function runHostility(): Promise<number> {
+async function runHostileClients(): Promise<number> {
   const result = await runHostile(
     {
       seconds: Number(values.seconds),
@@ -166,11 +165,9 @@ async function runWithdrawals(): Promise<number> {
   const { from, seconds, orderers, 'kill-every': everySeconds } = values;
   const result = await runWallets(
     {
-      ...{
-        seconds: Number(seconds),
-        orderers: Number(orderers),
-        everySeconds: Number(everySeconds),
-      },
+      seconds: Number(seconds),
+      orderers: Number(orderers),
+      everySeconds: Number(everySeconds),
       ...(from !== undefined && { program: join(from, 'packages', 'cli', 'bin', 'cairn.js') }),
     },
     say,
@@ -181,7 +178,7 @@ async function runWithdrawals(): Promise<number> {
 
 function run(): Promise<number> {
   if (values.wallet) return runWithdrawals();
-  if (values.hostile) return runHostility();
+  if (values.hostile) return runHostileClients();
   if (values.exchanges !== undefined) return runExchanging(Number(values.exchanges));
   if (values.newcomer !== undefined) return runJoining(Number(values.newcomer));
   return values.failover === undefined ? runKilling(plan!) : runFailovers(Number(values.failover));

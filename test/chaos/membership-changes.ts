@@ -1,7 +1,7 @@
 /**
- * Exchanges of voters while transactions never pause: members leave and come back, keys are replaced, orderers restart.
- * Afterwards every exchange has its handover, a proof leads from block 0 to the newest keys, and certification was never
- * late.
+ * Removes and adds members, rotates keys and restarts orderers under constant load. It then checks
+ * that every membership change has a handover, that a proof links block 0 to the latest keys, and
+ * that certification kept up.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { type ChannelConfig, leavingVoters, orThrow, parseConfig } from '@cairn/
 import { startLocalCluster } from '../cli/support.ts';
 
 export interface MembershipChangeOptions {
-  /** At least so many. */
+  /** The minimum number of membership changes. */
   readonly exchanges: number;
   readonly perSecond: number;
 }
@@ -20,7 +20,7 @@ export interface MembershipChangeResult {
   readonly withoutHandover: readonly number[];
   readonly acknowledged: number;
   readonly refused: number;
-  /** For how long the oldest block without a certificate has waited, at most. */
+  /** The longest time that a block waited for certification. */
   readonly lateMs: number;
   readonly isProved: boolean;
 }
@@ -33,8 +33,8 @@ const CHANNEL = 'mychannel';
 type Client = Awaited<ReturnType<typeof connect>>;
 type Channel = ReturnType<Client['channel']>;
 
-/** Asks any orderer again and again, because each knows the signatures that it has received. */
-class Lateness {
+/** Tracks the certification lag from the heights that any orderer reports. */
+class CertificationLag {
   worstMs = 0;
   readonly #heights: { readonly height: number; readonly atMs: number }[] = [];
   #certified = 0;
@@ -51,8 +51,8 @@ class Lateness {
   }
 }
 
-/** Numbers of the config blocks that exchange keys, the newest first. */
-async function exchangesOf(channel: Channel): Promise<number[]> {
+/** Returns the numbers of the config blocks in which voters leave, newest first. */
+async function membershipChangesOf(channel: Channel): Promise<number[]> {
   const exchanges: number[] = [];
   for (let number = (await channel.info()).configNumber; number > 0; ) {
     const block = await channel.block(number);
@@ -103,7 +103,7 @@ export async function runMembershipChanges(
         );
       }
     };
-    const late = new Lateness();
+    const late = new CertificationLag();
     const look = (): void => {
       channel.info().then(
         ({ height, certifiedHeight = 0 }) => late.look(height, certifiedHeight),
@@ -111,7 +111,7 @@ export async function runMembershipChanges(
       );
     };
     timers.push(setInterval(submit, SUBMIT_EVERY_MS), setInterval(look, LOOK_EVERY_MS));
-    for (let round = 0; (await exchangesOf(channel)).length < exchanges; round++) {
+    for (let round = 0; (await membershipChangesOf(channel)).length < exchanges; round++) {
       const name = `orderer${(round % ORDERERS) + 1}`;
       const other = `orderer${((round + 2) % ORDERERS) + 1}`;
       if (round % 2 === 0) await done('orderer', 'rotate-key', name);
@@ -123,12 +123,16 @@ export async function runMembershipChanges(
       await done('start', other);
     }
     for (const timer of timers.splice(0)) clearInterval(timer);
-    const numbers = await exchangesOf(channel);
+    const numbers = await membershipChangesOf(channel);
     const withoutHandover = await lackHandover(channel, numbers);
     const { exitCode } = await cluster.run(['prove', first.id, '-c', CHANNEL]);
     return {
-      ...{ exchanges: numbers.length, withoutHandover, acknowledged, refused },
-      ...{ lateMs: Math.round(late.worstMs), isProved: exitCode === 0 },
+      exchanges: numbers.length,
+      withoutHandover,
+      acknowledged,
+      refused,
+      lateMs: Math.round(late.worstMs),
+      isProved: exitCode === 0,
     };
   } finally {
     for (const timer of timers) clearInterval(timer);

@@ -1,13 +1,13 @@
-/** Resident memory of a process, as Linux counts it. */
+/** Reads a process's resident memory on Linux. */
 import { readFileSync } from 'node:fs';
 
 export interface ResidentMemory {
   readonly allocatedMb: number;
-  /** Pages of its data file, which the kernel can drop. */
+  /** The mapped pages of the data file, which the kernel can reclaim. */
   readonly mappedFileMb: number;
 }
 
-/** Zeros for a process that has ended. */
+/** Returns zeros if the process has exited. */
 export function memoryOf({ pid }: { readonly pid: number }): ResidentMemory {
   const status = statusOf(pid);
   const megabytesOf = (field: string): number =>

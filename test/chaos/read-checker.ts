@@ -1,8 +1,9 @@
 /**
- * Asks for what receipts prove, all the time: through the library, over REST at every orderer, and with plain NATS.
+ * Continually checks reads against receipts, through the library, each orderer's REST API and plain
+ * NATS.
  *
- *   C10 no answer denies a receipt that was given before the question: neither its transaction, nor its block, nor
- *       the height. To refuse with a code that may be repeated denies nothing.
+ *   C10 No reply contradicts the transaction, block or height in a receipt that was issued before
+ *       the request. A retryable error is not a contradiction.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CairnError, type ChannelClient } from '@cairn/client';
@@ -13,16 +14,16 @@ import type { Acknowledged, History } from './history.ts';
 
 const PAUSE_MS = 5;
 const TIMEOUT_MS = 3_000;
-/** How many of the newest receipts are asked for. Orderers that lack blocks lack the newest ones. */
+/** How many of the latest receipts to query, because a lagging orderer lacks the newest blocks. */
 const NEWEST = 50;
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** `null`: no answer, or one that may be repeated. */
+/** Resolves to null if there was no reply, or a retryable error. */
 type Ask = (receipt: Acknowledged) => Promise<Json | null>;
 type IsTrue = (answer: Json, receipt: Acknowledged) => boolean;
 
-const isItsPlace: IsTrue = ({ state, block, index }, { place }) =>
+const matchesReceipt: IsTrue = ({ state, block, index }, { place }) =>
   state === 'committed' && block === place.block && index === place.index;
 const isHighEnough: IsTrue = ({ leader, height }, { place }) =>
   leader === null || Number(height) > place.block;
@@ -77,14 +78,14 @@ export class ReadChecker {
       [
         'library: transaction',
         async ({ id }) => ({ ...(await sdk.transaction(id, options)) }),
-        isItsPlace,
+        matchesReceipt,
       ],
       ['library: info', async () => ({ ...(await sdk.info(options)) }), isHighEnough],
       ['library: newest', async () => ({ ...(await sdk.block('newest', options)) }), isNewEnough],
-      ['REST: transaction', rest(({ id }) => `/transactions/${id}`), isItsPlace],
+      ['REST: transaction', rest(({ id }) => `/transactions/${id}`), matchesReceipt],
       ['REST: info', rest(() => ''), isHighEnough],
       ['REST: newest', blockOf(rest(() => '/blocks/newest')), isNewEnough],
-      ['NATS: transaction', nats('transaction', ({ id }) => id), isItsPlace],
+      ['NATS: transaction', nats('transaction', ({ id }) => id), matchesReceipt],
       ['NATS: info', nats('info', () => ''), isHighEnough],
       ['NATS: newest', blockOf(nats('fetch', () => 'newest')), isNewEnough],
       ['NATS: block', blockOf(nats('fetch', ({ place }) => `${place.block}`)), isNewEnough],
@@ -130,7 +131,7 @@ export class ReadChecker {
   }
 }
 
-/** A connection that was cut, or a process that is gone, says nothing. */
+/** A lost connection or an exited process is not a reply. */
 function errorIn(error: unknown): Json | null {
   if (!(error instanceof CairnError)) return null;
   const { code, retryable } = error;

@@ -1,4 +1,4 @@
-/** What a chaos run found, as one table of text. */
+/** Formats the results of a chaos run as a text table. */
 
 import type { CatchUpResult } from './catch-up.ts';
 import type { Fault } from './checker.ts';

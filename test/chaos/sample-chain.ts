@@ -1,4 +1,4 @@
-/** A small chain for the checker's own test, its bytes written by hand: one member, one block for each list. */
+/** Builds a small one-member chain for the checker's tests, without using the ledger's encoder. */
 import { createHash, type KeyPairKeyObjectResult, sign } from 'node:crypto';
 import { encodeKey } from '@cairn/ledger';
 
@@ -69,7 +69,7 @@ interface Place {
   readonly channelId: Buffer;
 }
 
-/** At most two transactions: no deeper tree is needed here. */
+/** Supports at most two transactions, because the tests need no deeper Merkle tree. */
 function header(place: Place, transactions: readonly SampleTransaction[]): Buffer {
   const isGenesis = place.number === 0;
   return Buffer.concat([

@@ -1,12 +1,12 @@
-/** The end of a disturbed time: one more transaction, and every orderer has the block it is in. */
+/** Ends a chaos run by committing one more transaction and waiting for every orderer to have it. */
 import type { ChannelClient } from '@cairn/client';
 import type { TestCluster } from '../support/cluster.ts';
 import { type History, payloadOf } from './history.ts';
 
-/** Submitted once the load has ended. */
+/** Submitted after the load has ended. */
 export const LAST_ID = 'the-last';
 
-/** The height of all members. */
+/** Returns the height that all members have reached. */
 export async function settle(
   cluster: TestCluster,
   sdk: ChannelClient,

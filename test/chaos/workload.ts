@@ -1,6 +1,6 @@
 /**
- * The clients of a chaos run: most through the SDK, some with a bare NATS client that never tries again, and some that
- * submit again what is already acknowledged, with the same bytes or with others.
+ * The clients of a chaos run. Most use the client library, and some use a plain NATS client that
+ * never retries. Others resubmit acknowledged ids with the same or a different payload.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CairnError, type ChannelClient, type Receipt } from '@cairn/client';
@@ -10,9 +10,9 @@ import { transactionId } from './identifiers.ts';
 
 export interface Load {
   readonly transactions: number;
-  /** Spread over so long; longer if the cluster cannot keep up. */
+  /** The duration of the load. It takes longer if the cluster cannot keep up. */
   readonly seconds: number;
-  /** Submitted and not answered yet; more would wait longer than they are waited for. */
+  /** The limit on unanswered submissions, which prevents timeouts caused by queueing. */
   readonly openMax?: number;
 }
 
@@ -25,7 +25,7 @@ const TICK_MS = 20;
 const OPEN_MAX = 20_000;
 const SDK_TIMEOUT_MS = 30_000;
 const BARE_TIMEOUT_MS = 2_000;
-/** Of 1,000 transactions, so many ... */
+/** The share of each special kind of submission, per 1,000 transactions. */
 const BARE_PER_MILLE = 20;
 const AGAIN_PER_MILLE = 10;
 const OTHER_BYTES_PER_MILLE = 5;
@@ -47,7 +47,7 @@ export class Workload {
     return this.#submitted;
   }
 
-  /** Returns when every submission has ended. */
+  /** Resolves when every submission has finished. */
   async run({ transactions, seconds, openMax = OPEN_MAX }: Load): Promise<void> {
     const startMs = performance.now();
     const before = this.#submitted;
@@ -91,7 +91,7 @@ export class Workload {
     }
   }
 
-  /** The same receipt must come, marked as a duplicate. */
+  /** Expects the original receipt, marked as a duplicate. */
   async #submitAgain(id: string, place: Place): Promise<void> {
     try {
       const { block, index, blockHash, duplicate } = await this.#clients.sdk.submit(payloadOf(id), {
@@ -110,14 +110,14 @@ export class Workload {
     }
   }
 
-  /** A refusal of any kind is right, ID_CONFLICT or that nobody leads; so is not knowing. */
+  /** Any error is acceptable, including an unknown outcome. Only a receipt is a violation. */
   async #submitOtherBytes(id: string): Promise<void> {
     const outcome = await this.#outcomeBySdk(id, `${payloadOf(id)}!`);
     if (outcome.kind !== 'acknowledged') return;
     this.history.contradict(id, 'other bytes under the same id were acknowledged');
   }
 
-  /** One request, whatever comes of it. */
+  /** Sends one request, and never retries. */
   async #submitBare(id: string): Promise<void> {
     const attempt: Attempt = this.history.begin(id);
     const fields = headers();

@@ -1,12 +1,12 @@
 /**
- * `npm run sim`: many seeds over all cores, or one seed or plan as a readable trace.
+ * `npm run sim`: runs many seeds on all cores, or prints the trace of one seed or plan.
  *
- * Exit codes: 0 nothing failed, 1 a seed failed, 2 wrong flags.
+ * Exits with 0 if all seeds pass, 1 if a seed fails, and 2 for invalid flags.
  */
 import { stderr, stdout } from 'node:process';
 import { profileOf } from './faults/profile.ts';
 import { runMinimise } from './minimise/run-minimise.ts';
-import { importWithMutant, mutantHere } from './mutants/register.ts';
+import { importWithMutant, loadedMutant } from './mutants/register.ts';
 import { runMutants } from './mutants/run-mutants.ts';
 import { runBench } from './runs/bench.ts';
 import { runCampaign } from './runs/campaign.ts';
@@ -29,8 +29,8 @@ async function main(words: readonly string[]): Promise<number> {
     return 0;
   }
   const { seed, profile, safetyMs, planFile, mutant } = options;
-  if (mutant !== null && mutantHere() === null) {
-    // The same command once more, in the same process and other code.
+  if (mutant !== null && loadedMutant() === null) {
+    // Run this command again in the same process, with the mutant loaded.
     await importWithMutant(new URL(import.meta.url), mutant);
     return 0;
   }

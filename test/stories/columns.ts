@@ -1,31 +1,31 @@
 /**
- * What happened as a picture in text: time down the page, one column a node.
+ * Formats events as a text diagram, with one column per node and time running downward.
  *
- * What happens at different nodes in the same millisecond stands side by side: neither can have caused the other, for
- * every message takes a millisecond. Times are seconds, rounded to hundredths.
+ * Events on different nodes in the same millisecond appear side by side. They are concurrent,
+ * because every message takes a millisecond. Times are in seconds, rounded to hundredths.
  */
 const WIDTH = 125;
-/** Of the time with the blanks around it. */
+/** The width of the time column, including its padding. */
 const TIME = 10;
 const GAP = '  ';
 const COLUMN_MAX = 30;
 
 export interface RecordedEvent {
   readonly atMs: number;
-  /** Null: across the page. */
+  /** Null for an event that spans all columns. */
   readonly node: string | null;
   readonly text: string;
 }
 
-export function diagramOf(told: readonly RecordedEvent[], nodes: readonly string[]): string[] {
-  if (told.length === 0) return [];
+export function diagramOf(events: readonly RecordedEvent[], nodes: readonly string[]): string[] {
+  if (events.length === 0) return [];
   const width = Math.min(
     COLUMN_MAX,
     Math.floor((WIDTH - TIME + GAP.length) / nodes.length) - GAP.length,
   );
-  const head = told.some(({ node }) => node !== null) ? [row('', nodes, width)] : [];
+  const head = events.some(({ node }) => node !== null) ? [row('', nodes, width)] : [];
   let before = '';
-  const rows = instantsOf(told).flatMap((instant) => {
+  const rows = instantsOf(events).flatMap((instant) => {
     const time = `${(instant[0]!.atMs / 1_000).toFixed(2)} s`;
     const said = time === before ? '' : time;
     before = time;
@@ -34,10 +34,10 @@ export function diagramOf(told: readonly RecordedEvent[], nodes: readonly string
   return [...head, ...rows];
 }
 
-/** What goes side by side: of one millisecond, and nothing of it across the page. */
-function instantsOf(told: readonly RecordedEvent[]): RecordedEvent[][] {
+/** Groups events by millisecond. An event that spans all columns is a group of its own. */
+function instantsOf(events: readonly RecordedEvent[]): RecordedEvent[][] {
   const instants: RecordedEvent[][] = [];
-  for (const each of told) {
+  for (const each of events) {
     const last = instants.at(-1)?.[0];
     const isNew = last === undefined || last.atMs !== each.atMs;
     if (isNew || last.node === null || each.node === null) instants.push([each]);
@@ -74,7 +74,7 @@ function row(time: string, cells: readonly string[], width: number): string {
 
 const timeCell = (time: string): string => time.padStart(TIME - GAP.length) + GAP;
 
-/** Broken between words; what does not fit the first line is indented. */
+/** Wraps text at word boundaries, and indents the continuation lines. */
 function piecesOf(text: string, width: number): string[] {
   const pieces: string[] = [];
   let piece = '';
@@ -87,7 +87,7 @@ function piecesOf(text: string, width: number): string[] {
   return [...pieces, piece];
 }
 
-/** Rows of cells under one another, as wide as they need. */
+/** Formats rows as a table with aligned columns. */
 export function tableOf(rows: readonly (readonly string[])[]): string[] {
   const count = Math.max(...rows.map(({ length }) => length));
   const widths = Array.from({ length: count }, (_, at) =>

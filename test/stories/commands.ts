@@ -1,6 +1,7 @@
 /**
- * What a story can say: each command a sentence, a pattern and what it does. Names are `orderer3`, several of them, `the
- * leader`, `the others` (all but those named first) or `all`.
+ * The commands that stories can use, each with a pattern and an action. A node argument is a name
+ * such as `orderer3`, a list of names, `the leader`, `the others` (all but the first argument) or
+ * `all`.
  */
 import type { Cluster } from '../simulation/world/cluster.ts';
 import { writeInitialLog } from './initial-log.ts';
@@ -8,42 +9,46 @@ import { tableOfEntries, tableOfTerms } from './logs.ts';
 import type { Topic } from './recorder.ts';
 import type { ClientRequest, StoryCluster } from './story-cluster.ts';
 
-type Act = (theatre: StoryCluster) => void;
+type Act = (storyCluster: StoryCluster) => void;
 
 type Make = (...groups: string[]) => Act;
 
-function namesIn(theatre: StoryCluster, words: string, besides: readonly string[] = []): string[] {
-  if (words === 'the leader') return [theatre.leader];
-  if (words === 'all') return theatre.names;
-  if (words === 'the others') return theatre.names.filter((name) => !besides.includes(name));
+function namesIn(
+  storyCluster: StoryCluster,
+  words: string,
+  besides: readonly string[] = [],
+): string[] {
+  if (words === 'the leader') return [storyCluster.leader];
+  if (words === 'all') return storyCluster.names;
+  if (words === 'the others') return storyCluster.names.filter((name) => !besides.includes(name));
   const names = words.split(/, | and /);
-  for (const name of names) theatre.node(name);
+  for (const name of names) storyCluster.node(name);
   return names;
 }
 
 const each =
-  (words: string, act: (theatre: StoryCluster, name: string) => void): Act =>
-  (theatre) => {
-    for (const name of namesIn(theatre, words)) act(theatre, name);
+  (words: string, act: (storyCluster: StoryCluster, name: string) => void): Act =>
+  (storyCluster) => {
+    for (const name of namesIn(storyCluster, words)) act(storyCluster, name);
   };
 
 const between =
   (
     from: string,
     to: string,
-    act: (theatre: StoryCluster, from: string[], to: string[]) => void,
+    act: (storyCluster: StoryCluster, from: string[], to: string[]) => void,
   ): Act =>
-  (theatre) => {
-    const first = namesIn(theatre, from);
-    act(theatre, first, namesIn(theatre, to, first));
+  (storyCluster) => {
+    const first = namesIn(storyCluster, from);
+    act(storyCluster, first, namesIn(storyCluster, to, first));
   };
 
-const cutBothWays = (theatre: StoryCluster, from: string[], to: string[]): void => {
-  theatre.setCut(from, to, true);
-  theatre.setCut(to, from, true);
+const cutBothWays = (storyCluster: StoryCluster, from: string[], to: string[]): void => {
+  storyCluster.setCut(from, to, true);
+  storyCluster.setCut(to, from, true);
 };
 
-function wishesIn(text: string): ClientRequest[] {
+function requestsIn(text: string): ClientRequest[] {
   return [...text.matchAll(/"([^"]*)" as ([\w-]+)/g)].map(([, payload, id]) => ({
     id: id!,
     text: payload!,
@@ -58,62 +63,69 @@ const topics: Readonly<Record<string, readonly Topic[]>> = {
 };
 
 function tell(what: string): Act {
-  const told = topics[what];
-  if (told === undefined) throw new Error(`nothing is told of ${what}`);
-  return (theatre) => {
-    theatre.teller.topics = new Set(told);
+  const events = topics[what];
+  if (events === undefined) throw new Error(`nothing is told of ${what}`);
+  return (storyCluster) => {
+    storyCluster.recorder.topics = new Set(events);
   };
 }
 
 const commands: readonly (readonly [RegExp, Make])[] = [
-  // Machines.
+  // Processes and disks.
   [
     /^start (\d+) orderers, (orderer\d+) leads$/,
-    (_, name) => (theatre) => theatre.startLedBy(name!),
+    (_, name) => (storyCluster) => storyCluster.startLedBy(name!),
   ],
   [/^prepare (\d+) orderers$/, () => () => {}],
   [
     /^give (orderer\d+) the log ([\d ]+), and term (\d+)$/,
-    (name, terms, heardOf) => (theatre) =>
-      writeInitialLog(theatre.cluster, name!, terms!.split(' ').map(Number), Number(heardOf)),
+    (name, terms, heardOf) => (storyCluster) =>
+      writeInitialLog(storyCluster.cluster, name!, terms!.split(' ').map(Number), Number(heardOf)),
   ],
-  [/^start (.+)$/, (names) => each(names!, (theatre, name) => theatre.node(name).start())],
-  [/^kill (.+)$/, (names) => each(names!, (theatre, name) => theatre.node(name).crash())],
-  [/^stop (.+)$/, (names) => each(names!, (theatre, name) => theatre.node(name).stop())],
+  [
+    /^start (.+)$/,
+    (names) => each(names!, (storyCluster, name) => storyCluster.node(name).start()),
+  ],
+  [/^kill (.+)$/, (names) => each(names!, (storyCluster, name) => storyCluster.node(name).crash())],
+  [/^stop (.+)$/, (names) => each(names!, (storyCluster, name) => storyCluster.node(name).stop())],
   // Network.
   [
     /^cut the way from (.+) to (.+)$/,
-    (from, to) => between(from!, to!, (theatre, one, other) => theatre.setCut(one, other, true)),
+    (from, to) =>
+      between(from!, to!, (storyCluster, one, other) => storyCluster.setCut(one, other, true)),
   ],
   [/^cut (.+) from (.+)$/, (from, to) => between(from!, to!, cutBothWays)],
   [
     /^slow (.+) to (.+) by (\d+) ms$/,
     (from, to, ms) =>
-      between(from!, to!, (theatre, one, other) => theatre.slow(one, other, Number(ms))),
+      between(from!, to!, (storyCluster, one, other) => storyCluster.slow(one, other, Number(ms))),
   ],
-  [/^heal the network$/, () => (theatre) => theatre.heal()],
+  [/^heal the network$/, () => (storyCluster) => storyCluster.heal()],
   // Time.
   [
     /^let (.+), then (.+) time out first$/,
-    (first, second) => (theatre) =>
-      theatre.timeOutFirst(namesIn(theatre, first!), namesIn(theatre, second!)),
+    (first, second) => (storyCluster) =>
+      storyCluster.timeOutFirst(namesIn(storyCluster, first!), namesIn(storyCluster, second!)),
   ],
   [
     /^let (.+) time out first$/,
-    (names) => (theatre) => theatre.timeOutFirst(namesIn(theatre, names!)),
+    (names) => (storyCluster) => storyCluster.timeOutFirst(namesIn(storyCluster, names!)),
   ],
-  [/^run for (\d+) ms$/, (ms) => (theatre) => theatre.run(Number(ms))],
-  [/^run until (.+)$/, (what) => (theatre) => theatre.until(what!, conditionOf(theatre, what!))],
-  // What is seen.
+  [/^run for (\d+) ms$/, (ms) => (storyCluster) => storyCluster.run(Number(ms))],
+  [
+    /^run until (.+)$/,
+    (what) => (storyCluster) => storyCluster.until(what!, conditionOf(storyCluster, what!)),
+  ],
+  // Output.
   [/^tell (.+)$/, (what) => tell(what!)],
-  // People.
+  // Clients and administrators.
   [
     /^submit ((?:"[^"]*" as [\w-]+(?:, )?)+)$/,
-    (what) => (theatre) => theatre.submit(wishesIn(what!), theatre.leader),
+    (what) => (storyCluster) => storyCluster.submit(requestsIn(what!), storyCluster.leader),
   ],
   [
     /^make (.+) the voters$/,
-    (names) => (theatre) => theatre.changeVoters(namesIn(theatre, names!)),
+    (names) => (storyCluster) => storyCluster.changeVoters(namesIn(storyCluster, names!)),
   ],
 ];
 
@@ -121,34 +133,37 @@ type Condition = () => boolean;
 
 const conditions: readonly (readonly [
   RegExp,
-  (theatre: StoryCluster, ...groups: string[]) => Condition,
+  (storyCluster: StoryCluster, ...groups: string[]) => Condition,
 ])[] = [
-  [/^(orderer\d+) leads$/, (theatre, name) => () => theatre.channel(name!).isLeader],
+  [/^(orderer\d+) leads$/, (storyCluster, name) => () => storyCluster.channel(name!).isLeader],
   [
     /^(orderer\d+) has voted for (orderer\d+)$/,
-    (theatre, name, to) => {
-      const id = theatre.channel(name!).membership.nodeNamed(to!);
-      return () => theatre.channel(name!).status.vote === id;
+    (storyCluster, name, to) => {
+      const id = storyCluster.channel(name!).membership.nodeNamed(to!);
+      return () => storyCluster.channel(name!).status.vote === id;
     },
   ],
   [
     /^(orderer\d+) has index (\d+) on disk$/,
-    (theatre, name, index) => () => theatre.hasOnDisk(name!, Number(index)),
+    (storyCluster, name, index) => () => storyCluster.hasOnDisk(name!, Number(index)),
   ],
-  [/^all logs agree$/, (theatre) => () => theatre.isAgreed],
-  [/^the client is told of ([\w-]+)$/, (theatre, id) => () => theatre.isAnswered(id!)],
-  [/^the change is made$/, (theatre) => () => theatre.isChangeMade && theatre.isAgreed],
+  [/^all logs agree$/, (storyCluster) => () => storyCluster.isAgreed],
+  [/^the client is told of ([\w-]+)$/, (storyCluster, id) => () => storyCluster.isAnswered(id!)],
+  [
+    /^the change is made$/,
+    (storyCluster) => () => storyCluster.isChangeMade && storyCluster.isAgreed,
+  ],
 ];
 
-function conditionOf(theatre: StoryCluster, what: string): Condition {
+function conditionOf(storyCluster: StoryCluster, what: string): Condition {
   for (const [pattern, make] of conditions) {
     const found = pattern.exec(what);
-    if (found !== null) return make(theatre, ...found.slice(1));
+    if (found !== null) return make(storyCluster, ...found.slice(1));
   }
   throw new Error(`nothing is known of "${what}"`);
 }
 
-/** How many orderers a story's first command asks for. */
+/** Returns the number of orderers that a story's first command requests. */
 export function orderersIn(command: string): number {
   const count = /^(?:start|prepare) (\d+) orderers/.exec(command)?.[1];
   if (count === undefined)
@@ -161,15 +176,15 @@ const tables: Readonly<Record<string, (cluster: Cluster) => string[]>> = {
   'show terms': tableOfTerms,
 };
 
-/** What it shows, beside what the teller hears on the way. */
-export function runCommand(theatre: StoryCluster, command: string): readonly string[] {
+/** Runs a command, and returns any output that it produces in addition to the recorded events. */
+export function runCommand(storyCluster: StoryCluster, command: string): readonly string[] {
   const table = tables[command];
-  if (table !== undefined) return table(theatre.cluster);
+  if (table !== undefined) return table(storyCluster.cluster);
   for (const [pattern, make] of commands) {
     const found = pattern.exec(command);
     if (found === null) continue;
-    make(...found.slice(1))(theatre);
+    make(...found.slice(1))(storyCluster);
     return [];
   }
-  throw new Error(`nobody knows how to "${command}"`);
+  throw new Error(`unknown command "${command}"`);
 }

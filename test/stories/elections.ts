@@ -1,15 +1,15 @@
 /**
- * Lines of an orderer's log about elections and members, cut to a column's width.
+ * Shortens the orderer's log lines about elections and members to fit in a column.
  *
- * The words stay etcd's (`packages/raft/src/trace.ts`). The node's own id goes, for the column says it; requests to several
- * become one line; of the votes counted in one moment the last tally stays; a refusal gets its reason from the two logs
- * and the vote that stand in the line. `2/4` is term/index, as etcd writes the end of a log.
+ * It keeps etcd's wording (see `packages/raft/src/trace.ts`) but drops the node's own id. Requests
+ * to several members are merged, only the last simultaneous vote tally is kept, and a rejected vote
+ * is given a reason. `2/4` means term 2, index 4.
  */
 export interface Shortened {
   readonly text: string;
-  /** The same key in the same moment at the same node: one cell. */
+  /** Simultaneous lines on one node that have the same key are merged into one cell. */
   readonly key?: string;
-  /** What is listed in that cell; null: the newest replaces the older. */
+  /** The item to list in the merged cell. If null, the new line replaces the old one. */
   readonly item?: string | null;
 }
 
@@ -38,7 +38,7 @@ const forms: readonly (readonly [RegExp, Shorten])[] = [
   ],
 ];
 
-/** That a candidate has its own vote goes without saying. */
+/** Omits the tally that contains only the candidate's own vote. */
 function tallied(granted = '', name = '', rejected = ''): Shortened | null {
   const text = `${name}: ${granted} granted, ${rejected} rejected`;
   return granted === '1' && rejected === '0' ? null : { text, key: name };
@@ -72,7 +72,7 @@ function rejected(
   return { text: `rejected ${name} from ${from}: ${reason}` };
 }
 
-/** Null for a line that tells nothing of an election. */
+/** Returns null for a line that is unrelated to elections. */
 export function shorten(line: string): Shortened | null {
   for (const [pattern, make] of forms) {
     const found = pattern.exec(line);

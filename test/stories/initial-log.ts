@@ -1,9 +1,9 @@
 /**
- * Disks that hold a log before their orderer starts for the first time: written through the real store.
+ * Writes a log to an orderer's disk before its first start, using the real store.
  *
- * A term begins with a no-op, and every other entry is a block of one transaction, built and signed as a leader of the term
- * would have. Two logs with the same terms up to an index hold the same bytes up to there: the log matching property holds
- * of what is given, too.
+ * Each term starts with a no-op. Every other entry is a block with one transaction, signed as that
+ * term's leader would sign it. Logs with the same terms up to an index have the same bytes up to
+ * that index, so they satisfy the log matching property.
  */
 import {
   buildBlock,
@@ -19,7 +19,7 @@ import { signerOf } from '../simulation/world/crypto.ts';
 import { firstDirectoryOf } from '../simulation/world/node.ts';
 import { EPOCH_MS } from '../simulation/world/node-clock.ts';
 
-/** `terms` begins with that of block 0, at index 1; `heardOf`: the newest term this orderer knows. */
+/** `terms` starts with the term of block 0, at index 1. `heardOf` is the orderer's current term. */
 export function writeInitialLog(
   cluster: Cluster,
   name: string,
@@ -58,7 +58,7 @@ function writeLog(
   store.commit([update], done);
 }
 
-/** Those behind block 0. */
+/** Builds the entries after block 0. */
 function entriesOf({ crypto, genesis }: Cluster, terms: readonly number[]): EntryToWrite[] {
   let newest = genesis[0]!;
   const channelId = newest.hash;

@@ -1,6 +1,4 @@
-/**
- * The logs on the disks, as tables: what each entry holds, or its term alone, as the paper draws it.
- */
+/** Formats the stored logs as tables of entries, or of terms as in the Raft paper's figures. */
 import {
   type ChannelConfig,
   configOf,
@@ -27,7 +25,7 @@ export function textOfEntry(kind: EntryKind, bytes: Uint8Array | null): string {
   return at.map((each) => utf8Decode(transactionAt(block.body, each).payload)).join('; ');
 }
 
-/** As Raft's log lines write a configuration. One that wants other voters than it has only asks for them. */
+/** Formats a configuration as Raft's log lines do, including any requested change of voters. */
 function textOfConfig(config: ChannelConfig): string {
   const { voters, outgoing } = raftConfOf(config);
   const wanted = config.members
@@ -54,7 +52,7 @@ function storedLogs(cluster: Cluster): StoredLog[] {
   );
 }
 
-/** `shown` makes the cell of an entry. */
+/** `shown` formats the cell for an entry. */
 function tableOfLogs(cluster: Cluster, shown: (entry: WrittenEntry) => string): string[] {
   const logs = storedLogs(cluster);
   const longest = Math.max(...logs.map(({ last }) => last));

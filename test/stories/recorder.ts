@@ -1,7 +1,8 @@
 /**
- * Listens to the cluster and keeps what the reader of a story wants to know, a few words each.
+ * Records short descriptions of the events that a story shows.
  *
- * Elections are told from the log lines of the orderers; entries from messages and disks; clients' answers across the page.
+ * Elections come from the orderers' log lines, and entries come from messages and disk writes.
+ * Replies to clients span all columns.
  */
 import type {
   ChannelRecordWrite,
@@ -28,7 +29,7 @@ type AppendResponse = Extract<SentMessage['message'], { type: 'appendResponse' }
 export class Recorder implements Partial<Observer> {
   topics: ReadonlySet<Topic> = new Set();
   readonly #world: World;
-  /** What each has answered last: twice the same is told once. */
+  /** Each node's latest response, used to omit repeats. */
   readonly #answers = new Map<string, string>();
   readonly #fresh = new Set<string>();
   #cells: Cell[] = [];
@@ -37,14 +38,14 @@ export class Recorder implements Partial<Observer> {
     this.#world = world;
   }
 
-  /** What was told since the last call. */
+  /** Returns the events recorded since the previous call. */
   take(): readonly RecordedEvent[] {
-    const told = this.#cells;
+    const events = this.#cells;
     this.#cells = [];
-    return told;
+    return events;
   }
 
-  #say(
+  #record(
     topic: Topic,
     node: string,
     text: string,
@@ -67,30 +68,30 @@ export class Recorder implements Partial<Observer> {
   life(node: string, event: LifeEvent): void {
     const { kind } = event;
     if (kind === 'fatal' || kind === 'channelFailed') {
-      this.#say('elections', node, `${event.code}: ${event.message}`);
+      this.#record('elections', node, `${event.code}: ${event.message}`);
     } else if (kind === 'started') this.#fresh.add(node);
   }
 
   logged(node: string, _channel: string, _term: number, line: string): void {
     const { text, key = null, item = null } = shorten(line) ?? {};
     if (text === undefined) return;
-    // Every orderer begins as a follower, and every leader knows who leads.
+    // Omit the obvious: orderers start as followers, and a leader knows that it leads.
     if (this.#fresh.delete(node) && text.startsWith('became follower')) return;
     if (text === `leader is ${memberNumber(node)}`) return;
     const isOfLogs = text.startsWith('truncated') && this.topics.has('entries');
-    this.#say(isOfLogs ? 'entries' : 'elections', node, text, key, item);
+    this.#record(isOfLogs ? 'entries' : 'elections', node, text, key, item);
   }
 
   messageSent({ from, message }: SentMessage): void {
-    if (message.type === 'append') this.#tellAppend(from, message);
+    if (message.type === 'append') this.#recordAppend(from, message);
     if (message.type === 'appendResponse') this.#tellAnswer(from, message);
   }
 
-  #tellAppend(node: string, { prevIndex, prevTerm, entries, commit, to }: Append): void {
+  #recordAppend(node: string, { prevIndex, prevTerm, entries, commit, to }: Append): void {
     const range = rangeOf(entries);
     const what = range === '' ? `commit ${commit}` : `${range} after ${prevTerm}/${prevIndex}`;
     const key = `sent MsgApp, ${what}, to`;
-    this.#say('entries', node, key, key, String(to));
+    this.#record('entries', node, key, key, String(to));
   }
 
   #tellAnswer(node: string, message: AppendResponse): void {
@@ -100,7 +101,7 @@ export class Recorder implements Partial<Observer> {
       : `sent MsgAppResp: index ${index}`;
     if (this.#answers.get(node) === text) return;
     this.#answers.set(node, text);
-    this.#say('entries', node, text);
+    this.#record('entries', node, text);
   }
 
   diskDurable(
@@ -109,7 +110,7 @@ export class Recorder implements Partial<Observer> {
   ): void {
     for (const { index, term, kind, block } of channels.flatMap(({ entries }) => entries)) {
       const content = textOfEntry(kind, block);
-      this.#say('entries', node, `on disk: ${term}/${index} ${content}`);
+      this.#record('entries', node, `on disk: ${term}/${index} ${content}`);
     }
   }
 
@@ -121,9 +122,10 @@ export class Recorder implements Partial<Observer> {
   ): void {
     if (before === null) return;
     if (now.role === 'leader') {
-      if (now.commit > before.commit) this.#say('entries', node, `committed up to ${now.commit}`);
+      if (now.commit > before.commit)
+        this.#record('entries', node, `committed up to ${now.commit}`);
     } else if (now.applied > before.applied) {
-      this.#say('entries', node, `applied up to ${now.applied}`);
+      this.#record('entries', node, `applied up to ${now.applied}`);
     }
   }
 }

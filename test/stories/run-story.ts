@@ -1,19 +1,17 @@
-/**
- * Plays a story and writes down what came of each command.
- */
+/** Runs a story and records the output of each command. */
 import { diagramOf } from './columns.ts';
 import { orderersIn, runCommand } from './commands.ts';
 import { type Part, partsOf, storyOf } from './script.ts';
 import { StoryCluster } from './story-cluster.ts';
 
-/** The same story with what its commands show now. */
+/** Returns the story with the output of each command updated. */
 export function runStory(story: string): string {
-  let theatre: StoryCluster | null = null;
+  let storyCluster: StoryCluster | null = null;
   const played = partsOf(story).map((part): Part => {
     if (part.kind === 'prose') return part;
     try {
-      theatre ??= new StoryCluster(orderersIn(part.text));
-      return { ...part, shown: shownBy(theatre, part.text) };
+      storyCluster ??= new StoryCluster(orderersIn(part.text));
+      return { ...part, shown: shownBy(storyCluster, part.text) };
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       throw new Error(`> ${part.text}\n${reason}`, { cause: error });
@@ -22,7 +20,7 @@ export function runStory(story: string): string {
   return storyOf(played);
 }
 
-function shownBy(theatre: StoryCluster, command: string): string[] {
-  const shown = runCommand(theatre, command);
-  return [...diagramOf(theatre.teller.take(), theatre.names), ...shown];
+function shownBy(storyCluster: StoryCluster, command: string): string[] {
+  const shown = runCommand(storyCluster, command);
+  return [...diagramOf(storyCluster.recorder.take(), storyCluster.names), ...shown];
 }

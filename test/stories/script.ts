@@ -1,11 +1,11 @@
 /**
- * A story's file: prose, commands, and below each command what came of it.
+ * Parses a story file, which contains prose, commands and their output.
  *
- *   # prose, for the reader alone
+ *   # prose, which is only for the reader
  *   > a command
- *     what it showed, indented: written by the runner, compared by the test
+ *     its output, indented: written by the runner, and compared by the test
  *
- * Invariant: everything but the indented lines is the author's and comes out as it went in.
+ * Only the indented lines are generated. All other lines are preserved exactly.
  */
 export type Part =
   | { readonly kind: 'prose'; readonly line: string }
@@ -31,7 +31,7 @@ export const linesOf = (part: Part): readonly string[] =>
 
 export const storyOf = (parts: readonly Part[]): string => `${parts.flatMap(linesOf).join('\n')}\n`;
 
-/** The `count`th such command with what it showed. */
+/** Returns the `count`th occurrence of a command, with its output. */
 export function pieceOf(story: string, command: string, count = 1): string {
   const found = partsOf(story).filter((part) => part.kind === 'command' && part.text === command);
   const part = found[count - 1];

@@ -8,7 +8,7 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 const stories = readdirSync(folder).filter((name) => name.endsWith('.txt'));
 
 describe('the story', () => {
-  test.each(stories)('%s happens as it is written', (name) => {
+  test.each(stories)('%s matches its transcript', (name) => {
     const written = readFileSync(`${folder}/${name}`, 'utf8');
     const played = runStory(written);
     if (process.env.CAIRN_UPDATE === '1') writeFileSync(`${folder}/${name}`, played);
@@ -16,31 +16,29 @@ describe('the story', () => {
   });
 });
 
-describe('a story that cannot be played', () => {
-  test('says which command nobody knows', () => {
-    expect(() => runStory('> prepare 3 orderers\n> fly\n')).toThrow(
-      '> fly\nnobody knows how to "fly"',
-    );
+describe('an invalid story', () => {
+  test('reports an unknown command', () => {
+    expect(() => runStory('> prepare 3 orderers\n> fly\n')).toThrow('> fly\nunknown command "fly"');
   });
 
-  test('says what did not come', () => {
+  test('reports a condition that timed out', () => {
     const story =
       '> prepare 3 orderers\n> start orderer1\n> run for 50 ms\n> run until orderer1 leads\n';
     expect(() => runStory(story)).toThrow('not within 15000 ms: orderer1 leads');
   });
 
-  test('says how it must begin', () => {
+  test('reports a missing first command', () => {
     expect(() => runStory('> kill orderer1\n')).toThrow('a story begins with');
   });
 });
 
-test('a story keeps its prose and its commands, whatever its transcript said', () => {
+test('running a story preserves its prose and commands, and replaces its output', () => {
   const story =
     '# Two lines\n# of prose\n\n> prepare 3 orderers\n  nonsense\n\n> heal the network\n';
   expect(runStory(story)).toBe(story.replace('  nonsense\n', ''));
 });
 
-test('a refusal gets its reason from the logs and the vote in the line', () => {
+test('the reason for a rejected vote is derived from the logs and the vote in the log line', () => {
   const asked = (own: string, of: string) =>
     shorten(`2 [${own}] rejected MsgVote from 3 [${of}] at term 4`)?.text;
   expect(asked('logterm: 2, index: 5, vote: 0', 'logterm: 2, index: 4')).toBe(

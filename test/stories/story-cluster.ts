@@ -1,8 +1,9 @@
 /**
- * Where a story is played: real orderers in the simulated cluster, judged by the oracle, with chance taken out.
+ * The cluster for stories: real orderers in the simulator, checked by the oracle, without
+ * randomness.
  *
- * Every message takes one millisecond, a write none; who times out first is said by the story. So a transcript depends on
- * what orderers do and on nothing that is drawn.
+ * Each message takes one millisecond, writes are instant, and the story decides which node times
+ * out first. A transcript therefore depends only on the orderers' behavior.
  */
 
 import {
@@ -25,9 +26,9 @@ import { Recorder } from './recorder.ts';
 
 export const CHANNEL = 'mychannel';
 const SEED = 1;
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 const ANSWER_MS = 10_000;
-/** Of an election time-out between 10 and 19 ticks: who is to be first leaves every lease time to end. */
+/** Added to the minimum election timeout of 10 ticks. Even the earliest lets all leases expire. */
 const EARLY_TICKS = 2;
 const SECOND_TICKS = 5;
 const LATE_TICKS = 9;
@@ -47,28 +48,28 @@ interface Reply {
 
 export class StoryCluster {
   readonly cluster: Cluster;
-  readonly teller: Recorder;
+  readonly recorder: Recorder;
   readonly #client: MemoryBus;
   readonly #open = new Set<string>();
   readonly #slower = new Map<string, number>();
   #changedAfter = 0;
   readonly #durable = new Map<string, number>();
-  #broken: string | null = null;
+  #violation: string | null = null;
 
   constructor(orderers: number) {
     const observer = observerOf([]);
     this.cluster = new Cluster({ seed: SEED, orderers }, observer);
-    this.teller = new Recorder(this.cluster.world);
+    this.recorder = new Recorder(this.cluster.world);
     const fail = (invariant: string, sentence: string): void => {
-      this.#broken ??= `${invariant}: ${sentence}`;
+      this.#violation ??= `${invariant}: ${sentence}`;
       this.cluster.world.stop();
     };
     const oracles = allOracles(this.cluster, { fail });
-    Object.assign(observer, observerOf([this.teller, this.#memory(), ...oracles]));
+    Object.assign(observer, observerOf([this.recorder, this.#memory(), ...oracles]));
     this.#client = this.cluster.connectClient('client');
     this.#makeSlow();
-    // The paper's elections begin with a timeout.
-    this.cluster.mail.tellsWhoIsGone = false;
+    // The elections in the Raft paper start with a timeout.
+    this.cluster.memberNetwork.reportsExitedNodes = false;
     for (const { disk } of this.cluster.nodes) disk.behaviour.meanMs = 0;
     this.timeOutFirst([]);
   }
@@ -105,23 +106,21 @@ export class StoryCluster {
     return name;
   }
 
-  // Time.
-
   run(durationMs: number): void {
     this.cluster.world.runFor(durationMs);
-    this.#judge();
+    this.#throwIfViolated();
   }
 
   until(what: string, condition: () => boolean): void {
-    const came = this.cluster.world.runUntil(condition, PATIENCE_MS);
-    // What belongs to the same moment is told with it.
+    const came = this.cluster.world.runUntil(condition, TIMEOUT_MS);
+    // Include the remaining events of the same instant.
     this.cluster.world.runFor(0);
-    this.#judge();
-    if (!came) throw new Error(`not within ${PATIENCE_MS} ms: ${what}`);
+    this.#throwIfViolated();
+    if (!came) throw new Error(`not within ${TIMEOUT_MS} ms: ${what}`);
   }
 
-  #judge(): void {
-    if (this.#broken !== null) throw new Error(this.#broken);
+  #throwIfViolated(): void {
+    if (this.#violation !== null) throw new Error(this.#violation);
   }
 
   timeOutFirst(names: readonly string[], second: readonly string[] = []): void {
@@ -131,8 +130,6 @@ export class StoryCluster {
       node.electionDelayTicks = names.includes(node.name) ? EARLY_TICKS : late;
     }
   }
-
-  // Network.
 
   setCut(from: readonly string[], to: readonly string[], isCut: boolean): void {
     for (const one of from) {
@@ -161,9 +158,7 @@ export class StoryCluster {
     this.#slower.clear();
   }
 
-  // Everybody.
-
-  /** What the log of every running orderer ends with is committed, and they all know it. */
+  /** Whether every running orderer has committed its entire log. */
   get isAgreed(): boolean {
     const views = this.cluster.alive.map((node) => node.view(CHANNEL));
     const [first] = views;
@@ -177,8 +172,8 @@ export class StoryCluster {
   }
 
   /**
-   * Starts all of them so that `leader` wins the first election, in term 2. The first act of an orderer is to ask for
-   * pre-votes; that comes to nothing before the network is there.
+   * Starts all orderers so that `leader` wins the first election, in term 2. The network starts
+   * partitioned, so that the pre-votes which orderers send at startup have no effect.
    */
   startLedBy(leader: string): void {
     this.setCut(this.names, this.names, true);
@@ -191,9 +186,7 @@ export class StoryCluster {
     this.timeOutFirst([]);
   }
 
-  // Members.
-
-  /** These vote, the others learn. */
+  /** Makes these members voters, and all other members learners. */
   changeVoters(voters: readonly string[]): void {
     const channel = this.channel(this.leader);
     const { config } = channel;
@@ -206,7 +199,7 @@ export class StoryCluster {
     throw new Error('the leader does not take the configuration');
   }
 
-  /** The last change is in force everywhere, and the nodes have followed it. */
+  /** Whether every running orderer has applied and completed the last membership change. */
   get isChangeMade(): boolean {
     return this.cluster.alive.every(({ name }) => {
       const { number, config } = this.channel(name).configAt;
@@ -214,18 +207,16 @@ export class StoryCluster {
     });
   }
 
-  // Clients.
-
-  submit(wishes: readonly ClientRequest[], to: string): void {
-    const [first] = wishes;
-    const isAlone = wishes.length === 1;
+  submit(requests: readonly ClientRequest[], to: string): void {
+    const [first] = requests;
+    const isAlone = requests.length === 1;
     const subject = isAlone ? subjects.submitTo(CHANNEL, to) : subjects.batchTo(CHANNEL, to);
-    const payload = isAlone ? utf8(first!.text) : frameOf(wishes);
+    const payload = isAlone ? utf8(first!.text) : frameOf(requests);
     const headers = { 'Cairn-Timeout-Ms': String(ANSWER_MS), 'Nats-Msg-Id': first!.id };
-    for (const { id } of wishes) this.#open.add(id);
+    for (const { id } of requests) this.#open.add(id);
     this.#client.request(subject, payload, { timeoutMs: ANSWER_MS, headers }, (outcome) => {
-      for (const [at, reply] of repliesTo(outcome, wishes.length).entries()) {
-        this.#answered(wishes[at]!.id, reply);
+      for (const [at, reply] of repliesTo(outcome, requests.length).entries()) {
+        this.#answered(requests[at]!.id, reply);
       }
     });
   }
@@ -234,7 +225,7 @@ export class StoryCluster {
     const before = duplicate === true ? ' (it was ordered before)' : '';
     const place = `transaction ${index} of block ${block}${before}`;
     this.#open.delete(id);
-    this.teller.across(`client: ${id} is ${status === 200 ? place : `refused: ${error?.code}`}`);
+    this.recorder.across(`client: ${id} is ${status === 200 ? place : `refused: ${error?.code}`}`);
   }
 
   isAnswered(id: string): boolean {
@@ -242,11 +233,11 @@ export class StoryCluster {
   }
 }
 
-function frameOf(wishes: readonly ClientRequest[]): Uint8Array {
+function frameOf(requests: readonly ClientRequest[]): Uint8Array {
   const head = Buffer.alloc(5);
   head[0] = 1;
-  head.writeUInt32BE(wishes.length, 1);
-  const body = wishes.map(({ id, text }) =>
+  head.writeUInt32BE(requests.length, 1);
+  const body = requests.map(({ id, text }) =>
     encodeBodyTransaction({ id: parseTxId(id), payload: utf8(text) }),
   );
   return Buffer.concat([head, ...body]);

@@ -1,9 +1,9 @@
 /**
- * A real cluster for tests: what `cairn init` makes in a temporary directory, a nats-server with that configuration, and
- * every orderer a process of its own, the built command as users run it.
+ * A real cluster for tests: a temporary directory created by `cairn init`, a nats-server, and one
+ * process of the built CLI for each orderer.
  *
- * Nothing of it outlives the test process, however that ends. The cluster is driven from outside only: signals, NATS with
- * the client's key, HTTP, files.
+ * Nothing outlives the test process, however it exits. Tests control the cluster only through
+ * external interfaces: signals, NATS, HTTP and files.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,24 +19,24 @@ import { findFreePorts } from './ports.ts';
 import { until } from './until.ts';
 
 export interface ClusterOptions {
-  /** 5 unless told. */
+  /** Defaults to 5. */
   readonly orderers?: number;
-  /** YAML by channel; `mychannel` with all orderers unless told. */
+  /** The YAML definition of each channel. Defaults to `mychannel` with all orderers. */
   readonly channels?: Readonly<Record<string, string>>;
-  /** Applications' users beside `client`. */
+  /** Application users in addition to `client`. */
   readonly users?: readonly string[];
-  /** Round trip between two orderers; clients stay near the broker. 0 unless told. */
+  /** The round-trip time between orderers. It does not affect clients. Defaults to 0. */
   readonly apartMs?: number;
-  /** `bin/cairn.js` of another release, which makes the cluster and runs its orderers until `upgrade`. */
+  /** Another release's `bin/cairn.js`, which creates the cluster and runs it until `upgrade`. */
   readonly program?: string;
 }
 
 export interface OrdererPlace {
   readonly name: string;
-  /** URLs of its two listeners. */
+  /** The URLs of its two listeners. */
   readonly http: string;
   readonly operations: string;
-  /** Paths. */
+  /** The paths of its data directory, configuration and log. */
   readonly data: string;
   readonly config: string;
   readonly log: string;
@@ -52,18 +52,18 @@ export interface LogLine {
 
 const readyTimeoutMs = 60_000;
 
-/** This checkout's command needs no process of its own to make a cluster. */
+/** The current CLI runs in this process, which is faster. Other releases need their own. */
 const commandOf = (program: string) => (words: readonly string[]) =>
   program === cairnProgram ? cairnHere(words) : cairn(words, { program });
 
-/** Makes everything and starts it; returns when every channel has a leader. */
+/** Creates and starts a cluster. Resolves when every channel has a leader. */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const cluster = await makeCluster(options);
   try {
     await cluster.startNats();
     if (options.apartMs) await cluster.separate(options.apartMs);
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
-    // The listeners answer before an orderer has connected to NATS, but its metrics do not.
+    // The listeners respond before an orderer has connected to NATS, but `/metrics` does not.
     for (const name of cluster.names) {
       const url = `${cluster.place(name).operations}/metrics`;
       await until(`${name} has started`, async () => (await fetch(url)).ok, readyTimeoutMs);
@@ -77,7 +77,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
   }
 }
 
-/** Only the directory: keys and configuration. Its channels are founded by `found`, when its orderers run. */
+/** Creates only the keys and configuration. Start the orderers, then call `found`. */
 export async function makeCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const {
     orderers = 5,
@@ -116,21 +116,21 @@ interface ClusterFile {
 }
 
 export class TestCluster {
-  /** What `--dir` names. */
+  /** The value for `--dir`. */
   readonly directory: string;
   readonly natsUrl: string;
   readonly channels: readonly string[];
   readonly names: readonly string[];
-  /** The directory with the definitions of its channels. */
+  /** The directory that holds the channel definitions. */
   readonly definitions: string;
   readonly #guarded: GuardedDirectory;
   readonly #places: ReadonlyMap<string, OrdererPlace>;
   readonly #processes = new Map<string, GuardedProcess>();
   readonly #closers: (() => Promise<unknown>)[] = [];
-  /** What runs each orderer that was not upgraded yet. */
+  /** The CLI that runs each orderer. */
   readonly #programs: Map<string, string>;
   #nats: TestNatsServer | null = null;
-  /** Between the broker and the orderers. */
+  /** The proxy between the broker and the orderers. */
   #distance: LatencyProxy | null = null;
 
   /** Use `startCluster` or `makeCluster`. */
@@ -157,9 +157,7 @@ export class TestCluster {
     );
   }
 
-  // Processes.
-
-  /** `settings`: lines of nats-server's configuration besides those that `init` wrote. */
+  /** `settings` is appended to the nats-server configuration that `init` wrote. */
   async startNats(settings = ''): Promise<TestNatsServer> {
     const file = join(this.directory, 'nats', 'nats-server.conf');
     const configuration = `${readFileSync(file, 'utf8')}\n${settings}`;
@@ -168,19 +166,19 @@ export class TestCluster {
     return this.#nats;
   }
 
-  /** Orderers that are started from now on are so far from one another, there and back. */
+  /** Adds this round-trip time between all orderers that start from now on. */
   async separate(apartMs: number): Promise<void> {
-    // A message and its answer cross the distance to the broker four times.
+    // A round trip between orderers passes through the proxy four times.
     this.#distance = await startLatencyProxy(this.natsUrl, apartMs / 4);
   }
 
-  /** SIGKILL. */
+  /** Kills the NATS server with SIGKILL. */
   async stopNats(): Promise<void> {
     await this.#nats?.stop();
     this.#nats = null;
   }
 
-  /** `cairn channel create` for every channel, once all orderers answer. */
+  /** Runs `cairn channel create` for every channel. All orderers must be running. */
   async found(): Promise<void> {
     const words = ['channel', 'create', '-f', this.definitions, '--dir', this.directory];
     const [program] = this.#programs.values();
@@ -204,12 +202,12 @@ export class TestCluster {
     return this.#processes.get(name)?.isRunning() ?? false;
   }
 
-  /** From its next start on, this checkout's program runs the orderer. */
+  /** Runs the orderer with the current code from its next start. */
   upgrade(name: string): void {
     this.#programs.set(name, cairnProgram);
   }
 
-  /** Starts it without waiting until it is ready. */
+  /** Starts an orderer without waiting for it. */
   async launch(name: string, environment: NodeJS.ProcessEnv = {}): Promise<GuardedProcess> {
     const { config, log } = this.place(name);
     const launched = await startGuarded({
@@ -226,7 +224,7 @@ export class TestCluster {
     return launched;
   }
 
-  /** Returns when its listeners answer; it may not know a leader yet. */
+  /** Starts an orderer and waits for its listeners. It may not know the leader yet. */
   async start(name: string, environment: NodeJS.ProcessEnv = {}): Promise<void> {
     const launched = await this.launch(name, environment);
     await until(
@@ -239,13 +237,13 @@ export class TestCluster {
     );
   }
 
-  /** SIGTERM; the exit code when it has ended. */
+  /** Sends SIGTERM, and resolves to the exit code. */
   async stop(name: string): Promise<number> {
     this.process(name).signal('SIGTERM');
     return this.process(name).ended;
   }
 
-  /** SIGKILL; returns when it has ended. */
+  /** Sends SIGKILL, and resolves when the process has exited. */
   async kill(name: string): Promise<void> {
     this.process(name).signal('SIGKILL');
     await this.process(name).ended;
@@ -259,9 +257,7 @@ export class TestCluster {
     this.process(name).signal('SIGCONT');
   }
 
-  // Looking.
-
-  /** What `/readyz` says, whatever its status; null if nobody answers. */
+  /** Returns the body of `/readyz` regardless of its status, or null if there is no response. */
   async readiness(name: string): Promise<{ readonly ready: boolean } | null> {
     try {
       const response = await fetch(`${this.place(name).operations}/readyz`);
@@ -271,7 +267,7 @@ export class TestCluster {
     }
   }
 
-  /** Null if nobody answers. */
+  /** Returns null if there is no response. */
   async metrics(name: string): Promise<Samples | null> {
     try {
       const signal = AbortSignal.timeout(2_000);
@@ -282,7 +278,7 @@ export class TestCluster {
     }
   }
 
-  /** Of every orderer that answers. */
+  /** Returns the metrics of every orderer that responds. */
   async #metricsOfAll(): Promise<ReadonlyMap<string, Samples>> {
     const answers = await Promise.all(
       this.names.map(async (name) => [name, await this.metrics(name)] as const),
@@ -292,13 +288,13 @@ export class TestCluster {
     );
   }
 
-  /** One metric of every orderer that answers, by orderer. */
+  /** Returns one metric from every orderer that responds, keyed by name. */
   async metricOfAll(sample: string): Promise<ReadonlyMap<string, number | undefined>> {
     const all = await this.#metricsOfAll();
     return new Map([...all].map(([name, samples]) => [name, samples.get(sample)]));
   }
 
-  /** The log lines of all its processes so far, in order; what is no JSON is left out. */
+  /** Returns the JSON log lines of all the orderer's processes so far, in order. */
   log(name: string): LogLine[] {
     const { log } = this.place(name);
     const text = existsSync(log) ? readFileSync(log, 'utf8') : '';
@@ -316,7 +312,7 @@ export class TestCluster {
     return existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(-20).join('\n') : '';
   }
 
-  /** The one orderer whose own metrics say that it leads, and that no other contradicts in a newer term. */
+  /** Returns the orderer whose metrics show that it leads the highest term, or null. */
   async leader(channel = 'mychannel'): Promise<string | null> {
     const seen = [...(await this.#metricsOfAll())].map(([name, samples]) => ({
       name,
@@ -334,7 +330,7 @@ export class TestCluster {
     });
   }
 
-  /** Every running orderer has this height. */
+  /** Waits until the named orderers have reached this height. */
   async waitForHeight(height: number, names = this.names, channel = 'mychannel'): Promise<void> {
     const sample = `cairn_ledger_height{channel="${channel}"}`;
     await until(`${names} have height ${height}`, async () => {
@@ -351,13 +347,11 @@ export class TestCluster {
     return readFileSync(join(this.directory, 'keys', `${user}.nk`), 'utf8').trim();
   }
 
-  // Clients; closed with the cluster.
-
   get natsPid(): number {
     return this.#nats!.pid;
   }
 
-  /** What the NATS server has printed. */
+  /** The NATS server's output. */
   get natsLog(): string {
     return this.#nats!.log();
   }
@@ -372,7 +366,7 @@ export class TestCluster {
     return client;
   }
 
-  /** A stock NATS client with a key and the inbox of its user: the client's unless told. */
+  /** Connects a plain NATS client with a user's key and inbox prefix. */
   async bare(user = 'client'): Promise<NatsConnection> {
     const seed = new TextEncoder().encode(this.seed(user));
     const connection = await connectNats({
@@ -386,7 +380,7 @@ export class TestCluster {
     return connection;
   }
 
-  /** Ends everything and removes the directory. */
+  /** Stops all clients and processes, and removes the directory. */
   async close(): Promise<void> {
     await Promise.allSettled(this.#closers.splice(0).map((close) => close()));
     for (const each of this.#processes.values()) each.signal('SIGKILL');

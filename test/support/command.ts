@@ -1,6 +1,6 @@
 /**
- * The command in tests: as users run it, a process of its own, or in this process, which saves the second that a start
- * takes.
+ * Runs the CLI in tests, either as a separate process or in the test's process, which saves a
+ * second of startup time.
  */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ const checkout = fileURLToPath(
   new URL(import.meta.url.includes('/dist/') ? '../../..' : '../..', import.meta.url),
 );
 
-/** The command as users run it, built. */
+/** The built CLI. */
 export const cairnProgram = join(checkout, 'packages', 'cli', 'bin', 'cairn.js');
 
 export interface CommandResult {
@@ -24,7 +24,7 @@ export interface CommandResult {
 const isSetting = (name: string): boolean =>
   /^(CAIRN|NATS)_/.test(name) && name !== 'NATS_SERVER_BIN';
 
-/** Settings of the person who runs the tests do not reach what they start. */
+/** Keeps the developer's own settings out of the processes that tests start. */
 export function environmentWithoutSettings(): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !isSetting(name));
   return Object.fromEntries(kept);
@@ -32,16 +32,16 @@ export function environmentWithoutSettings(): NodeJS.ProcessEnv {
 
 export interface CommandOptions {
   readonly environment?: NodeJS.ProcessEnv;
-  /** Its standard input. */
+  /** The standard input. */
   readonly input?: string;
   readonly timeoutMs?: number;
-  /** Where it runs. */
+  /** The working directory. */
   readonly directory?: string;
-  /** The built one of this checkout unless told. */
+  /** Defaults to the CLI built from this checkout. */
   readonly program?: string;
 }
 
-/** Runs the command as a process and waits for its end; never throws for its exit code. */
+/** Runs the CLI as a process and waits for it to exit. A nonzero exit code does not throw. */
 export function cairn(
   words: readonly string[],
   options: CommandOptions = {},
@@ -72,7 +72,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The command in this process: the same words, the same answers. */
+/** Runs the CLI in this process, with the same arguments and result as `cairn`. */
 export async function cairnHere(
   words: readonly string[],
   options: CallOptions = {},

@@ -1,4 +1,4 @@
-/** Copies a data directory, also one whose orderer was killed: its lock is a socket, which Node.js does not copy. */
+/** Copies a data directory. It skips a killed orderer's lock socket, which Node.js cannot copy. */
 import { cpSync } from 'node:fs';
 
 export function copyData(from: string, to: string): void {

@@ -1,4 +1,4 @@
-/** A temporary directory for each test, gone after it. */
+/** Creates a temporary directory that is removed after the test. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

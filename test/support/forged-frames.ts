@@ -1,8 +1,8 @@
 /**
- * Frames as the owner of an orderer's signing key can make them, beside those of the orderer itself.
+ * Forges frames with an orderer's real signing key, alongside that orderer's own frames.
  *
- * Their codes fit. Receivers accept each number once, so a forged frame takes a number that its receiver
- * has not got: one of a frame that the orderer has sent to somebody else.
+ * Their MACs are valid. Receivers accept each sequence number once, so a forged frame reuses the
+ * number of a frame that the orderer sent to a different receiver.
  */
 import type { Crypto, KeyPair } from '@cairn/ledger';
 import { thisRelease } from '@cairn/orderer';
@@ -23,7 +23,7 @@ import { nextRelease } from './next-release.ts';
 
 const versions = [...thisRelease.frames, ...nextRelease.frames];
 
-/** The frame in a message of any release, whoever has sent it. */
+/** Parses a frame of any release, without authenticating its sender. */
 export function frameIn(payload: Uint8Array): Frame | FrameFault {
   const version = versions.find(({ number }) => number === payload[0]);
   if (version === undefined) return 'unknownVersion';
@@ -45,8 +45,8 @@ export interface Owner {
 
 const KEPT = 300;
 /**
- * Forged numbers are at most this much ahead of the orderer's own, because its own frames with the same
- * numbers are dropped. With more, the owner of a key could silence its orderer until it starts again.
+ * How far forged sequence numbers may run ahead. The orderer's own frames with those numbers are
+ * dropped, so a larger lead would silence it until it restarts.
  */
 const AHEAD_MAX = 20;
 
@@ -60,7 +60,7 @@ export class Forger {
     this.#crypto = crypto;
   }
 
-  /** An orderer has sent a frame. */
+  /** Records a frame that an orderer has sent. */
   noticed(from: string, subject: string, payload: Payload): void {
     const kind = subject.split('.').at(-3);
     if (kind !== 'raft' && kind !== 'heartbeat') return;
@@ -71,8 +71,8 @@ export class Forger {
   }
 
   /**
-   * `frame` with a code of `from` for each receiver. Without codes if `from` sends none. An orderer that
-   * has never spoken answers as if it had just started.
+   * Adds a MAC from `from` for each receiver, unless that orderer sends no MACs. An orderer that
+   * has sent nothing yet is treated as freshly started.
    */
   forge(from: Owner, to: readonly Owner[], frame: Payload): Uint8Array {
     const numbers = this.#numbersFor(from, to);
@@ -82,7 +82,7 @@ export class Forger {
     return whole(addMacs(this.#crypto, version.write(frame, []), keys, numbers));
   }
 
-  /** The numbers of the newest frame that one orderer has sent to another. */
+  /** Returns the sequence numbers of the latest frame from one orderer to another. */
   newest(from: string, to: string): FrameNumbers {
     const isTo = ({ subject }: Sent) => subject.split('.').at(-2) === to;
     return readMacs(whole(this.#sent.get(from)!.findLast(isTo)!.payload)) as AuthenticatedFrame;
@@ -119,7 +119,7 @@ export class Forger {
     return { version, start: last.start, count, ...greeting };
   }
 
-  /** What an orderer has last asked another one. */
+  /** Returns the latest handshake challenge from one orderer to another. */
   #questionOf({ name }: Owner, asked: string): number {
     const isTo = ({ subject }: Sent) => subject.endsWith(`.heartbeat.${asked}.${name}`);
     const greeting = this.#sent.get(name)?.findLast(isTo);

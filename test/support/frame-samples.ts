@@ -1,4 +1,4 @@
-/** One frame of every kind, as `envelope.ts` lists them. */
+/** One sample frame of every kind that `envelope.ts` lists. */
 
 import {
   encodeCommitNotice,
@@ -18,12 +18,12 @@ export const bytesOf = (length: number, first: number): Uint8Array =>
 
 export interface SampleOptions {
   readonly origin: FrameOrigin;
-  /** Of the messages of Raft. */
+  /** The term for Raft messages. */
   readonly term: number;
-  /** The channel of the heartbeats, and the sender's data directory in frames about several channels. */
+  /** The channel for heartbeats, and the sender's data directory for multi-channel frames. */
   readonly heartbeatOf: Uint8Array;
   readonly directory: number;
-  /** Of frames for several. */
+  /** The receivers of frames that are addressed to several members. */
   readonly members?: readonly number[];
 }
 
@@ -38,7 +38,11 @@ export function frameOfEachKind(options: SampleOptions): readonly Uint8Array[] {
     { ...address, type: 'vote', lastIndex: index, lastTerm: term, pre: true, force: false },
     { ...address, type: 'voteResponse', granted: true, pre: false },
     {
-      ...{ ...address, type: 'append', prevIndex: index, prevTerm: term, commit: 6 },
+      ...address,
+      type: 'append',
+      prevIndex: index,
+      prevTerm: term,
+      commit: 6,
       entries: [
         { index: 9, term: 9, kind: 'noop', data: new Uint8Array(0) },
         { index: 10, term: 9, kind: 'data', data },

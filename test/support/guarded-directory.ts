@@ -29,8 +29,8 @@ const guardScript = `
 `;
 
 /**
- * With `hasDetached`, processes whose command names a path in the directory end with it: those of a detached cluster have
- * no guard of their own.
+ * With `hasDetached`, it also kills the processes whose command line mentions the directory. A
+ * detached cluster needs this, because its processes have no guard of their own.
  */
 export function makeGuardedDirectory(
   prefix: string,

@@ -1,9 +1,9 @@
 /**
- * A process for tests that cannot outlive them: a small shell in a session of its own stands between and kills it when the
- * test process ends, however that happens (its standard input closes).
+ * A process that cannot outlive the test. A small shell script in its own session starts the
+ * process, and kills it when the test process exits and closes the script's standard input.
  *
- * The shell says the process id on its standard output and ends with the process's own exit code (128 + number after a
- * signal). Output goes to a file: nobody has to read it, and it is there after the end.
+ * The script prints the process id, and exits with the process's exit code, or 128 plus the signal
+ * number. Output goes to a file, so it never blocks and remains available afterward.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,20 +12,20 @@ import { closeSync, openSync } from 'node:fs';
 export interface GuardedCommand {
   readonly command: string;
   readonly parameters: readonly string[];
-  /** Standard output and error are appended here. */
+  /** Standard output and standard error are appended to this file. */
   readonly outputFile: string;
   readonly environment?: NodeJS.ProcessEnv;
 }
 
 export interface GuardedProcess {
   readonly pid: number;
-  /** The exit code, or 128 + the number of the signal that ended it. */
+  /** Resolves to the exit code, or to 128 plus the signal number. */
   readonly ended: Promise<number>;
   isRunning(): boolean;
   signal(name: NodeJS.Signals): void;
 }
 
-/** No traps: a signal sent to the process before its program runs must not be lost in them. */
+/** The script sets no traps, which could swallow a signal sent before the program starts. */
 const guardScript = `
   output="$1"; shift
   exec 3<&0

@@ -7,7 +7,7 @@ import { makeGuardedDirectory } from './guarded-directory.ts';
 import { startGuarded } from './guarded-process.ts';
 import { until } from './until.ts';
 
-/** A process that starts a guarded directory and a guarded process, says both, and waits. */
+/** A script that creates a guarded directory and a guarded process, prints both, and waits. */
 const holder = (support: string) => `
   const { spawn } = await import('node:child_process');
   const { makeGuardedDirectory } = await import('${support}/guarded-directory.js');
@@ -24,7 +24,7 @@ const holder = (support: string) => `
   setInterval(() => {}, 1000);
 `;
 
-/** False for one that has ended and is not yet reaped, too. */
+/** Also returns false for a zombie process. */
 function runs(pid: number): boolean {
   try {
     return !(readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1] ?? 'Z').startsWith('Z');
@@ -33,8 +33,8 @@ function runs(pid: number): boolean {
   }
 }
 
-describe.skipIf(process.platform !== 'linux')('What tests start', () => {
-  test('ends with the test process, also when that is killed with SIGKILL', async () => {
+describe.skipIf(process.platform !== 'linux')('A guarded process', () => {
+  test('exits with the test process, even after SIGKILL', async () => {
     const support = join(import.meta.dirname, '..', 'dist', 'support');
     const child = spawn(process.execPath, ['--input-type=module', '-e', holder(support)], {
       stdio: ['ignore', 'pipe', 'ignore'],
@@ -47,7 +47,7 @@ describe.skipIf(process.platform !== 'linux')('What tests start', () => {
     await until('the directory is gone', () => !existsSync(path));
   });
 
-  test('tells its exit code, and the signal that ended it', async () => {
+  test('reports its exit code or signal', async () => {
     const directory = makeGuardedDirectory('cairn-guard-');
     const outputFile = join(directory.path, 'output');
     const failing = await startGuarded({

@@ -1,4 +1,4 @@
-/** Heartbeat frames of any content, as an orderer sends them. */
+/** Encodes arbitrary heartbeats into frames, as an orderer does. */
 import {
   type Heartbeat,
   HeartbeatFrameWriter,
@@ -6,7 +6,7 @@ import {
   type SenderState,
 } from '@cairn/orderer/frames';
 
-/** Frames of at most `payloadBytesMax`; a single frame without heartbeats if there are none. */
+/** Returns frames of at most `payloadBytesMax`, or one empty frame if there are no heartbeats. */
 export function encodeHeartbeatFrames(
   of: Omit<SenderState, 'own' | 'known'> &
     Partial<SenderState> & { readonly directory: number; readonly asksForClock?: boolean },

@@ -1,6 +1,6 @@
 /**
- * Frames of every kind from somebody who has an orderer's NATS login, or is the broker, but lacks the
- * signing key. None may count, and each must be counted.
+ * Frames of every kind from an attacker who has an orderer's NATS login or controls the broker, but
+ * lacks the signing key. Receivers must drop and count every one of them.
  */
 import type { KeyPair } from '@cairn/ledger';
 import { thisRelease } from '@cairn/orderer';
@@ -16,15 +16,15 @@ import { type Subjects, whole } from '@cairn/transport';
 import { frameOfEachKind } from './frame-samples.ts';
 
 interface Attack {
-  /** Whose key makes the code, and for whom. */
+  /** Whose key computes the MAC, and for which receiver. */
   readonly signer?: 'thief';
   readonly receiver?: 'third';
-  /** Which frame of which process it pretends to be. */
+  /** Which sequence number the frame claims. */
   readonly number?: 'arrived' | 'of another process';
   readonly isAltered?: boolean;
 }
 
-/** Null: without a code. */
+/** A null attack sends frames without a MAC. */
 export const attacks: Readonly<Record<string, Attack | null>> = {
   'without a code': null,
   'with a code under another key': { signer: 'thief' },
@@ -37,17 +37,17 @@ export const attacks: Readonly<Record<string, Attack | null>> = {
 export interface Target {
   readonly subjects: Subjects;
   readonly channelId: Uint8Array;
-  /** The orderer whose login is used: its name, data directory and key pair. */
+  /** The name, data directory and key pair of the impersonated orderer. */
   readonly from: string;
   readonly directory: number;
   readonly signer: KeyPair;
   readonly to: string;
-  /** Signing keys of the receiver and of a third orderer. */
+  /** The public signing keys of the receiver and of a third orderer. */
   readonly toKey: Uint8Array;
   readonly thirdKey: Uint8Array;
-  /** The newest frame that the sender has really sent to the receiver. */
+  /** The sequence numbers of the latest genuine frame to the receiver. */
   readonly newest: FrameNumbers;
-  /** The present term of the channel. */
+  /** The channel's current term. */
   readonly term: number;
   below(limit: number): number;
 }
@@ -55,7 +55,7 @@ export interface Target {
 const thief = nodeCrypto.createSigner(new Uint8Array(32).fill(0x66));
 const version = thisRelease.frames.at(-1)!;
 
-/** So many frames of each kind. Each would change something if it counted. */
+/** Yields `copies` frames of each kind. Each one would have an effect if it were accepted. */
 export function* hostileFrames(
   target: Target,
   attack: Attack | null,
@@ -64,7 +64,10 @@ export function* hostileFrames(
   const { channelId, directory, subjects, from, to } = target;
   const origin = { channelId, node: 2, directory };
   const samples = frameOfEachKind({
-    ...{ origin, directory, term: target.term + 3, heartbeatOf: channelId },
+    origin,
+    directory,
+    term: target.term + 3,
+    heartbeatOf: channelId,
   });
   for (const frame of samples) {
     const { kind } = openFrame(frame) as Frame;
@@ -85,7 +88,7 @@ function withCode(frame: Uint8Array, target: Target, attack: Attack): Uint8Array
   const { start, count } = target.newest;
   const numbers = {
     start: attack.number === 'of another process' ? (start ^ 1) >>> 0 : start,
-    // Far ahead, so that it takes no number of the sender.
+    // Far ahead, so that it does not collide with the sender's own sequence numbers.
     count: attack.number === 'arrived' ? count : count + 2 ** 40,
   };
   const keys = [macKeysOf(nodeCrypto, signer, receiver).sending];

@@ -1,8 +1,8 @@
 /**
- * The rules of the bytes of a chain, written a second time, from their description alone: nothing but `node:crypto`, and no
- * package of ours is imported. If this and the software agree on a chain, a misreading would have to be made twice.
+ * A second implementation of chain verification, written only from the format specification. It
+ * uses `node:crypto` and no Cairn package, so the two are unlikely to share a mistake.
  *
- * Input: the bytes of block 0, 1, 2, ... as an orderer serves or stores them. The first rule that is broken ends it.
+ * Pass it the bytes of each block in order, starting with block 0. It stops at the first violation.
  */
 import { createHash, createPublicKey, type KeyObject, verify } from 'node:crypto';
 
@@ -56,12 +56,12 @@ export class IndependentVerifier {
   #config: Config | null = null;
   #configNumber = 0;
 
-  /** Blocks accepted so far. */
+  /** The number of blocks accepted so far. */
   get height(): number {
     return this.#header === null ? 0 : this.#header.number + 1;
   }
 
-  /** Hex; the channel's identity once block 0 is in. */
+  /** The channel id in hex, available after block 0. */
   get channelId(): string {
     return this.#channelId.toString('hex');
   }
@@ -70,7 +70,9 @@ export class IndependentVerifier {
     return this.#hash.toString('hex');
   }
 
-  /** The transactions of the block. Throws a `ChainFault` that names number and rule. */
+  /**
+   * Verifies the next block and returns its transactions. Throws a `ChainFault` if it is invalid.
+   */
   add(bytes: Buffer): readonly VerifiedTransaction[] {
     requireRule(bytes.length >= SMALLEST_BLOCK_BYTES, this.height, 'the block is too short');
     const header = readHeader(bytes, this.height);
@@ -146,7 +148,7 @@ export class IndependentVerifier {
     }
   }
 
-  /** The configuration with a smaller number than the block's; voters of either set may propose during a change. */
+  /** Uses the configuration before the block. During a change, voters of either set may propose. */
   #keyOf(proposer: number, number: number): KeyObject {
     const config = this.#config!;
     const mayPropose = ({ id, votes }: ConfigNode) => votes || config.outgoing.includes(id);
@@ -210,7 +212,7 @@ function readHeader(bytes: Buffer, number: number): Header {
   return header;
 }
 
-/** The slices from each 0x00 to the end of its transaction: what a leaf is the hash of. */
+/** Splits the body into Merkle leaf inputs, each from its 0x00 prefix to the transaction's end. */
 function readBody({ number, bodyBytes, count }: Header, body: Buffer): Buffer[] {
   requireRule(body.length === bodyBytes, number, 'the length of the body is another');
   const slices: Buffer[] = [];
@@ -257,7 +259,7 @@ function readTransaction(number: number, slice: Buffer, index: number): Verified
   return { id: id.toString('latin1'), index, payload: slice.subarray(payloadAt) };
 }
 
-/** RFC 8785 for what a configuration may hold: maps, lists, texts, whole numbers. */
+/** Implements RFC 8785 for the types in a configuration: objects, arrays, strings and integers. */
 function canonicalJson(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
@@ -270,7 +272,7 @@ const USER_PREFIX = 20 << 3;
 const ED25519_SPKI = Buffer.from('302a300506032b6570032100', 'hex');
 const keys = new Map<string, KeyObject>();
 
-/** A key in the spelling of nkeys: base 32 of prefix byte, 32 bytes, CRC-16/XMODEM in little-endian order. */
+/** Decodes an nkey: base32 of a prefix byte, 32 key bytes and a little-endian CRC-16/XMODEM. */
 function publicKeyOf(text: string): KeyObject {
   const known = keys.get(text);
   if (known !== undefined) return known;
@@ -291,7 +293,7 @@ function base32(text: string): Buffer {
   return Buffer.from((bits >> surplus).toString(16).padStart(70, '0'), 'hex');
 }
 
-/** Of all but the last two bytes. */
+/** Covers all but the last two bytes. */
 function crc16(bytes: Buffer): number {
   let crc = 0;
   for (const byte of bytes.subarray(0, -2)) {

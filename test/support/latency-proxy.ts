@@ -1,8 +1,8 @@
 /**
- * Puts distance between processes: a proxy in front of a server that passes every byte on after a delay, both ways.
+ * A TCP proxy that delays every byte in both directions, to simulate distance.
  *
- * It runs in a process of its own, so that its work is not counted as that of a benchmark, and ends with the process that
- * started it.
+ * It runs in a separate process, so that benchmarks do not count its CPU time. It exits with its
+ * parent.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,10 +15,12 @@ export interface LatencyProxy {
   close(): Promise<void>;
 }
 
-/** `url` is that of the server, `nats://127.0.0.1:4222` for instance; `delayMs` is one way. */
+/**
+ * `url` is the server's address, such as `nats://127.0.0.1:4222`. `delayMs` is the one-way delay.
+ */
 export async function startLatencyProxy(url: string, delayMs: number): Promise<LatencyProxy> {
   const { port } = new URL(url);
-  // Node.js cannot run TypeScript in every version that the tests run on.
+  // Use the built file, because some supported Node.js versions cannot run TypeScript.
   const program = fileURLToPath(import.meta.url)
     .replace(/\/test\/support\//, '/test/dist/support/')
     .replace(/\.ts$/, '.js');
@@ -35,10 +37,10 @@ export async function startLatencyProxy(url: string, delayMs: number): Promise<L
   };
 }
 
-/** More bytes on the way than any link holds: the sender is read no further. */
+/** The proxy stops reading from the sender when this many bytes are buffered. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Timers of one duration fire in the order in which they were set, so bytes keep theirs. */
+/** Timers with equal delays fire in order, which preserves the order of the bytes. */
 function pass(from: Socket, to: Socket, delayMs: number): void {
   from.on('data', (chunk) => {
     setTimeout(() => {
@@ -51,7 +53,7 @@ function pass(from: Socket, to: Socket, delayMs: number): void {
   });
   from.on('close', () => setTimeout(() => to.destroy(), delayMs));
   from.on('error', () => {
-    // It is closed next, and so is the other end.
+    // A close event follows, which also closes the other side.
   });
 }
 

@@ -1,4 +1,4 @@
-/** A small HTTP server that serves the log of a channel as gateways do, or not as it should. */
+/** A small HTTP server that serves a channel's log like a gateway, or misbehaves on request. */
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
@@ -6,7 +6,7 @@ import { answersOf, type ModelChannel, type Serve } from './model-channel.ts';
 
 export const LOG_TOKEN = 'token-of-the-reader';
 
-/** Answers `update 17`, `proof 17` or `tile/0/000`. */
+/** Handles a request such as `update 17`, `proof 17` or `tile/0/000`. */
 export type HandleLog = (request: string, response: ServerResponse) => void;
 
 export const serving =
@@ -16,7 +16,7 @@ export const serving =
     response.writeHead(answer === null ? 404 : 200).end(answer ?? '{}');
   };
 
-/** Until the end of the test. Its `handle` can be exchanged. */
+/** Starts a server that runs until the test ends. Tests can replace its `handle`. */
 export async function startLog(channel: ModelChannel, handle = serving(answersOf(channel))) {
   const log = { handle, url: '' };
   const prefix = `/v1/channels/mychannel/log/${channel.channelId}/`;

@@ -1,5 +1,5 @@
 /**
- * The archive port in memory: for tests and for the simulator. Its files can be lost, changed, or out of reach, by address.
+ * An in-memory archive port for tests and the simulator, with injectable faults for each address.
  */
 import {
   blockFilePath,
@@ -13,11 +13,11 @@ import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
 import { type NetworkFailure, networkFailure } from '@cairn/platform';
 
 export interface MemoryArchiveOptions {
-  /** Has to call `action` later; `isSilent`: at the time limit of a request. */
+  /** Must call `action` later, or at the request's timeout if `isSilent` is true. */
   readonly schedule: (action: () => void, isSilent: boolean) => void;
 }
 
-/** The file of `TILE_WIDTH` neighbouring blocks, as `cairn archive` writes it. */
+/** Encodes a file of `TILE_WIDTH` consecutive blocks, as `cairn archive` does. */
 export const fileOfBlocks = (blocks: readonly Uint8Array[]): Uint8Array =>
   concatBytes(formatBlockLengths(blocks.map(({ length }) => length)), ...blocks);
 
@@ -25,11 +25,11 @@ export const pathOfBlocks = (channelId: string, index: number): string =>
   `${channelId}/${blockFilePath({ index, width: TILE_WIDTH })}`;
 
 export class MemoryArchive implements Archive {
-  /** By `ADDRESS/PATH`. */
+  /** Keyed by `ADDRESS/PATH`. */
   readonly files = new Map<string, Uint8Array>();
-  /** Addresses that do not answer. */
+  /** The addresses that do not respond. */
   readonly silent = new Set<string>();
-  /** What a server says instead of giving a file, by `ADDRESS/PATH` or by address. */
+  /** The errors to return instead of files, keyed by `ADDRESS/PATH` or by address. */
   readonly refused = new Map<string, NetworkFailure>();
   readonly reads: ArchiveRead[] = [];
   readonly #schedule: MemoryArchiveOptions['schedule'];

@@ -1,8 +1,8 @@
-/** Reading Prometheus text in tests, as far as ours goes. */
+/** Parses the subset of the Prometheus text format that Cairn emits. */
 
 export type Samples = ReadonlyMap<string, number>;
 
-/** By name and labels as they stand: `cairn_raft_term{channel="mychannel"}`. */
+/** Keys include the labels verbatim, as in `cairn_raft_term{channel="mychannel"}`. */
 export function parseMetrics(text: string): Samples {
   const samples = new Map<string, number>();
   for (const line of text.split('\n')) {

@@ -1,6 +1,6 @@
 /**
- * A channel without a network: blocks, the tree over them, and voters that cosign, hand over to others and
- * get new keys. All honest, unless a test makes two of them that disagree.
+ * An in-memory model of a channel: its blocks, their Merkle tree, and voters that cosign, hand over
+ * and rotate keys. All voters are honest, but a test can create two channels that diverge.
  */
 import {
   type Approval,
@@ -62,7 +62,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 
-/** An orderer and how often its key was replaced. */
+/** An orderer's id, and how many times its key has been rotated. */
 export type Voter = readonly [id: number, generation: number];
 
 export const firstVoters: readonly Voter[] = [
@@ -93,19 +93,19 @@ export const signerOfNode = ({ key }: Pick<Node, 'key'>): Signer => signers.get(
 
 export class ModelChannel {
   readonly blocks: Block[] = [];
-  /** Proofs of the config blocks in which voters were exchanged. */
+  /** The proofs of the config blocks that changed the voters. */
   readonly handovers: { readonly number: number; readonly text: string }[] = [];
   readonly #leaves: Uint8Array[] = [];
   readonly #checkpoints = new Map<string, SignedCheckpoint>();
   readonly #administrators: readonly Signer[];
   #state: ChainState;
-  /** Of the block that begins the history: block 0, or the newest recovery. */
+  /** The hash of the block that starts the history: block 0, or the latest recovery. */
   #history: Hash;
   #directories = 1_000;
-  /** Seconds since 1970; cosignatures carry it. */
+  /** The Unix time in seconds for cosignatures. */
   timeS = CREATED_MS / 1000;
 
-  /** One of the administrators has to approve a recovery, if there are any. */
+  /** If there are administrators, one of them must approve a recovery. */
   constructor(
     voters: readonly Voter[] = firstVoters,
     name = 'mychannel',
@@ -129,7 +129,7 @@ export class ModelChannel {
     return this.blocks[0]!.bytes;
   }
 
-  /** In hex. */
+  /** The channel id in hex. */
   get channelId(): string {
     return toHex(this.blocks[0]!.hash);
   }
@@ -150,7 +150,7 @@ export class ModelChannel {
     }
   }
 
-  /** Appends one data block with these transactions in body form. */
+  /** Appends one data block with these encoded transactions. */
   append(...parts: Uint8Array[]): void {
     this.#propose('data', parts);
   }
@@ -159,7 +159,7 @@ export class ModelChannel {
     this.#propose('config', [configBlockPart(parseBlockNumber(this.size), next, approvals)]);
   }
 
-  /** The orderer begins with a new data directory, and signs that. */
+  /** Adds a node for the orderer's new data directory, with the orderer's signature. */
   #addNode({ name, key }: ChannelConfig['members'][number]): void {
     const { config } = this;
     const directory = ++this.#directories;
@@ -169,7 +169,7 @@ export class ModelChannel {
     this.#configure(addNode(config, { name, directory }), [{ key, signature }]);
   }
 
-  /** `by`: id of the voter that proposes; otherwise the first one. */
+  /** `by` is the id of the proposing voter. It defaults to the first voter. */
   #propose(kind: 'data' | 'config', parts: Uint8Array[], by?: number): void {
     const { channelId, hash, timestampMs, term, config } = this.#state;
     const number = parseBlockNumber(this.size);
@@ -199,11 +199,11 @@ export class ModelChannel {
     this.#leaves.push(blockLeaf(crypto, block.hash));
   }
 
-  /** Exchanges the voters as a leader does, one config block after the other. */
+  /** Changes the voters as a leader does, one config block at a time. */
   exchange(voters: readonly Voter[]): void {
     const wanted = voters.map(memberOf);
     const current = new Map(this.config.members.map(({ name, key }) => [name, key]));
-    // A member with a new key leaves first, and is added again.
+    // A member with a new key is first removed, and then added again.
     const kept = this.config.members.filter(
       ({ name, key }) => wanted.find((each) => each.name === name)?.key === key,
     );
@@ -222,7 +222,7 @@ export class ModelChannel {
     this.#exchangeVoters();
   }
 
-  /** One orderer goes on alone, as after `cairn recover`, until the others vote again. */
+  /** Continues with a single voter, as after `cairn recover`. */
   recover(id: number, approving: readonly Signer[] = this.#administrators.slice(0, 1)): void {
     const { channelId, hash: previousHash } = this.#state;
     const orderer = parseOrdererName(`orderer${id}`);
@@ -253,7 +253,7 @@ export class ModelChannel {
     this.handovers.push({ number, text });
   }
 
-  /** Complete subtrees of the levels that a store keeps. */
+  /** Returns the roots of complete subtrees, at the levels that a store keeps. */
   readonly read: ReadHashes = (level, first, count) => {
     const width = TILE_WIDTH ** level;
     const hashes = Array.from({ length: count }, (_, at) => {
@@ -264,7 +264,7 @@ export class ModelChannel {
     return Uint8Array.from(Buffer.concat(hashes));
   };
 
-  /** The checkpoint of the first `size` blocks, cosigned by all voters or by some. */
+  /** Returns the checkpoint of the first `size` blocks, cosigned by `by` or by all voters. */
   checkpoint({ size = this.size, by = votersOf(this.config) }: CheckpointOptions = {}) {
     const key = [size, this.timeS, ...by.map((node) => node.key)].join();
     const known = this.#checkpoints.get(key) ?? this.#sign(size, by);
@@ -287,7 +287,7 @@ export class ModelChannel {
   }
 }
 
-/** The state that an administrator hands out now. */
+/** Returns the trusted state that an administrator would export now. */
 export function stateOf(channel: ModelChannel): Root {
   const first = orThrow(trustGenesis(crypto, channel.genesis));
   const block = channel.blocks[channel.blocks.at(-1)!.header.configNumber]!;
@@ -299,10 +299,10 @@ interface CheckpointOptions {
   readonly by?: readonly Pick<Node, 'name' | 'key'>[];
 }
 
-/** What an orderer answers to a request for the tree of its channel. */
+/** Answers a request for a channel's Merkle tree. */
 export type Serve = (request: string) => string | Uint8Array | null;
 
-/** What an honest orderer answers; `size` blocks of the channel are certified, by default all. */
+/** Answers like an honest orderer that has certified `size` blocks, or all of them by default. */
 export function answersOf(channel: ModelChannel, size?: number): Serve {
   const { read } = channel;
   return (request) => {

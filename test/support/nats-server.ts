@@ -1,9 +1,9 @@
 /**
- * A real nats-server for tests: own temporary directory, free port, loopback only.
+ * A real nats-server for tests, with its own temporary directory and a free loopback port.
  *
- * It cannot outlive the test: a small shell in a process group of its own stands between, which kills the server and
- * removes the directory when its standard input ends, and that happens however the test process ends. A missing binary
- * is an error, never a skip.
+ * It cannot outlive the test: a small shell script kills the server and removes the directory when
+ * the test process exits and closes the script's standard input. A missing binary fails the test
+ * instead of skipping it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
@@ -19,18 +19,18 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
 export interface TestNatsServerOptions {
-  /** nats-server configuration besides address and port. */
+  /** Additional nats-server configuration, apart from the address and port. */
   readonly configuration?: string;
-  /** Default: any free one. */
+  /** Defaults to a free port. */
   readonly port?: number;
-  /** Besides that of this process. */
+  /** Added to this process's environment. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
 
 export interface TestNatsServer {
   readonly url: string;
   readonly port: number;
-  /** Process id of nats-server itself, for signals. */
+  /** The process id of nats-server itself, for sending signals. */
   readonly pid: number;
   log(): string;
   /** Kills the server with SIGKILL and removes its directory. */
@@ -39,7 +39,7 @@ export interface TestNatsServer {
 
 const startTimeoutMs = 10_000;
 
-/** Deaf to signals, so that nothing but the end of its input ends it; `ended` tells that the server ended by itself. */
+/** Ignores signals and exits only when its input closes. `ended` marks that the server exited. */
 const guardScript = `
   trap '' INT TERM HUP
   directory="$1"; shift
@@ -53,7 +53,7 @@ const guardScript = `
   rm -rf "$directory"
 `;
 
-/** Starts a server and waits until it listens; throws with its output if it does not. */
+/** Starts a server and waits until it listens. On failure, the error includes its output. */
 export async function startNatsServer(
   options: TestNatsServerOptions = {},
 ): Promise<TestNatsServer> {
@@ -98,7 +98,7 @@ async function end(guard: ChildProcess): Promise<void> {
   await ended;
 }
 
-/** nats-server writes its addresses into a file when it listens; the log must say so too. */
+/** Waits for nats-server to write its ports file and to log that it is ready. */
 async function untilListening(directory: string): Promise<string> {
   const deadlineMs = Date.now() + startTimeoutMs;
   while (Date.now() < deadlineMs && !existsSync(join(directory, 'ended'))) {
@@ -128,7 +128,7 @@ function outputOf(directory: string): string {
   }
 }
 
-/** `NATS_SERVER_BIN`, then `PATH`. */
+/** Looks in `NATS_SERVER_BIN`, then in `PATH` and the usual system directories. */
 export function findNatsServer(): string {
   const named = process.env.NATS_SERVER_BIN;
   const candidates = named

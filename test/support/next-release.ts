@@ -1,13 +1,11 @@
 /**
- * The neighbour of today's release.
+ * A fictional next release, for testing mixed clusters. It has version 7 frames, one more field in
+ * the configuration, and one more field in each stored record.
  *
- * The release before speaks as today's. The next one is made up: frames of version 7, one more field in
- * the configuration, and one more in each stored record.
+ *   version 7 frame := version 6 frame, with 7 as the first byte and one extra byte after the body
  *
- *   frame of version 7 := frame of version 6, but the first byte is 7, and one byte follows the body
- *
- * `frozen: true` plays the part of the new field: every orderer of a test reads configurations with
- * the same code, so a field that is really unknown could not be ordered at all.
+ * `frozen: true` stands in for the new configuration field. All orderers in a test parse
+ * configurations with the same code, so a truly unknown field could never be ordered.
  */
 import { crc32 } from 'node:zlib';
 import { type FrameVersion, type Release, thisRelease } from '@cairn/orderer';
@@ -18,7 +16,8 @@ const [version6] = thisRelease.frames;
 const MARK = 0x77;
 
 const version7: FrameVersion = {
-  ...{ number: 7, extraBytes: version6.extraBytes + 1 },
+  number: 7,
+  extraBytes: version6.extraBytes + 1,
   write: (frame, names) => Uint8Array.from([...whole(version6.write(frame, names)), MARK]),
   read(bytes) {
     if (bytes.at(-1) !== MARK) return 'truncated';
@@ -37,22 +36,24 @@ export const nextRelease: Release = {
 };
 
 /**
- * Where a run gives the next release a new rule (`simulation/mutants/of-releases.ts`), it refuses larger
- * transactions than this, and today's release takes them.
+ * With a mutant from `simulation/mutants/release-mutants.ts`, the next release rejects transactions
+ * larger than this, while the current release accepts them.
  */
 export const NEW_BYTES_MAX = 200;
 
-/** The release after it no longer reads version 6. */
+/** The release after the next one, which no longer reads version 6. */
 export const releaseAfterNext: Release = {
   frames: [version7, { ...version7, number: 8 }],
   configFields: nextRelease.configFields,
 };
 
-/** Tables whose records have no end of their own: blocks, and the pages, entries and filters of the id index. */
+/**
+ * Tables whose records cannot be extended: blocks, and the id index's pages, entries and filters.
+ */
 const FULL = ['B', 'X', 'e', 'f', 'p'];
 const ofChannel = (key: string): boolean => key.charCodeAt(0) === 0x10;
 
-/** Adds a field to the end of every stored record that may grow, as the next release would write it. */
+/** Appends a field to every extensible record, as the next release would. */
 export function growRecords(content: Map<string, Uint8Array>): number {
   let count = 0;
   for (const [key, record] of content) {

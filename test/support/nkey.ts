@@ -1,4 +1,4 @@
-/** New login keys for NATS. */
+/** Generates NATS login keys. */
 import { nkeys } from 'nats';
 
 export interface Nkey {

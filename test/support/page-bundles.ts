@@ -1,4 +1,4 @@
-/** Pages that verify with the library of a project, as users build them. */
+/** Bundles the verification library for a browser, as an application would. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as esbuild from 'esbuild';
@@ -18,16 +18,18 @@ async function byVite(entry: string, root: string): Promise<string> {
   const warnings: string[] = [];
   const logger = { ...vite.createLogger('warn'), warn: (text: string) => void warnings.push(text) };
   const built = await vite.build({
-    ...{ root, configFile: false, customLogger: logger },
+    root,
+    configFile: false,
+    customLogger: logger,
     build: { write: false, lib: { entry, formats: ['iife'], name: 'page' } },
   });
-  // Vite only warns where a module of Node.js is missing in the browser.
+  // Vite only warns about Node.js modules that browsers lack.
   if (warnings.length > 0) throw new Error(warnings.join('\n'));
   const [result] = [built].flat() as { output: { code: string }[] }[];
   return result!.output[0]!.code;
 }
 
-/** One script each. Throws if the library needs anything that no browser has. */
+/** Returns one script per bundler. Throws if the library needs a module that browsers lack. */
 export async function pagesOf(project: string): Promise<Record<'esbuild' | 'Vite', string>> {
   const entry = join(project, 'page.js');
   writeFileSync(entry, SOURCE);

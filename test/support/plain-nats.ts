@@ -1,17 +1,15 @@
-/**
- * Asking at the doors with a stock NATS client, and the bytes of requests written by hand: nothing of ours.
- */
+/** Helpers that call the endpoints with a plain NATS client and no Cairn code. */
 import { ErrorCode, headers, type Msg, type NatsConnection, NatsError } from 'nats';
 
 export interface Answer {
   readonly headers: Readonly<Record<string, string>>;
   readonly data: Buffer;
-  /** Null if it is none. */
+  /** Null if the reply is not JSON. */
   // biome-ignore lint/suspicious/noExplicitAny: what comes back is what is being tested.
   readonly json: any;
 }
 
-/** The answer, or `no responders`. */
+/** Sends a request, and resolves to the reply or to `no responders`. */
 export async function ask(
   nats: NatsConnection,
   subject: string,
@@ -28,7 +26,7 @@ export async function ask(
   }
 }
 
-/** As `ask`, where somebody must answer. */
+/** Like `ask`, but throws if there are no responders. */
 export async function askAnswered(...parameters: Parameters<typeof ask>): Promise<Answer> {
   const answer = await ask(...parameters);
   if (answer === 'no responders') throw new Error(`Nobody answers ${parameters[1]}`);
@@ -56,13 +54,13 @@ export function u32(value: number): Buffer {
   return bytes;
 }
 
-/** Version 1, no flags, id, payload. */
+/** Encodes a transaction: version 1, no flags, the id and the payload. */
 export function transactionBytes(id: string, payload: string): Buffer {
   const idBytes = Buffer.from(id, 'latin1');
   return Buffer.concat([Buffer.from([1, 0, idBytes.length]), idBytes, Buffer.from(payload)]);
 }
 
-/** What `batch` takes. */
+/** Encodes a request for the `batch` endpoint. */
 export function batchFrame(transactions: readonly Buffer[]): Buffer {
   const parts = transactions.flatMap((bytes) => [u32(bytes.length), Buffer.from([0]), bytes]);
   return Buffer.concat([Buffer.from([1]), u32(transactions.length), ...parts]);

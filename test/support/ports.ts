@@ -1,6 +1,6 @@
 /**
- * Runs of free ports for clusters of tests, below the range from which the system takes the ports of outgoing connections:
- * a port that was free stays so until its owner binds it.
+ * Finds ranges of free ports for test clusters. They are below the ephemeral range, so no outgoing
+ * connection can take one before its owner binds it.
  */
 import { createServer } from 'node:net';
 
@@ -15,7 +15,7 @@ export interface ClusterPortBases {
   readonly operations: number;
 }
 
-/** For up to 14 orderers. */
+/** Finds enough ports for 14 orderers. */
 export async function findFreePorts(): Promise<ClusterPortBases> {
   for (;;) {
     const nats = LOWEST + PORTS_IN_RUN * Math.floor(Math.random() * RUNS);

@@ -1,8 +1,8 @@
 /**
- * A real PostgreSQL for tests, and PgBouncer in front of it: in a directory of their own, on free ports of the loopback
- * address. Neither outlives the test process.
+ * A real PostgreSQL server and PgBouncer for tests, with their own directory and free loopback
+ * ports. Neither outlives the test process.
  *
- * Both refuse to run as root, so then they run as `nobody`.
+ * Both refuse to run as root, so they run as `nobody` if the tests run as root.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
@@ -25,7 +25,7 @@ const asNobody = isRoot ? ['setpriv', '--reuid=65534', '--regid=65534', '--clear
 const debian = '/usr/lib/postgresql';
 const LOCK_TIMEOUT_MS = 20_000;
 
-/** The folder of its programs: `POSTGRES_BIN`, or Debian's newest; null without one. */
+/** Returns the binary directory from `POSTGRES_BIN`, or of Debian's latest version, or null. */
 export function findPostgres(): string | null {
   const named = process.env.POSTGRES_BIN;
   if (named) return named;
@@ -40,9 +40,9 @@ export const hasPgBouncer = (): boolean =>
   spawnSync('pgbouncer', ['--version'], { stdio: 'ignore' }).status === 0;
 
 export interface PostgresOptions {
-  /** The folder of its programs. */
+  /** The directory of the PostgreSQL binaries. */
   readonly programs?: string | null;
-  /** Lines of postgresql.conf. */
+  /** Additional lines for postgresql.conf. */
   readonly settings?: readonly string[];
 }
 
@@ -68,7 +68,7 @@ export class PostgresServer {
     this.#remove = place.remove;
   }
 
-  /** Of a database; `bouncer`: by way of PgBouncer. */
+  /** Returns a database's URL. With `bouncer`, the URL goes through PgBouncer. */
   address(database = 'postgres', { bouncer = false, user = 'cairn' } = {}): string {
     return `postgres://${user}@127.0.0.1:${bouncer ? this.bouncerPort : this.port}/${database}`;
   }
@@ -86,7 +86,7 @@ export class PostgresServer {
     await until('PostgreSQL answers', async () => {
       if (!this.#server?.isRunning()) {
         const log = readFileSync(outputFile, 'utf8').slice(-2_000);
-        // Children of a killed server leave its memory a moment later.
+        // A killed server's children take a moment to release its shared memory.
         if (!/pre-existing shared memory[^\n]*\n[^\n]*\s*$/.test(log)) throw new Error(log);
         this.#server = await startOnce();
       }
@@ -95,18 +95,18 @@ export class PostgresServer {
     });
   }
 
-  /** SIGKILL: what it had not written to its log is lost. Its children end with it. */
+  /** Kills the server with SIGKILL, which loses any unwritten WAL. Its children exit too. */
   async kill(): Promise<void> {
     this.#server?.signal('SIGKILL');
     await this.#server?.ended;
-    // A new one starts only when all children have left the shared memory.
+    // A new server starts only after all children have released the shared memory.
     await until(
       'its children have ended',
       () => spawnSync('pgrep', ['-f', `${this.directory}/data`]).status !== 0,
     );
   }
 
-  /** A replica that has followed until now, and no longer. */
+  /** Creates a replica of the current state, which receives no later changes. */
   copyToReplica(): void {
     const replica = join(this.directory, 'replica');
     const words = ['-h', '127.0.0.1', '-p', `${this.port}`, '-U', 'cairn', '-c', 'fast'];
@@ -119,7 +119,7 @@ export class PostgresServer {
     }
   }
 
-  /** Kills the server. The replica answers in its place, and can be read only until `pg_promote()`. */
+  /** Kills the server and starts the replica in its place. It is read-only until `pg_promote()`. */
   async failOver(): Promise<void> {
     await this.kill();
     renameSync(join(this.directory, 'data'), join(this.directory, 'lost'));
@@ -133,7 +133,7 @@ export class PostgresServer {
       ...['[databases]', `* = host=127.0.0.1 port=${this.port} user=cairn`, '[pgbouncer]'],
       ...['listen_addr = 127.0.0.1', `listen_port = ${this.bouncerPort}`, 'unix_socket_dir ='],
       ...['auth_type = any', 'pool_mode = transaction', 'default_pool_size = 5'],
-      // A database that restarts is tried again at once.
+      // Reconnect quickly to a restarted database.
       'server_login_retry = 0.5',
     ];
     writeFileSync(file, `${lines.join('\n')}\n`);
@@ -149,10 +149,10 @@ export class PostgresServer {
   }
 
   /**
-   * One of its programs, such as `psql` or `pg_dump`, on a database; returns what it prints.
+   * Runs a PostgreSQL program such as `psql` or `pg_dump`, and returns its output.
    *
-   * This process does nothing else meanwhile. If it has the lock that the program waits for, neither would ever go on:
-   * then the program fails.
+   * This blocks the test process. A lock timeout prevents a deadlock if the test holds a lock that
+   * the program needs.
    */
   run(program: string, words: readonly string[], input?: string): string {
     const all = ['-h', '127.0.0.1', '-p', `${this.port}`, '-U', 'cairn', ...words];
@@ -164,7 +164,7 @@ export class PostgresServer {
     });
   }
 
-  /** What the statements print: a row a line, columns with `|` between. */
+  /** Runs SQL statements, and returns one line per row with columns separated by `|`. */
   sql(statements: string, database = 'postgres'): string {
     return this.run('psql', ['-XAtq', '-v', 'ON_ERROR_STOP=1', '-d', database], statements).trim();
   }
@@ -176,7 +176,7 @@ export class PostgresServer {
   }
 }
 
-/** Starts one with a superuser `cairn` and without passwords. */
+/** Starts a server with the superuser `cairn` and no passwords. */
 export async function startPostgres(options: PostgresOptions = {}): Promise<PostgresServer> {
   const programs = options.programs ?? findPostgres();
   if (programs === null) throw new Error('These tests need PostgreSQL: apt-get install postgresql');
@@ -203,7 +203,7 @@ export async function startPostgres(options: PostgresOptions = {}): Promise<Post
   execFileSync(command!, rest, { stdio: 'pipe' });
   const settings = [
     ...[`port = ${port}`, "listen_addresses = '127.0.0.1'", "unix_socket_directories = ''"],
-    // A killed process loses nothing that the system has.
+    // Syncs are unnecessary, because killing a process does not lose the page cache.
     ...['fsync = off', 'max_connections = 50', ...(options.settings ?? [])],
   ];
   writeFileSync(join(data, 'postgresql.auto.conf'), `${settings.join('\n')}\n`);

@@ -1,7 +1,9 @@
 /**
- * Random messages for every endpoint of a channel: valid ones, valid ones with something broken in them, and noise.
+ * Generates random messages for every endpoint of a channel: valid, slightly corrupted, and pure
+ * noise.
  *
- * The same seed makes the same messages. Ids and block numbers come from small pools, so that messages meet each other.
+ * The same seed generates the same messages. Ids and block numbers come from small pools, so that
+ * messages interact.
  */
 import type { HostileMessage } from '../chaos/hostile-messages.ts';
 import { batchFrame, transactionBytes } from './plain-nats.ts';
@@ -59,14 +61,14 @@ export class RandomMessages {
     const block = this.#below(2) === 0 ? this.#headerBlock() : Buffer.alloc(0);
     return {
       subject: this.#below(12) === 0 ? this.#discovery() : this.#subject(verb),
-      // The server takes no more, and its client library throws.
+      // The NATS client throws for a message above the server's size limit.
       payload: payload.subarray(0, MEGABYTE - block.length),
       ...(reply !== null && { reply }),
       ...(block.length > 0 && { headers: block }),
     };
   }
 
-  /** mulberry32 */
+  /** Uses the mulberry32 generator. */
   #below(limit: number): number {
     this.#state = (this.#state + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state);

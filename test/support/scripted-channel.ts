@@ -1,6 +1,6 @@
 /**
- * The endpoints of one orderer for readers, which tell what a test wants them to: the blocks of one history
- * and the tree of another, for example. It orders nothing.
+ * Fake read endpoints of an orderer, whose replies a test controls. For example, they can serve the
+ * blocks of one history and the Merkle tree of another.
  */
 import { toHex, utf8, utf8Decode } from '@cairn/ledger';
 import { type Cancellable, realClock } from '@cairn/platform';
@@ -17,16 +17,16 @@ import type { ModelChannel, Serve } from './model-channel.ts';
 
 export interface Story {
   readonly blocks: ModelChannel;
-  /** How many of them it has. */
+  /** How many of the blocks the orderer has. */
   readonly height: number;
   readonly tree: Serve;
-  /** Number of the config block that it calls the newest; the right one unless told. */
+  /** The config block that the orderer reports as the latest. Defaults to the correct one. */
   readonly configNumber?: number;
 }
 
 const HEARTBEAT_MS = 1_000;
 
-/** `tell` is asked for each request, so that the story may change. */
+/** Calls `tell` for each request, so that a test can change the replies. */
 export function serveScriptedChannel(
   bus: Bus,
   channel: string,
@@ -60,13 +60,25 @@ export function serveScriptedChannel(
     const { hash, header } = blocks.blocks[height - 1]!;
     const [settled] = blocks.blocks;
     reply(message, {
-      ...{ status: 200, channel, channelId: blocks.channelId, height, newestHash: toHex(hash) },
-      ...{ newestTimestampMs: header.timestampMs, timeAheadMs: 0, certifiedHeight: height },
-      ...{ leader: orderer, state: 'leader', term: header.term },
+      status: 200,
+      channel,
+      channelId: blocks.channelId,
+      height,
+      newestHash: toHex(hash),
+      newestTimestampMs: header.timestampMs,
+      timeAheadMs: 0,
+      certifiedHeight: height,
+      leader: orderer,
+      state: 'leader',
+      term: header.term,
       configNumber: configNumber ?? header.configNumber,
-      ...{ settledBy: toHex(settled!.hash), frozen: false, removed: false },
+      settledBy: toHex(settled!.hash),
+      frozen: false,
+      removed: false,
       members: [{ id: 1, name: orderer, role: 'voter', active: true, height }],
-      ...{ voters: [{ id: 1, name: orderer }], node: 1, problem: null },
+      voters: [{ id: 1, name: orderer }],
+      node: 1,
+      problem: null,
     });
   };
   answer(subjects.info(channel), info);
@@ -98,7 +110,7 @@ export function serveScriptedChannel(
     reply(message, { ...about, state: 'committed', block: Number(number), index });
   });
 
-  /** Blocks from `start` on, and then heartbeats. */
+  /** Sends the blocks from `start`, and then heartbeats. */
   answer(subjects.deliver(channel), ({ payload, reply: to }, { blocks, height }) => {
     const { start, stop = height - 1 } = JSON.parse(utf8Decode(payload)!) as Record<string, number>;
     const inbox = bus.createInbox();

@@ -1,4 +1,4 @@
-/** A command line in this process, with what it writes kept. */
+/** Runs a CLI command in this process and records its output. */
 import { run, terminalOn } from '@cairn/cli';
 
 export { run };

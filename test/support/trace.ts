@@ -1,16 +1,14 @@
-/**
- * Watching a running process's system calls with strace: what it read, what it synced and what it sent, in order.
- */
+/** Traces a running process's reads, syncs and sends with strace. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
 import { until } from './until.ts';
 
-/** One system call at its completion. */
+/** A completed system call. */
 export interface SystemCall {
   readonly name: string;
   readonly descriptor: number;
-  /** Everything between the brackets, as far as strace shows it. */
+  /** The text between the parentheses, as far as strace prints it. */
   readonly arguments: string;
   readonly result: number;
 }
@@ -18,7 +16,7 @@ export interface SystemCall {
 export const hasStrace =
   spawnSync('strace', ['--version'], { stdio: 'ignore', timeout: 30_000 }).status === 0;
 
-/** Returns when the tracer is attached. */
+/** Resolves when strace has attached. */
 export async function startTrace(pid: number, outputFile: string): Promise<GuardedProcess> {
   const tracer = await startGuarded({
     command: 'strace',
@@ -39,7 +37,7 @@ export async function startTrace(pid: number, outputFile: string): Promise<Guard
   return tracer;
 }
 
-/** Of all threads, in the order in which they completed. */
+/** Returns the calls of all threads, in order of completion. */
 export function readTrace(outputFile: string): SystemCall[] {
   const unfinished = new Map<string, string>();
   const calls: SystemCall[] = [];
@@ -64,7 +62,7 @@ function parseCall(text: string): SystemCall | null {
 
 const O_DSYNC = 0o10000;
 
-/** The open files of a process whose every write is on disk when it returns. */
+/** Returns the process's file descriptors that were opened for synchronous writes. */
 export function synchronousDescriptors(pid: number): number[] {
   return readdirSync(`/proc/${pid}/fd`)
     .map(Number)

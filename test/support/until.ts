@@ -1,11 +1,11 @@
-/** Waiting in tests for what another process will do. */
+/** Polls for a condition that another process will make true. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Each wait is longer than the one before: looking costs those who are waited for their time. */
+/** The interval grows, because polling takes CPU time away from the other process. */
 const FIRST_WAIT_MS = 10;
 const LONGEST_WAIT_MS = 100;
 
-/** The first result of `look` that is neither null, undefined nor false. Throws `what` after `timeoutMs`. */
+/** Polls `look` until it returns a value other than null, undefined or false, or times out. */
 export async function until<T>(
   what: string,
   look: () => Promise<T | null | undefined | false> | T | null | undefined | false,

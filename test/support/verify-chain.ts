@@ -1,4 +1,4 @@
-/** Verifies a whole chain of blocks, as an auditor with all of them would. */
+/** Verifies a complete chain of blocks, as an auditor would. */
 import {
   type ChainState,
   type ChainVerdict,
@@ -7,7 +7,7 @@ import {
   verifyNext,
 } from '@cairn/ledger';
 
-/** From block 0 if `start` is null, otherwise from the block after it. Stops at the first bad one. */
+/** Starts at block 0, or at the block after `start`. Stops at the first invalid block. */
 export function verifyChain(
   crypto: Crypto,
   blocks: Iterable<Uint8Array>,

@@ -1,11 +1,11 @@
 /**
- * Where a rule of the tidy test does not hold, and why. A line without a reason is not an exception; one for a file that is
- * gone fails the test.
+ * Exceptions to the rules in the tidy test. Each one needs a reason, and an exception for a missing
+ * file fails the test.
  */
 
 export type Exceptions = Readonly<Record<string, string>>;
 
-/** `as unknown as` in sources of packages. */
+/** Package sources that may use `as unknown as`. */
 export const doubleCasts: Exceptions = {
   'packages/cluster/src/directory/orderer-file.ts':
     "yaml's parsed document is a document; its types say so differently",
@@ -17,7 +17,7 @@ export const doubleCasts: Exceptions = {
   'packages/store/src/lmdb-file.ts': 'what the opened database says of itself is not in its types',
 };
 
-/** Sources that read files or standard input themselves, and what they read. */
+/** Sources that read files or standard input directly, and what they read. */
 export const otherReaders: Exceptions = {
   'packages/archiver/src/archive-id.ts': 'a name that Cairn wrote',
   'packages/cli/src/commands/guard.ts': 'a pipe from the command that started it',
@@ -40,7 +40,7 @@ export const otherReaders: Exceptions = {
   'packages/platform/src/text.ts': 'the one way to read text',
 };
 
-/** Files that people, npm or a test start by a name put together at run time. */
+/** Entry points that no import leads to, and how each one is started. */
 export const startedByName: Exceptions = {
   'deploy/health.js': 'the health check of the image',
   'deploy/local/build.js': 'npm run build',
@@ -76,12 +76,12 @@ export const startedByName: Exceptions = {
   'test/bench/peers/bare-client.ts': 'started as a process by its name',
 };
 
-/** Strings that look like variables of ours and are none of the settings. */
+/** Environment variables that are not settings, but must be documented. */
 export const otherVariables: Exceptions = {
   CAIRN_SEED: 'a seed of the random messages (docs/internals/testing.md)',
 };
 
-/** Names in the documentation that look like those of our code. */
+/** Names in the documentation that look like Cairn identifiers, but belong to other software. */
 export const foreignNames: Exceptions = {
   ListenAddress: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
   LocalMSPDir: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',

@@ -1,4 +1,4 @@
-/** How long functions are. A callback of `describe` or `test` is a chapter, not a function. */
+/** Finds long functions. Callbacks of `describe` and `test` are exempt. */
 import { lineAt, type SourceFile, type SyntaxNode, textAt, visit } from './sources.ts';
 
 export interface LongFunction {
@@ -12,7 +12,7 @@ function isChapter(source: SourceFile, parent: SyntaxNode | null): boolean {
   return parent?.type === 'CallExpression' && chapters.test(textAt(source, parent.callee));
 }
 
-/** The functions of a file that have more lines than `most`. */
+/** Returns the functions in a file that have more than `most` lines. */
 export function longFunctions(source: SourceFile, most: number): LongFunction[] {
   const found: LongFunction[] = [];
   visit(source.tree, (node, parent) => {

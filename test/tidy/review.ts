@@ -1,6 +1,6 @@
 /**
- * What a reviewer looks at and no test refuses: long lines, functions and files. `npm run review`, with the beginning of a
- * path to see only that part.
+ * `npm run review`: lists long lines, functions and files, which no test rejects. Pass a path
+ * prefix to limit the output.
  */
 import { parseArgs } from 'node:util';
 import { longFunctions } from './functions.ts';
@@ -10,7 +10,7 @@ const CODE_WIDTH_MAX = 110;
 const COMMENT_WIDTH_MAX = 100;
 const FUNCTION_LINES_MAX = 70;
 const FILE_LINES_MAX = 600;
-/** A sentence in quotes or a pattern is not broken for the sake of a line. */
+/** Long string and regular expression literals are exempt from the line length. */
 const LITERAL_LENGTH_MIN = 40;
 
 function linesOfLiterals(source: SourceFile): Set<number> {

@@ -1,14 +1,14 @@
 /**
- * The files of the checkout as the tidy test sees them: paths, text, syntax tree.
+ * Loads the repository's files and syntax trees for the tidy test.
  *
- * Found by walking, not by asking git: a copy of the checkout is judged the same.
+ * It walks the directories instead of using git, so it also works in a plain copy.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseAst } from 'rolldown/parseAst';
 import { checkout } from '../docs/checkout.ts';
 
-/** Made by tools, or data that others wrote. */
+/** Generated files and third-party data. */
 const skipped = new Set(['node_modules', 'dist', '.git', '.turbo', '.cairn', 'coverage', 'data']);
 
 function walk(folder: string): string[] {
@@ -19,12 +19,12 @@ function walk(folder: string): string[] {
   });
 }
 
-/** Paths relative to the checkout, with "/". */
+/** Paths relative to the repository root, with forward slashes. */
 export const allFiles: readonly string[] = walk('').sort();
 
 export const textOf = (path: string): string => readFileSync(join(checkout, path), 'utf8');
 
-/** One node of the tree; whatever it holds is looked at with `typeof`. */
+/** A syntax tree node. Its other properties are inspected with `typeof`. */
 export interface SyntaxNode {
   readonly type: string;
   readonly start: number;
@@ -58,7 +58,7 @@ interface NodeWithParent {
   readonly parent: SyntaxNode | null;
 }
 
-/** Walking a tree takes longer than looking at its nodes, and most rules look at all trees. */
+/** Caches each tree's nodes, because most rules visit every tree and walking is slow. */
 const walked = new WeakMap<SyntaxNode, readonly NodeWithParent[]>();
 
 function nodesOf(tree: SyntaxNode): readonly NodeWithParent[] {
@@ -77,7 +77,7 @@ function nodesOf(tree: SyntaxNode): readonly NodeWithParent[] {
   return found;
 }
 
-/** Every node of a tree with its parent, outer before inner. */
+/** Visits every node with its parent, in preorder. */
 export function visit(
   tree: SyntaxNode,
   see: (node: SyntaxNode, parent: SyntaxNode | null) => void,
@@ -85,7 +85,7 @@ export function visit(
   for (const { node, parent } of nodesOf(tree)) see(node, parent);
 }
 
-/** The text of a child node, '' if there is none: enough to recognise a name. */
+/** Returns a node's source text, or an empty string if there is no node. */
 export function textAt(source: SourceFile, node: unknown): string {
   return isNode(node) ? source.text.slice(node.start, node.end) : '';
 }

@@ -1,22 +1,26 @@
 /**
- * Where sources of packages read files and standard input. Text that people give is read by
- * `packages/platform/src/text.ts`, which knows how Windows, spreadsheets and editors save it.
+ * Finds package code that reads files or standard input. User-supplied text must go through
+ * `packages/platform/src/text.ts`, which handles the encodings of Windows, spreadsheets and
+ * editors.
  */
 import { type SourceFile, type SyntaxNode, textAt } from './sources.ts';
 
 const readers = /^(fs\.|promises\.)?(readFile|readFileSync|createReadStream)$/;
-/** These return bytes: text from them is decoded by `decodeText`. */
+/** These functions return bytes, which must be decoded with `decodeText`. */
 const byteReaders = /^(\(?await )?(readFileOrFail|allBytes)\(/;
 
 const fileReaders = /\b(readTextFile|readTextOrFail|readLoginFile|readInPlaceFile)\b/;
 
-/** Whether this node parses files of people strictly, instead of with `parseEditedJson`, `parseYaml` or `yamlDocumentIn`. */
+/**
+ * Detects strict parsing of a user's file instead of `parseEditedJson`, `parseYaml` or
+ * `yamlDocumentIn`.
+ */
 export const readsStrictly = (node: SyntaxNode, source: SourceFile): boolean =>
   node.type === 'CallExpression' &&
   /^(JSON\.parse|parseJson|parseDocument)$/.test(textAt(source, node.callee)) &&
   fileReaders.test(source.text);
 
-/** Whether this node reads text in a way of its own. */
+/** Detects code that reads text without the shared reader. */
 export function readsText(node: SyntaxNode, source: SourceFile): boolean {
   if (node.type === 'MemberExpression') {
     const text = textAt(source, node);

@@ -1,8 +1,10 @@
 /**
- * Clients of the doors, byte by byte: alone or in frames, in bursts and pauses, under ids that others use too.
+ * Simulated clients that use the NATS submission endpoints directly. They submit single
+ * transactions, batches and bursts, sometimes under ids that another client also uses.
  *
- * A client tries again under the same id until it knows the outcome, or gives up after one attempt with a short deadline.
- * What it was told is kept in its wishes; whether that was true is judged at the end, against the chain.
+ * A client either retries under the same id until it knows the outcome, or gives up after one
+ * attempt with a short deadline. Each `ClientRequest` records its reply, which is checked against
+ * the final chain at the end of the run.
  */
 
 import { encodeBodyTransaction, type Transaction, utf8, utf8Decode } from '@cairn/ledger';
@@ -16,29 +18,29 @@ import { type ClientRequest, type InvalidSigner, newRequest } from './requests.t
 import { headersOf, Signers } from './signers.ts';
 
 export interface WorkloadBehaviour {
-  /** Submissions in a second, in the mean. */
+  /** Mean submissions per second. */
   readonly rate: number;
   readonly frameRate: number;
   readonly frameMax: number;
-  /** Rate of wishes whose id another client uses at about the same time. */
+  /** Probability that another client uses the same id at about the same time. */
   readonly rivalRate: number;
-  /** Rate of wishes that are given up after one attempt. */
+  /** Probability that a request is abandoned after one attempt. */
   readonly hastyRate: number;
-  /** Rate of wishes that must be refused for their form. */
+  /** Probability that a request is invalid and must be rejected. */
   readonly illegalRate: number;
-  /** Rate of a burst of many at once. */
+  /** Probability of a burst of simultaneous submissions. */
   readonly burstRate: number;
   readonly payloadBytesMax: number;
-  /** How many clients there are [2], and how much they submit in all [no end]. */
+  /** The number of clients (default 2), and their total submissions (default unlimited). */
   readonly clients?: number;
   readonly submissionsMax?: number;
-  /** Rate at which an old id is used again, with its bytes or with others. */
+  /** Probability that an earlier id is reused, with the same or a different payload. */
   readonly echoRate: number;
-  /** Rate at which what ended without a known outcome is submitted again, as an application does that was told to [0]. */
+  /** Probability that a request with an unknown outcome is resubmitted. Defaults to 0. */
   readonly repeatRate?: number;
-  /** Rate at which a submission without an id follows another one [0]. */
+  /** Probability that a reply is followed by a submission without an id. Defaults to 0. */
   readonly namelessRate?: number;
-  /** Who is refused again and again waits up to so many times as long as at first [8]. */
+  /** The largest backoff, as a multiple of the first retry delay. Defaults to 8. */
   readonly patienceMax?: number;
 }
 
@@ -60,7 +62,7 @@ const TIMEOUT_MS = 3_000;
 const CLIENTS = 2;
 const FLOOD_PATIENCE_MS = 500;
 const PATIENCE_MAX = 8;
-const FALSE_AUTHORS: readonly InvalidSigner[] = ['none', 'stranger', 'forged'];
+const INVALID_SIGNERS: readonly InvalidSigner[] = ['none', 'stranger', 'forged'];
 
 interface Reply {
   readonly status: number;
@@ -77,18 +79,18 @@ interface Reply {
 }
 
 export class Clients {
-  readonly wishes: ClientRequest[] = [];
-  /** Those with a receipt, in the order in which the receipts came. */
+  readonly requests: ClientRequest[] = [];
+  /** The requests that have a receipt, in the order in which the receipts arrived. */
   readonly acknowledged: ClientRequest[] = [];
   readonly #cluster: Cluster;
   readonly #observer: Observer;
   readonly #verdict: Verdict;
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #behaviour: WorkloadBehaviour;
   readonly #repeats: Rng;
   readonly #buses: { readonly name: string; readonly bus: MemoryBus }[];
   readonly #channel: string;
-  readonly #authors: Signers;
+  readonly #signers: Signers;
   #number = 0;
   #openCount = 0;
   #untilMs = 0;
@@ -96,23 +98,23 @@ export class Clients {
   constructor(
     cluster: Cluster,
     channel: string,
-    chance: Rng,
+    rng: Rng,
     behaviour: WorkloadBehaviour,
     watch: {
       readonly observer: Observer;
       readonly verdict: Verdict;
-      /** Drawn apart, so that the other draws stay what they are without repeated submissions. */
+      /** A separate random stream, so that resubmissions do not affect the other draws. */
       readonly repeats?: Rng;
-      /** The connection of all clients; default: each has its own. */
+      /** A connection for all clients to share. By default, each client has its own. */
       readonly bus?: MemoryBus;
     },
   ) {
     this.#cluster = cluster;
     this.#channel = channel;
-    this.#authors = new Signers(cluster, channel);
-    this.#chance = chance;
+    this.#signers = new Signers(cluster, channel);
+    this.#rng = rng;
     this.#behaviour = behaviour;
-    this.#repeats = watch.repeats ?? chance;
+    this.#repeats = watch.repeats ?? rng;
     this.#observer = watch.observer;
     this.#verdict = watch.verdict;
     this.#buses = Array.from({ length: behaviour.clients ?? CLIENTS }, (_, at) => {
@@ -122,10 +124,10 @@ export class Clients {
   }
 
   get open(): readonly ClientRequest[] {
-    return this.wishes.filter(({ outcome }) => outcome === 'open');
+    return this.requests.filter(({ outcome }) => outcome === 'open');
   }
 
-  /** Cheap: asked after every event. */
+  /** Uses a counter, because it is evaluated after every event. */
   get hasOpen(): boolean {
     return this.#openCount > 0;
   }
@@ -135,29 +137,29 @@ export class Clients {
     this.#next();
   }
 
-  /** One plain wish, tried until it is done: the proof that the cluster serves again. */
+  /** Submits one valid request and retries it, to show that the cluster is available again. */
   probe(): ClientRequest {
-    // Small, so that no rule of any release refuses it.
+    // The payload is small, so that no release's rules reject it.
     const id = this.#newId();
-    const wish = this.#add(0, id, utf8(id), null, false);
-    this.#attempt([wish], 0);
-    return wish;
+    const request = this.#add(0, id, utf8(id), null, false);
+    this.#attempt([request], 0);
+    return request;
   }
 
-  /** So many at once, each tried once: more than a leader that is alone will ever commit. */
+  /** Submits many requests without retries, to overload a leader that cannot commit. */
   flood(count: number): void {
     for (let each = 0; each < count; each++) {
       const client = each % this.#buses.length;
-      this.#attempt([this.#newWish(client, FLOOD_PATIENCE_MS, false)], client);
+      this.#attempt([this.#newRequest(client, FLOOD_PATIENCE_MS, false)], client);
     }
   }
 
   #next(): void {
     const { world } = this.#cluster;
-    const delayMs = this.#chance.around(1_000 / this.#behaviour.rate);
+    const delayMs = this.#rng.around(1_000 / this.#behaviour.rate);
     world.in(delayMs, () => {
       const { submissionsMax = Number.POSITIVE_INFINITY } = this.#behaviour;
-      const isDone = this.wishes.length >= submissionsMax;
+      const isDone = this.requests.length >= submissionsMax;
       if (isDone || world.nowMs > this.#untilMs) return;
       this.#begin();
       this.#next();
@@ -166,40 +168,40 @@ export class Clients {
 
   #begin(): void {
     const { burstRate, frameRate, frameMax } = this.#behaviour;
-    const chance = this.#chance;
-    if (chance.happens(burstRate)) {
-      const count = chance.between(5, 40);
+    const rng = this.#rng;
+    if (rng.happens(burstRate)) {
+      const count = rng.between(5, 40);
       for (let each = 0; each < count; each++) this.#beginOne(1);
       return;
     }
-    this.#beginOne(chance.happens(frameRate) ? chance.between(2, frameMax) : 1);
+    this.#beginOne(rng.happens(frameRate) ? rng.between(2, frameMax) : 1);
   }
 
   #beginOne(size: number): void {
     const { hastyRate, rivalRate, illegalRate, echoRate } = this.#behaviour;
-    const chance = this.#chance;
-    const onceWithinMs = chance.happens(hastyRate) ? chance.between(1, 150) : null;
-    if (chance.happens(echoRate) && this.wishes.length > 0) {
-      this.#rival([chance.pick(this.wishes)]);
+    const rng = this.#rng;
+    const onceWithinMs = rng.happens(hastyRate) ? rng.between(1, 150) : null;
+    if (rng.happens(echoRate) && this.requests.length > 0) {
+      this.#submitSameIds([rng.pick(this.requests)]);
       return;
     }
-    const client = chance.below(this.#buses.length);
+    const client = rng.below(this.#buses.length);
     const frame: ClientRequest[] = [];
     while (frame.length < size) {
-      const isIllegal = size === 1 && chance.happens(illegalRate);
-      frame.push(this.#newWish(client, onceWithinMs, isIllegal));
+      const isInvalid = size === 1 && rng.happens(illegalRate);
+      frame.push(this.#newRequest(client, onceWithinMs, isInvalid));
     }
     this.#attempt(frame, client);
-    if (!chance.happens(rivalRate)) return;
-    this.#cluster.world.in(chance.below(40), () => this.#rival(frame));
+    if (!rng.happens(rivalRate)) return;
+    this.#cluster.world.in(rng.below(40), () => this.#submitSameIds(frame));
   }
 
-  /** Another client uses the same ids, with the same bytes or with others. */
-  #rival(frame: readonly ClientRequest[]): void {
-    const client = this.#chance.below(this.#buses.length);
-    const isSame = this.#chance.happens(0.6);
+  /** Submits the same ids from a random client, with the same or different payloads. */
+  #submitSameIds(frame: readonly ClientRequest[]): void {
+    const client = this.#rng.below(this.#buses.length);
+    const isSame = this.#rng.happens(0.6);
     const rivals = frame
-      .filter(({ isIllegal }) => !isIllegal)
+      .filter(({ isInvalid }) => !isInvalid)
       .map(({ id, payload }) =>
         this.#add(client, id, isSame ? payload : utf8(`not ${id}`), null, false),
       );
@@ -210,22 +212,22 @@ export class Clients {
     return `${this.#channel}-${String(this.#number++).padStart(6, '0')}`;
   }
 
-  #newWish(client: number, onceWithinMs: number | null, isIllegal: boolean): ClientRequest {
-    const chance = this.#chance;
+  #newRequest(client: number, onceWithinMs: number | null, isInvalid: boolean): ClientRequest {
+    const rng = this.#rng;
     const id = this.#newId();
-    if (isIllegal) return this.#illegalWish(client, id);
-    const payload = new Uint8Array(chance.between(20, this.#behaviour.payloadBytesMax));
+    if (isInvalid) return this.#invalidRequest(client, id);
+    const payload = new Uint8Array(rng.between(20, this.#behaviour.payloadBytesMax));
     payload.fill(this.#number & 0xff);
     payload.set(utf8(id).subarray(0, payload.length));
     return this.#add(client, id, payload, onceWithinMs, false);
   }
 
-  #illegalWish(client: number, id: string): ClientRequest {
-    if (this.#authors.areNamed && this.#chance.happens(0.7)) {
-      const falseAuthor = this.#chance.pick(FALSE_AUTHORS);
-      return this.#add(client, id, utf8(`by ${falseAuthor}`), null, true, falseAuthor);
+  #invalidRequest(client: number, id: string): ClientRequest {
+    if (this.#signers.areNamed && this.#rng.happens(0.7)) {
+      const invalidSigner = this.#rng.pick(INVALID_SIGNERS);
+      return this.#add(client, id, utf8(`by ${invalidSigner}`), null, true, invalidSigner);
     }
-    switch (this.#chance.below(3)) {
+    switch (this.#rng.below(3)) {
       case 0:
         return this.#add(client, id, new Uint8Array(0), null, true);
       case 1:
@@ -240,35 +242,41 @@ export class Clients {
     id: string,
     payload: Uint8Array,
     onceWithinMs: number | null,
-    isIllegal: boolean,
-    falseAuthor?: InvalidSigner,
+    isInvalid: boolean,
+    invalidSigner?: InvalidSigner,
   ): ClientRequest {
     const { name } = this.#buses[client]!;
     const channel = this.#channel;
-    const number = this.wishes.length;
-    const wish = newRequest({
-      ...{ number, client: name, channel, id, payload, onceWithinMs, isIllegal },
-      ...(falseAuthor !== undefined && { falseAuthor }),
+    const number = this.requests.length;
+    const request = newRequest({
+      number,
+      client: name,
+      channel,
+      id,
+      payload,
+      onceWithinMs,
+      isInvalid,
+      ...(invalidSigner !== undefined && { invalidSigner }),
     });
-    this.wishes.push(wish);
+    this.requests.push(request);
     this.#openCount += 1;
-    return wish;
+    return request;
   }
 
   #attempt(frame: readonly ClientRequest[], client: number): void {
     const open = frame.filter(({ outcome }) => outcome === 'open');
     if (open.length === 0) return;
-    for (const wish of open) {
-      wish.attempts += 1;
-      this.#observer.submitted(submissionOf(wish));
+    for (const request of open) {
+      request.attempts += 1;
+      this.#observer.submitted(submissionOf(request));
     }
     const { bus } = this.#buses[client]!;
     this.#send(bus, open, (outcome) => {
-      this.#hear(open, outcome);
+      this.#receive(open, outcome);
       if (open.every(({ outcome: known }) => known !== 'open')) return;
-      // Or an outage would cost more than all the rest of a run.
+      // Without backoff, retries during an outage would dominate the run time.
       const patience = Math.min(open[0]!.attempts, this.#behaviour.patienceMax ?? PATIENCE_MAX);
-      const delayMs = (20 + this.#chance.below(150)) * patience;
+      const delayMs = (20 + this.#rng.below(150)) * patience;
       this.#cluster.world.in(delayMs, () => this.#attempt(open, client));
     });
   }
@@ -282,49 +290,53 @@ export class Clients {
     const timeoutMs = first!.onceWithinMs ?? TIMEOUT_MS;
     const isAlone = frame.length === 1;
     const subject = isAlone ? subjects.submit(this.#channel) : subjects.batch(this.#channel);
-    const transactions = frame.map((wish) => this.#authors.transactionOf(wish));
+    const transactions = frame.map((request) => this.#signers.transactionOf(request));
     const payload = isAlone ? first!.payload : frameOf(transactions);
     const headers = {
-      ...{ 'Cairn-Timeout-Ms': String(timeoutMs), 'Nats-Msg-Id': first!.id },
+      'Cairn-Timeout-Ms': String(timeoutMs),
+      'Nats-Msg-Id': first!.id,
       ...(isAlone && headersOf(transactions[0]!)),
     };
     bus.request(subject, payload, { timeoutMs: ATTEMPT_MS, headers }, done);
   }
 
-  #hear(frame: readonly ClientRequest[], outcome: RequestOutcome): void {
+  #receive(frame: readonly ClientRequest[], outcome: RequestOutcome): void {
     const replies = repliesTo(outcome, frame.length);
     if (replies === null) {
       this.#verdict.fail('promise 4', `a frame of ${frame.length} was not answered line by line`);
       return;
     }
-    for (let at = 0; at < frame.length; at++) this.#judge(frame[at]!, replies[at]!, frame.length);
+    for (let at = 0; at < frame.length; at++)
+      this.#recordReply(frame[at]!, replies[at]!, frame.length);
   }
 
-  #judge(wish: ClientRequest, reply: Reply, frameSize: number): void {
-    if (wish.outcome !== 'open') return;
-    this.#observer.answered(submissionOf(wish), answerOf(reply));
+  #recordReply(request: ClientRequest, reply: Reply, frameSize: number): void {
+    if (request.outcome !== 'open') return;
+    this.#observer.answered(submissionOf(request), answerOf(reply));
     const { status, error } = reply;
     const isUnknown = status === 504 && error?.proposed !== false && error?.cause === undefined;
-    if (isUnknown) wish.uncertain = true;
+    if (isUnknown) request.uncertain = true;
     if (status === 200) {
-      wish.outcome = 'committed';
-      wish.place = { block: reply.block!, index: reply.index!, blockHash: reply.blockHash! };
-      this.acknowledged.push(wish);
-    } else if (status === 409) wish.outcome = 'conflict';
-    else if ([400, 401, 403, 413].includes(status)) this.#refusedForItsForm(wish, reply, frameSize);
-    else if (wish.onceWithinMs !== null) wish.outcome = wish.uncertain ? 'unknown' : 'refused';
-    if (wish.outcome !== 'open') this.#openCount -= 1;
-    // A receipt of the last moment of a run names a block that not every orderer shows yet.
+      request.outcome = 'committed';
+      request.place = { block: reply.block!, index: reply.index!, blockHash: reply.blockHash! };
+      this.acknowledged.push(request);
+    } else if (status === 409) request.outcome = 'conflict';
+    else if ([400, 401, 403, 413].includes(status)) this.#recordInvalid(request, reply, frameSize);
+    else if (request.onceWithinMs !== null)
+      request.outcome = request.uncertain ? 'unknown' : 'refused';
+    if (request.outcome !== 'open') this.#openCount -= 1;
+    // A receipt at the very end of a run could refer to a block that some orderers do not serve
+    // yet.
     if (this.#cluster.world.nowMs > this.#untilMs) return;
     const { repeatRate = 0, namelessRate = 0 } = this.#behaviour;
     const isInDoubt = status === 504 && error?.code === 'OUTCOME_UNKNOWN';
-    if (wish.outcome !== 'open' && isInDoubt && this.#repeats.happens(repeatRate)) {
-      this.#cluster.world.in(this.#repeats.between(1, 2_000), () => this.#repeat(wish));
+    if (request.outcome !== 'open' && isInDoubt && this.#repeats.happens(repeatRate)) {
+      this.#cluster.world.in(this.#repeats.between(1, 2_000), () => this.#repeat(request));
     }
-    if (this.#repeats.happens(namelessRate)) this.#submitNameless();
+    if (this.#repeats.happens(namelessRate)) this.#submitWithoutId();
   }
 
-  /** Another process of the application, perhaps, submits it under the same id, and gives up soon. */
+  /** Resubmits under the same id with a short deadline, as another application process might. */
   #repeat({ id, payload }: ClientRequest): void {
     if (this.#cluster.world.nowMs > this.#untilMs) return;
     const client = this.#repeats.below(this.#buses.length);
@@ -332,8 +344,8 @@ export class Clients {
     this.#attempt([this.#add(client, id, payload, withinMs, false)], client);
   }
 
-  /** The orderer makes the id, and its answer says which. */
-  #submitNameless(): void {
+  /** Submits without an id. The orderer generates one and returns it in the reply. */
+  #submitWithoutId(): void {
     const { name: client, bus } = this.#buses[this.#repeats.below(this.#buses.length)]!;
     const payload = utf8(`nameless ${this.#number}`);
     const headers = { 'Cairn-Timeout-Ms': String(this.#repeats.between(1, 400)) };
@@ -347,11 +359,11 @@ export class Clients {
     });
   }
 
-  #refusedForItsForm(wish: ClientRequest, { error }: Reply, frameSize: number): void {
-    wish.outcome = 'refused';
-    const isNewRule = this.#cluster.hasNewRule && wish.payload.length > NEW_BYTES_MAX / 2;
-    if (wish.isIllegal || frameSize > 1 || isNewRule) return;
-    this.#verdict.fail('promise 4', `${wish.id} was refused for its form: ${error?.code}`);
+  #recordInvalid(request: ClientRequest, { error }: Reply, frameSize: number): void {
+    request.outcome = 'refused';
+    const isNewRule = this.#cluster.hasNewRule && request.payload.length > NEW_BYTES_MAX / 2;
+    if (request.isInvalid || frameSize > 1 || isNewRule) return;
+    this.#verdict.fail('promise 4', `${request.id} is valid but was rejected: ${error?.code}`);
   }
 }
 
@@ -363,7 +375,7 @@ function submissionOf({
   id,
   payload,
 }: ClientRequest): Submission {
-  return { client, attempt: attempts, wish: number, channel, id, payload };
+  return { client, attempt: attempts, request: number, channel, id, payload };
 }
 
 function answerOf({ status, id, error, duplicate, block, index, blockHash }: Reply): Answer {
@@ -379,7 +391,10 @@ function frameOf(frame: readonly Transaction[]): Uint8Array {
   return Buffer.concat([head, ...frame.map(encodeBodyTransaction)]);
 }
 
-/** One reply a transaction, in frame order; null if the lines are not as many. No word at all is 504, no responder 503. */
+/**
+ * Returns one reply per transaction, in batch order, or null if the number of lines is wrong. A
+ * timeout counts as 504, and "no responders" as 503.
+ */
 function repliesTo(outcome: RequestOutcome, count: number): Reply[] | null {
   if (outcome.kind === 'noResponders') return Array<Reply>(count).fill({ status: 503 });
   if (outcome.kind !== 'reply') return Array<Reply>(count).fill({ status: 504 });

@@ -7,7 +7,7 @@ import { Clients, standardWorkload } from './clients.ts';
 import { Follower } from './followers.ts';
 import { finalChain } from './guarantees.ts';
 
-/** Three orderers that crash in turn under load, with a follower. */
+/** Runs a stream follower against three orderers that crash in turn under load. */
 function followed() {
   const failures: string[] = [];
   const verdict = {
@@ -18,8 +18,8 @@ function followed() {
   const follower = new Follower(cluster, 'mychannel', verdict);
   for (const node of cluster.nodes) node.start();
   const watch = { observer, verdict };
-  const chance = createRng(3, 'clients');
-  new Clients(cluster, 'mychannel', chance, standardWorkload, watch).runUntil(12_000);
+  const rng = createRng(3, 'clients');
+  new Clients(cluster, 'mychannel', rng, standardWorkload, watch).runUntil(12_000);
   follower.runUntil(30_000);
   for (const node of cluster.nodes) {
     cluster.world.runFor(3_000);
@@ -41,7 +41,7 @@ test('a follower receives every block from any available orderer', () => {
   expect(failures).toEqual([]);
 });
 
-test('a block that was given and stands no more breaks a promise', () => {
+test('a delivered block that is missing from the final chain is a violation', () => {
   const { follower, chain, failures } = followed();
   follower.check({ ...chain, blocks: chain.blocks.slice(0, -1) });
   const last = chain.blocks.at(-1)!;

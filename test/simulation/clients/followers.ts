@@ -1,6 +1,7 @@
 /**
- * A reader of a channel's stream (`deliver`): whichever orderer serves it, it is given every block once, in order, each
- * chained on the one before. Where a message is missing or the stream falls silent it asks again, from where it stands.
+ * A client that follows a channel's `deliver` stream. It must receive every block exactly once, in
+ * order and correctly chained, whichever orderer serves it. After a missing message or a silent
+ * stream, it resubscribes from its current height.
  */
 
 import { decodeBlockHead, equalBytes, orThrow, toHex, utf8 } from '@cairn/ledger';
@@ -10,9 +11,9 @@ import type { Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { FinalChain } from './guarantees.ts';
 
-/** An idle stream says every two seconds that it lives. */
+/** An idle stream sends a heartbeat every two seconds. */
 const SILENCE_MS = 5_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 export class Follower {
   readonly #cluster: Cluster;
@@ -24,7 +25,7 @@ export class Follower {
   #sequence = 0;
   #heardAtMs = 0;
   #untilMs = 0;
-  /** How often it had to ask. */
+  /** How many times the follower has subscribed. */
   asked = 0;
 
   constructor(cluster: Cluster, channel: string, verdict: Verdict) {
@@ -34,24 +35,24 @@ export class Follower {
     this.#bus = cluster.connectClient(`${channel}-follower`);
   }
 
-  /** Blocks it was given. */
+  /** The number of blocks received. */
   get height(): number {
     return this.#hashes.length;
   }
 
   runUntil(timeMs: number): void {
     this.#untilMs = timeMs;
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
+  #poll(): void {
     const { world } = this.#cluster;
     if (world.nowMs > this.#untilMs) {
       this.#stream?.close();
       return;
     }
     if (this.#stream === null || world.nowMs - this.#heardAtMs > SILENCE_MS) this.#ask();
-    world.in(LOOK_MS, () => this.#look());
+    world.in(POLL_MS, () => this.#poll());
   }
 
   #ask(): void {
@@ -60,24 +61,24 @@ export class Follower {
     this.#sequence = 0;
     this.#heardAtMs = this.#cluster.world.nowMs;
     const inbox = this.#bus.createInbox();
-    this.#stream = this.#bus.subscribe(inbox, (message) => this.#hear(message));
+    this.#stream = this.#bus.subscribe(inbox, (message) => this.#receive(message));
     const wanted = { start: this.#hashes.length, content: 'bytes' };
     const payload = utf8(JSON.stringify(wanted));
     this.#bus.publish(subjects.deliver(this.#channel), payload, { reply: inbox });
   }
 
-  #hear(message: BusMessage): void {
+  #receive(message: BusMessage): void {
     const isInTurn = Number(message.header('Cairn-Sequence')) === this.#sequence + 1;
     const status = message.header('Status');
-    if (!isInTurn || (status !== undefined && status !== '100')) return this.#giveUp();
+    if (!isInTurn || (status !== undefined && status !== '100')) return this.#dropStream();
     this.#sequence += 1;
     this.#heardAtMs = this.#cluster.world.nowMs;
     if (status === undefined) this.#take(Number(message.header('Cairn-Block')), message.payload);
     if (message.reply !== null) this.#bus.publish(message.reply, new Uint8Array(0));
   }
 
-  /** It asks anew when it looks next. */
-  #giveUp(): void {
+  /** Drops the stream. The next poll resubscribes. */
+  #dropStream(): void {
     this.#stream?.close();
     this.#stream = null;
   }

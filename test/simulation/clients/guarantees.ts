@@ -1,10 +1,11 @@
 /**
- * The promises to clients, held at the end of a run against the chain of every orderer.
+ * Checks the client guarantees against every orderer's chain at the end of a run.
  *
- *   1, 3  what was acknowledged stands exactly where it was said; one chain everywhere, whole, without gaps
- *   2     an id stands once
- *   4     what was refused for good stands nowhere; what was a conflict stands there with other bytes
- *   6     whatever an orderer has shown, it can show again, and it has not changed (`readers.ts`)
+ *   1, 3  Each acknowledged transaction is at the position in its receipt, and all orderers
+ *         have the same valid chain.
+ *   2     No id appears twice.
+ *   4     A rejected transaction is absent, and a conflicting id has a different payload.
+ *   6     A block that an orderer has served remains available and unchanged (`readers.ts`).
  */
 import {
   type Block,
@@ -21,7 +22,7 @@ import type { Cluster } from '../world/cluster.ts';
 import type { Channel, SimulatedNode } from '../world/node.ts';
 import type { ClientRequest } from './requests.ts';
 
-interface Standing {
+interface Position {
   readonly block: number;
   readonly index: number;
   readonly payload: Uint8Array;
@@ -29,10 +30,13 @@ interface Standing {
 
 export interface FinalChain {
   readonly blocks: readonly Block[];
-  readonly standings: ReadonlyMap<string, Standing>;
+  readonly positions: ReadonlyMap<string, Position>;
 }
 
-/** The one chain of all orderers that show the channel; null if something is wrong with it. */
+/**
+ * Returns the longest chain and reports orderers that differ from it. Null if no orderer has the
+ * channel.
+ */
 export function finalChain(
   cluster: Cluster,
   nodes: readonly SimulatedNode[],
@@ -63,7 +67,7 @@ export function finalChain(
   if (!valid.ok)
     verdict.fail('promise 3', `the chain of ${channelName} is not valid: ${JSON.stringify(valid)}`);
   const blocks = bytes.map((each) => orThrow(decodeBlock(cluster.crypto, each)));
-  return { blocks, standings: standingsIn(blocks, verdict) };
+  return { blocks, positions: positionsIn(blocks, verdict) };
 }
 
 function compare(
@@ -81,55 +85,59 @@ function compare(
   }
 }
 
-function standingsIn(blocks: readonly Block[], verdict: Verdict): Map<string, Standing> {
-  const standings = new Map<string, Standing>();
+function positionsIn(blocks: readonly Block[], verdict: Verdict): Map<string, Position> {
+  const positions = new Map<string, Position>();
   for (const { header, body } of blocks) {
     for (let index = 0; index < body.count; index++) {
       const id = idAt(body, index);
-      const before = standings.get(id);
+      const before = positions.get(id);
       if (before !== undefined) {
         const places = `${before.block}/${before.index} and ${header.number}/${index}`;
-        verdict.fail('promise 2', `${id} stands twice: at ${places}`);
+        verdict.fail('promise 2', `${id} appears twice, at ${places}`);
       }
       const { payload } = transactionAt(body, index);
-      standings.set(id, { block: header.number, index, payload });
+      positions.set(id, { block: header.number, index, payload });
     }
   }
-  return standings;
+  return positions;
 }
 
 export function checkRequests(
-  wishes: readonly ClientRequest[],
+  requests: readonly ClientRequest[],
   chain: FinalChain,
   verdict: Verdict,
 ): void {
   const users = new Map<string, number>();
-  for (const { id } of wishes) users.set(id, (users.get(id) ?? 0) + 1);
-  for (const wish of wishes) checkRequest(wish, chain, users.get(wish.id) === 1, verdict);
+  for (const { id } of requests) users.set(id, (users.get(id) ?? 0) + 1);
+  for (const request of requests)
+    checkRequest(request, chain, users.get(request.id) === 1, verdict);
 }
 
 function checkRequest(
-  wish: ClientRequest,
+  request: ClientRequest,
   chain: FinalChain,
   isAlone: boolean,
   verdict: Verdict,
 ): void {
-  const standing = chain.standings.get(wish.id);
-  const isOwn = standing !== undefined && equalBytes(standing.payload, wish.payload);
-  if (wish.isIllegal && isOwn) {
-    verdict.fail('promise 4', `${wish.id} breaks a rule of form and stands in the chain`);
+  const position = chain.positions.get(request.id);
+  const isOwn = position !== undefined && equalBytes(position.payload, request.payload);
+  if (request.isInvalid && isOwn) {
+    verdict.fail('promise 4', `${request.id} is invalid but is in the chain`);
   }
-  switch (wish.outcome) {
+  switch (request.outcome) {
     case 'committed':
-      checkReceipt(wish, chain, isOwn ? standing : undefined, verdict);
+      checkReceipt(request, chain, isOwn ? position : undefined, verdict);
       break;
     case 'conflict':
-      if (standing !== undefined && !isOwn) break;
-      verdict.fail('promise 2', `${wish.id} was a conflict with other bytes that stand nowhere`);
+      if (position !== undefined && !isOwn) break;
+      verdict.fail(
+        'promise 2',
+        `${request.id} got a conflict, but the chain has no other payload under that id`,
+      );
       break;
     case 'refused':
-      if (!isAlone || standing === undefined) break;
-      verdict.fail('promise 4', `${wish.id} was refused for good and stands at ${standing.block}`);
+      if (!isAlone || position === undefined) break;
+      verdict.fail('promise 4', `${request.id} was rejected but is in block ${position.block}`);
       break;
     case 'unknown':
     case 'open':
@@ -140,15 +148,15 @@ function checkRequest(
 function checkReceipt(
   { id, place }: ClientRequest,
   { blocks }: FinalChain,
-  standing: Standing | undefined,
+  position: Position | undefined,
   verdict: Verdict,
 ): void {
   const { block, index, blockHash } = place!;
   const told = `${id} was acknowledged at ${block}/${index}`;
-  if (standing === undefined) {
+  if (position === undefined) {
     verdict.fail('promise 1', `${told} and is not in the chain of ${blocks.length} blocks`);
-  } else if (standing.block !== block || standing.index !== index) {
-    verdict.fail('promise 1', `${told} and stands at ${standing.block}/${standing.index}`);
+  } else if (position.block !== block || position.index !== index) {
+    verdict.fail('promise 1', `${told} but is at ${position.block}/${position.index}`);
   } else if (toHex(blocks[block]!.hash) !== blockHash) {
     verdict.fail('promise 1', `${told} in block ${blockHash}, which has another hash`);
   }

@@ -1,8 +1,9 @@
 /**
- * Clients that ask what the channel has, all the time and of every orderer, also of one that is cut off or was paused.
+ * Clients that continually query transactions, heights and blocks on every orderer, including
+ * partitioned and recently paused ones.
  *
- * An answer may refuse and ask for a repetition. It must never deny a receipt that any client got before the question
- * (promise 4): neither its transaction, nor its block, nor the height that it proves.
+ * A reply may be a retryable error. It must never contradict the transaction, block or height in a
+ * receipt that was issued before the query (promise 4).
  */
 
 import type { MemoryBus } from '@cairn/testing/memory';
@@ -18,18 +19,18 @@ const ATTEMPT_MS = 3_000;
 
 type Json = Readonly<Record<string, unknown>>;
 
-interface Question {
+interface Query {
   readonly subject: string;
   readonly payload: string;
-  /** What the answer says that contradicts the receipt for this block; null if it agrees. */
-  readonly denial: (answer: Json, block: number) => string | null;
+  /** Describes how the reply contradicts a receipt for this block, or returns null. */
+  readonly contradiction: (answer: Json, block: number) => string | null;
 }
 
 export class QueryClients {
   answered = 0;
   readonly #cluster: Cluster;
   readonly #channel: string;
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #clients: Pick<Clients, 'acknowledged'>;
   readonly #verdict: Verdict;
   readonly #bus: MemoryBus;
@@ -38,32 +39,32 @@ export class QueryClients {
     cluster: Cluster,
     channel: string,
     watch: {
-      readonly chance: Rng;
+      readonly rng: Rng;
       readonly clients: Pick<Clients, 'acknowledged'>;
       readonly verdict: Verdict;
     },
   ) {
     this.#cluster = cluster;
     this.#channel = channel;
-    this.#chance = watch.chance;
+    this.#rng = watch.rng;
     this.#clients = watch.clients;
     this.#verdict = watch.verdict;
     this.#bus = cluster.connectClient(`${channel}-asker`);
   }
 
   runUntil(untilMs: number, everyMs: number): void {
-    repeat(this.#cluster.world, this.#chance, { untilMs, everyMs }, () => {
+    repeat(this.#cluster.world, this.#rng, { untilMs, everyMs }, () => {
       const { acknowledged } = this.#clients;
       if (acknowledged.length > 0) this.#ask(acknowledged);
     });
   }
 
   #ask(acknowledged: readonly ClientRequest[]): void {
-    // Mostly the last receipts, because an orderer that lacks blocks lacks the newest ones.
-    const back = this.#chance.below(this.#chance.happens(0.8) ? 4 : acknowledged.length);
-    const wish = acknowledged[Math.max(0, acknowledged.length - 1 - back)]!;
-    const { block } = wish.place!;
-    const { subject, payload, denial } = this.#questionAbout(wish);
+    // Prefer recent receipts, because a lagging orderer lacks the newest blocks.
+    const back = this.#rng.below(this.#rng.happens(0.8) ? 4 : acknowledged.length);
+    const request = acknowledged[Math.max(0, acknowledged.length - 1 - back)]!;
+    const { block } = request.place!;
+    const { subject, payload, contradiction } = this.#queryFor(request);
     const askedAtMs = this.#cluster.world.nowMs;
     const headers = { 'Cairn-Wait-Ms': '100' };
     this.#bus.request(
@@ -74,54 +75,55 @@ export class QueryClients {
         if (outcome.kind !== 'reply') return;
         const answer = jsonIn(outcome.message);
         this.answered += 1;
-        const said = 'error' in answer ? denialIn(answer) : denial(answer, block);
+        const said =
+          'error' in answer ? contradictionInError(answer) : contradiction(answer, block);
         if (said === null) return;
-        const question = `${subject} ${payload}, asked at ${askedAtMs.toFixed(0)} ms`;
-        const text = `${wish.id} has a receipt for block ${block}, and the answer to ${question} is ${said}`;
+        const query = `${subject} ${payload}, asked at ${askedAtMs.toFixed(0)} ms`;
+        const text = `${request.id} has a receipt for block ${block}, and the answer to ${query} is ${said}`;
         this.#verdict.fail('promise 4', text);
       },
     );
   }
 
-  #questionAbout({ id, place }: ClientRequest): Question {
+  #queryFor({ id, place }: ClientRequest): Query {
     const channel = this.#channel;
     const { block, index } = place!;
-    const { name } = this.#chance.pick(this.#cluster.nodes);
+    const { name } = this.#rng.pick(this.#cluster.nodes);
     const isBelow = (height: unknown) => !(Number(height) > block);
-    const questions: readonly Question[] = [
+    const queries: readonly Query[] = [
       {
         subject: subjects.transaction(channel),
         payload: id,
-        denial: ({ state, ...at }) =>
+        contradiction: ({ state, ...at }) =>
           state === 'committed' && at.block === block && at.index === index ? null : `${state}`,
       },
       {
         subject: subjects.info(channel),
         payload: '',
-        denial: ({ leader, height }) =>
+        contradiction: ({ leader, height }) =>
           leader !== null && isBelow(height) ? `height ${height} under ${leader}` : null,
       },
       {
         subject: subjects.infoFrom(channel, name),
         payload: '',
-        denial: ({ leader, state, height }) =>
+        contradiction: ({ leader, state, height }) =>
           state === 'leader' && leader !== null && isBelow(height) ? `leads at ${height}` : null,
       },
       {
         subject: subjects.fetch(channel),
-        payload: this.#chance.happens(0.5) ? 'newest' : String(block),
-        denial: ({ block: found }) => {
+        payload: this.#rng.happens(0.5) ? 'newest' : String(block),
+        contradiction: ({ block: found }) => {
           const { number } = found as { readonly number: number };
           return isBelow(number + 1) ? `block ${number}` : null;
         },
       },
     ];
-    return this.#chance.pick(questions);
+    return this.#rng.pick(queries);
   }
 }
 
-/** "Ask again" denies nothing, nor does an orderer that says of itself that it does not have the channel. */
-function denialIn({ error }: Json): string | null {
+/** Neither a retryable error nor an orderer that lacks the channel contradicts a receipt. */
+function contradictionInError({ error }: Json): string | null {
   const { code, retryable } = error as { readonly code: string; readonly retryable: boolean };
   return retryable || code === 'NOT_FOUNDED' ? null : code;
 }

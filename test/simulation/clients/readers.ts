@@ -1,6 +1,6 @@
 /**
- * Readers that ask any orderer for any block, all the time, and remember what they were shown: it never changes, and the
- * orderer that has shown it can show it again, also after a restart.
+ * Clients that continually fetch random blocks from random orderers. A block must never change, and
+ * an orderer that has served it must still have it, even after a restart.
  */
 
 import { decodeBlockHead, orThrow, toHex } from '@cairn/ledger';
@@ -17,53 +17,55 @@ export class Readers {
   served = 0;
   readonly #cluster: Cluster;
   readonly #channel: string;
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #observer: Observer;
   readonly #verdict: Verdict;
   readonly #bus: MemoryBus;
-  readonly #isForgetful: (node: string) => boolean;
+  readonly #hasLostData: (node: string) => boolean;
   readonly #seen = new Map<number, string>();
-  /** Newest number each orderer's directory has shown. */
-  readonly #shownBy = new Map<string, number>();
+  /** The highest block number that each orderer has served. */
+  readonly #servedBy = new Map<string, number>();
 
   constructor(
     cluster: Cluster,
     channel: string,
-    chance: Rng,
+    rng: Rng,
     watch: {
       readonly observer: Observer;
       readonly verdict: Verdict;
-      /** The directory is another one, or an older one: it owes nobody anything. */
-      readonly isForgetful: (node: string) => boolean;
+      /** Whether the node's data directory was wiped or rolled back, which exempts it. */
+      readonly hasLostData: (node: string) => boolean;
     },
   ) {
     this.#cluster = cluster;
-    this.#isForgetful = watch.isForgetful;
+    this.#hasLostData = watch.hasLostData;
     this.#channel = channel;
-    this.#chance = chance;
+    this.#rng = rng;
     this.#observer = watch.observer;
     this.#verdict = watch.verdict;
     this.#bus = cluster.connectClient(`${channel}-reader`);
   }
 
   runUntil(untilMs: number, everyMs: number): void {
-    repeat(this.#cluster.world, this.#chance, { untilMs, everyMs }, () => this.#ask());
+    repeat(this.#cluster.world, this.#rng, { untilMs, everyMs }, () => this.#ask());
   }
 
   #ask(): void {
-    const node = this.#chance.pick(this.#cluster.nodes);
+    const node = this.#rng.pick(this.#cluster.nodes);
     const channel = node.channel(this.#channel);
     const height = channel?.height ?? 0;
-    const shown = this.#shownBy.get(node.name) ?? -1;
-    if (channel !== undefined && channel.visible.height <= shown && !this.#isForgetful(node.name)) {
-      const text = `${node.name} has shown block ${shown} and now shows only ${channel.visible.height}`;
+    const served = this.#servedBy.get(node.name) ?? -1;
+    if (
+      channel !== undefined &&
+      channel.visible.height <= served &&
+      !this.#hasLostData(node.name)
+    ) {
+      const text = `${node.name} has shown block ${served} and now shows only ${channel.visible.height}`;
       this.#verdict.fail('promise 6', text);
       return;
     }
-    // The block that is due next, the newest, or any.
-    const back = this.#chance.happens(0.25)
-      ? this.#chance.below(height + 1)
-      : this.#chance.below(2);
+    // Fetch the next block, the latest block, or a random one.
+    const back = this.#rng.happens(0.25) ? this.#rng.below(height + 1) : this.#rng.below(2);
     this.#fetch(node.name, Math.max(0, height - back));
   }
 
@@ -92,7 +94,7 @@ export class Readers {
       );
     }
     this.#seen.set(number, hash);
-    this.#shownBy.set(node, Math.max(number, this.#shownBy.get(node) ?? 0));
+    this.#servedBy.set(node, Math.max(number, this.#servedBy.get(node) ?? 0));
   }
 
   check({ blocks }: FinalChain): void {

@@ -1,17 +1,17 @@
-/** Readers and askers work again and again, at times that chance draws. */
+/** Runs a task repeatedly, at random intervals. */
 import type { Rng } from '../world/random.ts';
 import type { World } from '../world/world.ts';
 
 interface Times {
   readonly untilMs: number;
-  /** In the mean. */
+  /** The mean interval. */
   readonly everyMs: number;
 }
 
-export function repeat(world: World, chance: Rng, times: Times, work: () => void): void {
-  world.in(chance.around(times.everyMs), () => {
+export function repeat(world: World, rng: Rng, times: Times, work: () => void): void {
+  world.in(rng.around(times.everyMs), () => {
     if (world.nowMs > times.untilMs) return;
     work();
-    repeat(world, chance, times, work);
+    repeat(world, rng, times, work);
   });
 }

@@ -1,13 +1,11 @@
-/**
- * What clients wanted and what they were told: one wish is one client's transaction under one id.
- */
+/** A client's request to commit one transaction under one id, and the outcome that it was given. */
 export interface Place {
   readonly block: number;
   readonly index: number;
   readonly blockHash: string;
 }
 
-/** What is wrong with the author of a transaction. */
+/** How a transaction's signature is invalid. */
 export type InvalidSigner = 'none' | 'stranger' | 'forged';
 
 export interface ClientRequest {
@@ -16,14 +14,14 @@ export interface ClientRequest {
   readonly channel: string;
   readonly id: string;
   readonly payload: Uint8Array;
-  /** One attempt with this deadline; null: tried until there is an outcome. */
+  /** The deadline of a single attempt, or null to retry until the outcome is known. */
   readonly onceWithinMs: number | null;
-  /** Nothing of this wish may ever be in a block: it breaks a rule of form. */
-  readonly isIllegal: boolean;
-  /** Null: the channel's writer signs it, if the channel names one. */
-  readonly falseAuthor: InvalidSigner | null;
+  /** The transaction is invalid and must never appear in a block. */
+  readonly isInvalid: boolean;
+  /** If null, the channel's writer signs the transaction, provided that there is a writer. */
+  readonly invalidSigner: InvalidSigner | null;
   attempts: number;
-  /** Set as soon as one attempt ended without a word that excludes it: then it may be in the chain. */
+  /** An attempt ended with an unknown outcome, so the transaction may be in the chain. */
   uncertain: boolean;
   outcome: 'open' | 'committed' | 'conflict' | 'refused' | 'unknown';
   place: Place | null;
@@ -32,12 +30,12 @@ export interface ClientRequest {
 export function newRequest(
   made: Pick<
     ClientRequest,
-    'number' | 'client' | 'channel' | 'id' | 'payload' | 'onceWithinMs' | 'isIllegal'
-  > & { readonly falseAuthor?: InvalidSigner },
+    'number' | 'client' | 'channel' | 'id' | 'payload' | 'onceWithinMs' | 'isInvalid'
+  > & { readonly invalidSigner?: InvalidSigner },
 ): ClientRequest {
-  // Written out: a spread is dear, and of these there are many.
-  const { number, client, channel, id, payload, onceWithinMs, isIllegal } = made;
-  const { falseAuthor = null } = made;
+  // Listing the fields is faster than a spread, and runs create many requests.
+  const { number, client, channel, id, payload, onceWithinMs, isInvalid } = made;
+  const { invalidSigner = null } = made;
   return {
     number,
     client,
@@ -45,8 +43,8 @@ export function newRequest(
     id,
     payload,
     onceWithinMs,
-    isIllegal,
-    falseAuthor,
+    isInvalid,
+    invalidSigner,
     attempts: 0,
     uncertain: false,
     outcome: 'open',

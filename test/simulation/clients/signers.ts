@@ -1,6 +1,4 @@
-/**
- * How clients sign: as the writer of the channel, or as those who may not write to it.
- */
+/** Signs transactions as the channel's writer, or as a client without write permission. */
 import {
   encodeKey,
   parseTxId,
@@ -28,21 +26,21 @@ export class Signers {
     return this.#cluster.writer !== null;
   }
 
-  /** The id of an illegal wish may break its rules too: then nobody signs it. */
+  /** A malformed request is left unsigned, because its id may be invalid too. */
   transactionOf({
     id,
     payload,
-    falseAuthor,
-    isIllegal,
-  }: Pick<ClientRequest, 'id' | 'payload' | 'falseAuthor' | 'isIllegal'>): Transaction {
+    invalidSigner,
+    isInvalid,
+  }: Pick<ClientRequest, 'id' | 'payload' | 'invalidSigner' | 'isInvalid'>): Transaction {
     const { writer, crypto, genesis, channels } = this.#cluster;
     const content = { id: parseTxId(id), payload };
-    const isUnsigned = falseAuthor === 'none' || (isIllegal && falseAuthor === null);
+    const isUnsigned = invalidSigner === 'none' || (isInvalid && invalidSigner === null);
     if (writer === null || isUnsigned) return content;
     const channelId = genesis[channels.indexOf(this.#channel)]!.hash;
-    const signer = falseAuthor === null ? writer : this.#stranger;
+    const signer = invalidSigner === null ? writer : this.#stranger;
     const signed = signTransaction(crypto, signer, channelId, content);
-    return falseAuthor === 'forged' ? { ...signed, author: writer.publicKey } : signed;
+    return invalidSigner === 'forged' ? { ...signed, author: writer.publicKey } : signed;
   }
 }
 

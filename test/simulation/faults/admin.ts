@@ -1,5 +1,6 @@
 /**
- * What operators do while everything fails: change members and settings, hand leadership over.
+ * Administrative actions during a run: membership changes, settings changes and leadership
+ * transfers.
  */
 import { type ChannelConfig, changeSettings, type Member, settingsOf, toHex } from '@cairn/ledger';
 import type { Channel } from '../world/node.ts';
@@ -15,7 +16,7 @@ export function transfer(channel: Channel, name: string): boolean {
 
 export type MemberChange = 'demote' | 'promote' | 'remove' | 'add';
 
-/** Null if the change makes no sense now. `key` is the orderer's, for one that is added. */
+/** Returns null if the change does not apply now. `key` is used when a member is added. */
 export function changedMembers(
   config: ChannelConfig,
   { name, key }: Pick<Member, 'name' | 'key'>,
@@ -47,7 +48,7 @@ export function changedBatch(
   return changeSettings(config, { batch: { ...batch, maxTransactions, timeoutMs } });
 }
 
-/** False if the leader cannot take it now: it has another change under way, or leads no longer. */
+/** Returns false if the leader rejects the change, for example because another is in progress. */
 export function propose(channel: Channel, config: ChannelConfig): boolean {
   let isRefused = false;
   const change = {
@@ -55,7 +56,7 @@ export function propose(channel: Channel, config: ChannelConfig): boolean {
     approvals: [],
     settledBy: toHex(channel.configAt.settledBy),
     dryRun: false,
-    // Operators in a hurry.
+    // Skip the safety checks, as an operator in a hurry might.
     force: true,
   };
   channel.configure(change, (outcome) => {

@@ -1,24 +1,28 @@
 /**
- * Which ends of a process or a channel are right: every other one fails the run.
+ * Fails the run if a process exits or a channel stops without a valid reason.
  *
- * A process may end itself on a disk error that was injected; a directory that lost its word may be refused or found
- * damaged; who was removed from all of its channels may be told so. A channel that stops on a sound node has broken a rule
- * of its own.
+ * The valid reasons are an injected disk error, a data directory that was damaged or lost data, and
+ * removal from every channel. Any other stop means that the orderer violated one of its own
+ * assertions.
  */
 
 import type { LifeEvent, NodeName, Observer, Verdict } from '../oracle/observer.ts';
 import type { FaultBudget } from './fault-budget.ts';
 
 export class ExitChecker implements Partial<Observer> {
-  readonly #atlas: FaultBudget;
+  readonly #budget: FaultBudget;
   readonly #verdict: Verdict;
-  /** Disks that were made to fail and whose process has yet to end. */
+  /** Nodes with an injected disk failure whose process has not exited yet. */
   readonly #failed = new Set<NodeName>();
-  /** It may have no channel left to be a member of. */
+  /** Returns whether the node may have been removed from all its channels. */
   readonly #mayBeRemoved: (node: NodeName) => boolean;
 
-  constructor(atlas: FaultBudget, verdict: Verdict, mayBeRemoved: (node: NodeName) => boolean) {
-    this.#atlas = atlas;
+  constructor(
+    faultBudget: FaultBudget,
+    verdict: Verdict,
+    mayBeRemoved: (node: NodeName) => boolean,
+  ) {
+    this.#budget = faultBudget;
     this.#verdict = verdict;
     this.#mayBeRemoved = mayBeRemoved;
   }
@@ -29,14 +33,14 @@ export class ExitChecker implements Partial<Observer> {
 
   life(node: NodeName, event: LifeEvent): void {
     if (event.kind === 'channelFailed')
-      this.#judge(node, event.code, event.message, 'its channel stopped');
-    if (event.kind === 'fatal') this.#judge(node, event.code, event.message, 'it ended itself');
+      this.#checkExit(node, event.code, event.message, 'its channel stopped');
+    if (event.kind === 'fatal') this.#checkExit(node, event.code, event.message, 'it exited');
   }
 
-  #judge(node: NodeName, code: string, message: string, what: string): void {
-    if (this.#atlas.isDamaged(node)) return;
+  #checkExit(node: NodeName, code: string, message: string, what: string): void {
+    if (this.#budget.isDamaged(node)) return;
     if (/^WRITE_/.test(code) && this.#failed.delete(node)) return;
     if (code === 'BAD_CONFIGURATION' && this.#mayBeRemoved(node)) return;
-    this.#verdict.fail('I-21', `${node}: ${what} although nothing was wrong: ${code}: ${message}`);
+    this.#verdict.fail('I-21', `${node}: ${what} without an injected fault: ${code}: ${message}`);
   }
 }

@@ -1,10 +1,11 @@
 /**
- * What may still be destroyed: never more than any protocol could recover from, so that every failure of a run is a bug.
+ * Limits data loss to what a consensus protocol can survive, so that every failed run indicates a
+ * bug.
  *
- * A directory that was damaged, rolled back or emptied has lost its word; fewer than half of the voters of any configuration
- * may have. While members change, at least three voters stay, so one such directory is the most. A disk that lies counts
- * from its first lie on, and no more once all it said has come true. How a directory that has gone back unnoticed may run
- * again is a matter of its own, see `quarantine.ts`.
+ * Fewer than half of the voters in any configuration may have a damaged, rolled-back or wiped data
+ * directory. Membership changes keep at least three voters, so they allow only one such directory.
+ * A disk that fakes its syncs counts as damaged until its cached writes become durable.
+ * `quarantine.ts` controls how a rolled-back node may run again.
  */
 import type { NodeName } from '../oracle/observer.ts';
 
@@ -21,13 +22,13 @@ export class FaultBudget {
     return this.#damaged.has(node);
   }
 
-  /** Nothing has been lost after all. */
-  gives(node: NodeName): void {
+  /** Returns the node's share of the budget, because it lost no data after all. */
+  release(node: NodeName): void {
     this.#damaged.delete(node);
   }
 
-  /** True if the node's directory may be destroyed: from now on it counts as such. */
-  takes(node: NodeName): boolean {
+  /** Marks the node as damaged if the budget allows it, and returns whether it did. */
+  reserve(node: NodeName): boolean {
     if (!this.#damaged.has(node) && this.#damaged.size >= this.#damagedMax) return false;
     this.#damaged.add(node);
     return true;

@@ -1,6 +1,6 @@
 /**
- * What goes wrong in a run of very many channels: never anything that destroys, and mostly one thing at a time. That is
- * enough to make hundreds of channels elect at once, and to open a thousand of them from a disk.
+ * Faults for runs with many channels. They destroy no data and rarely overlap, but they still
+ * trigger hundreds of simultaneous elections and restarts that reopen every channel.
  */
 
 import type { Rng } from '../world/random.ts';
@@ -11,29 +11,29 @@ export const orderers = ['orderer1', 'orderer2', 'orderer3'] as const;
 const FIRST_MS = 5_000;
 const QUIET_MS = { least: 10_000, most: 60_000 };
 
-export function mildFaults(chance: Rng, untilMs: number): PlannedAction[] {
+export function mildFaults(rng: Rng, untilMs: number): PlannedAction[] {
   const actions: PlannedAction[] = [];
   let atMs = FIRST_MS;
   while (atMs < untilMs) {
-    actions.push([atMs, atMs === FIRST_MS ? crashOfLeader : mildFault(chance)]);
-    atMs += chance.between(QUIET_MS.least, QUIET_MS.most);
+    actions.push([atMs, atMs === FIRST_MS ? crashOfLeader : mildFault(rng)]);
+    atMs += rng.between(QUIET_MS.least, QUIET_MS.most);
   }
   return actions;
 }
 
-/** However short the run: leaders change. */
+/** The first fault crashes the leader, so that even a short run has a leader change. */
 const crashOfLeader: Action = { kind: 'crash', node: 'leader', downMs: 3_000 };
 
-function mildFault(chance: Rng): Action {
-  const node = chance.pick(orderers);
-  const other = chance.pick(orderers.filter((name) => name !== node));
-  const forMs = chance.between(1_500, 8_000);
-  switch (chance.below(9)) {
+function mildFault(rng: Rng): Action {
+  const node = rng.pick(orderers);
+  const other = rng.pick(orderers.filter((name) => name !== node));
+  const forMs = rng.between(1_500, 8_000);
+  switch (rng.below(9)) {
     case 0:
     case 1:
       return { kind: 'crash', node, downMs: forMs };
     case 2:
-      return { kind: 'isolate', node, direction: chance.pick(['both', 'from', 'to']), forMs };
+      return { kind: 'isolate', node, direction: rng.pick(['both', 'from', 'to']), forMs };
     case 3:
       return {
         kind: 'cut',
@@ -44,7 +44,7 @@ function mildFault(chance: Rng): Action {
         forMs,
       };
     case 4:
-      return { kind: 'network', behaviour: { lossRate: chance.pick([0.02, 0.1]) }, forMs };
+      return { kind: 'network', behaviour: { lossRate: rng.pick([0.02, 0.1]) }, forMs };
     case 5:
       return { kind: 'stop', node, downMs: forMs };
     case 6:

@@ -1,6 +1,4 @@
-/**
- * Directories that quietly go back to an older state: how they come back, and what is made of them.
- */
+/** Tests how nodes rejoin after their data directory silently reverts to an older state. */
 import { describe, expect, test } from 'vitest';
 import { observerOf } from '../oracle/observer.ts';
 import { run } from '../runs/run.ts';
@@ -8,68 +6,71 @@ import { Cluster } from '../world/cluster.ts';
 import { changedBatch, propose } from './admin.ts';
 import type { PlannedAction } from './plan.ts';
 
-/** Three orderers, the standard load, and nothing goes wrong but what is asked for. */
+/** Runs the standard workload with only the given faults. */
 function play(actions: readonly PlannedAction[], orderers = 3) {
   const seed = 1;
   const safetyMs = 12_000;
-  const said: string[] = [];
+  const lines: string[] = [];
   const { failure, marks } = run({
     seed,
     profile: 'standard',
     safetyMs,
     plan: { seed, profile: 'standard', safetyMs, actions },
     profileChange: { orderers, drift: 0, hasLateWords: false },
-    listener: ({ node, text }) => said.push(`${node} ${text}`),
+    listener: ({ node, text }) => lines.push(`${node} ${text}`),
   });
-  return { failure, marks, said };
+  return { failure, marks, lines };
 }
 
 const lie = { kind: 'lie', forMs: 60_000 } as const;
 const crash = { kind: 'crash', downMs: 500 } as const;
 const nodes = ['orderer1', 'orderer2', 'orderer3'] as const;
 
-describe('a disk that lied is found out at the crash', () => {
-  test.each(nodes)('%s is refused by the leader it acknowledged more to', (node) => {
-    const deposed: PlannedAction = [
-      2_000,
-      { kind: 'transfer', to: nodes.find((each) => each !== node)! },
-    ];
-    const { failure, marks } = play([
-      deposed,
-      [4_000, { ...lie, node }],
-      [7_000, { ...crash, node }],
-    ]);
-    expect(failure).toBeNull();
-    expect(marks['rolled back voter refused']).toBe(1);
-  });
+describe('a disk that faked its syncs is detected after a crash', () => {
+  test.each(nodes)(
+    '%s is rejected by the leader to which it acknowledged the lost entries',
+    (node) => {
+      const deposed: PlannedAction = [
+        2_000,
+        { kind: 'transfer', to: nodes.find((each) => each !== node)! },
+      ];
+      const { failure, marks } = play([
+        deposed,
+        [4_000, { ...lie, node }],
+        [7_000, { ...crash, node }],
+      ]);
+      expect(failure).toBeNull();
+      expect(marks['rolled back voter refused']).toBe(1);
+    },
+  );
 
-  test('and a leader with such a disk comes back to another leader only', () => {
+  test('a leader with such a disk restarts only after another leader is elected', () => {
     const leader = 'leader' as const;
-    const { failure, said } = play([
+    const { failure, lines } = play([
       [4_000, { ...lie, node: leader }],
       [7_000, { ...crash, node: leader, downMs: 1 }],
     ]);
     expect(failure).toBeNull();
-    const found = said.findIndex((text) => text.includes('disk is damaged: rolledBack'));
-    const liar = said[found]!.split(' ')[0]!;
-    const restart = said.findIndex((text, at) => at > found && text.startsWith(`${liar} starts`));
-    const election = said.findIndex((text, at) => at > found && text.includes('became leader'));
+    const found = lines.findIndex((text) => text.includes('disk is damaged: rolledBack'));
+    const liar = lines[found]!.split(' ')[0]!;
+    const restart = lines.findIndex((text, at) => at > found && text.startsWith(`${liar} starts`));
+    const election = lines.findIndex((text, at) => at > found && text.includes('became leader'));
     expect(election).toBeGreaterThan(found);
     expect(restart).toBeGreaterThan(election);
   });
 
-  test('a lie that ends before has lost nothing', () => {
-    const { failure, marks, said } = play([
+  test('nothing is lost if the disk resumes real syncs before the crash', () => {
+    const { failure, marks, lines } = play([
       [4_000, { ...lie, node: 'orderer2', forMs: 1_000 }],
       [7_000, { ...crash, node: 'orderer2' }],
     ]);
     expect(failure).toBeNull();
     expect(marks['rolled back voter refused']).toBeUndefined();
-    expect(said.filter((text) => text.includes('rolledBack'))).toEqual([]);
+    expect(lines.filter((text) => text.includes('rolledBack'))).toEqual([]);
   });
 });
 
-test('an older copy that was put back is refused by the leader that knows better', () => {
+test('a restored older copy is rejected by the leader that knows of newer data', () => {
   const { failure, marks } = play([
     [2_000, { kind: 'transfer', to: 'orderer1' }],
     [4_000, { kind: 'backUp', node: 'orderer2' }],
@@ -79,7 +80,7 @@ test('an older copy that was put back is refused by the leader that knows better
   expect(marks['rolled back voter refused']).toBe(1);
 });
 
-test('a directory that is emptied while its disk lies is lost, and no lie that came true', () => {
+test('a directory that is wiped while its disk fakes syncs still counts as lost', () => {
   const { failure } = play([
     [3_000, { ...crash, node: 'orderer2', downMs: 60_000 }],
     [3_500, { ...lie, node: 'orderer2' }],
@@ -88,7 +89,7 @@ test('a directory that is emptied while its disk lies is lost, and no lie that c
   expect(failure).toBeNull();
 });
 
-test('a trap that was never triggered is removed once the cluster is healed', () => {
+test('a crash trigger that never fired is removed when the cluster is healed', () => {
   const point = { at: 'disk', moment: 'beforeSync' } as const;
   const trap: PlannedAction = [5_000, { kind: 'ambush', point, downMs: 60_000 }];
   expect(
@@ -96,7 +97,7 @@ test('a trap that was never triggered is removed once the cluster is healed', ()
   ).toBeNull();
 });
 
-test('an action of an operator is observed immediately, and not attributed to the next message', () => {
+test('an administrative action is observed immediately, and not attributed to the next message', () => {
   const cluster = new Cluster({ seed: 1, orderers: 1 }, observerOf([]));
   const node = cluster.node('orderer1');
   node.start();

@@ -1,8 +1,8 @@
 /**
- * Carries out a plan, and puts everything right again.
+ * Injects the faults in a plan, and heals them at the end.
  *
- * It also keeps the machines: whatever process has ended is started again after a while, unless it has refused to run with
- * the directory it has.
+ * It also acts as a process supervisor: it restarts any process that exits, unless that process has
+ * refused to run with its data directory.
  */
 
 import { changeSettings, encodeKey, parseOrdererName } from '@cairn/ledger';
@@ -16,7 +16,7 @@ import { HostileMember } from './hostile-member.ts';
 import { type Action, describeAction, type PlannedAction, type Target } from './plan.ts';
 import { Quarantine } from './quarantine.ts';
 
-/** Codes of a process or a channel that must not be started again as it is. */
+/** After these errors, a restart with the same data would fail again. */
 const REFUSALS = new Set([
   'DATA_OLDER_THAN_ACKNOWLEDGED',
   'RECORD_DAMAGED',
@@ -31,9 +31,9 @@ const THAWS = 50;
 
 export class Nemesis implements Partial<Observer> {
   readonly #cluster: Cluster;
-  readonly #atlas: FaultBudget;
+  readonly #budget: FaultBudget;
   readonly #observer: Observer;
-  /** How long a node that goes down now stays down. */
+  /** How long each node stays down after its next exit. */
   readonly #downMs = new Map<NodeName, number>();
   readonly #refused = new Set<NodeName>();
   readonly #flood: (count: number) => void;
@@ -41,20 +41,20 @@ export class Nemesis implements Partial<Observer> {
   readonly #quarantine: Quarantine;
   #healed = false;
   #hasFrozen = false;
-  /** Directories that were emptied, taken back to an older state, or given up. */
-  readonly forgetful = new Set<NodeName>();
-  /** Where the removal of a node was proposed: it may be committed where nobody alive knows of it. */
+  /** Nodes whose data was wiped, rolled back or discarded. */
+  readonly nodesWithLostData = new Set<NodeName>();
+  /** The channels in which each node's removal was proposed, and so may have been committed. */
   readonly #removals = new Map<NodeName, Set<string>>();
 
-  /** `flood` makes clients submit so much at once. */
+  /** `flood` makes the clients send a burst of that many submissions. */
   constructor(
     cluster: Cluster,
-    atlas: FaultBudget,
+    faultBudget: FaultBudget,
     observer: Observer,
     flood: (count: number) => void = () => {},
   ) {
     this.#cluster = cluster;
-    this.#atlas = atlas;
+    this.#budget = faultBudget;
     this.#observer = observer;
     this.#flood = flood;
     this.#quarantine = new Quarantine(cluster);
@@ -66,10 +66,10 @@ export class Nemesis implements Partial<Observer> {
     }
   }
 
-  /** Nodes that can be expected to serve once everything is whole. */
+  /** The nodes that are expected to serve clients after all faults are healed. */
   get core(): SimulatedNode[] {
     return this.#cluster.nodes.filter(
-      ({ name }) => !this.#atlas.isDamaged(name) && !this.#refused.has(name),
+      ({ name }) => !this.#budget.isDamaged(name) && !this.#refused.has(name),
     );
   }
 
@@ -78,18 +78,18 @@ export class Nemesis implements Partial<Observer> {
     if (isEnd && REFUSALS.has(event.code)) this.#refused.add(name);
     if (event.kind === 'channelRenewed') {
       this.#refused.delete(name);
-      this.forgetful.add(name);
+      this.nodesWithLostData.add(name);
     }
     if (event.kind !== 'crashed' && event.kind !== 'stopped' && event.kind !== 'fatal') return;
     this.#endAbandoned();
-    // A stop may still be under way when everything is whole again.
+    // A graceful stop may finish after the faults are healed.
     const downMs = this.#healed ? RESTART_MS : (this.#downMs.get(name) ?? RESTART_MS);
     this.#downMs.delete(name);
     this.#cluster.world.in(downMs, () => this.#startAgain(name));
   }
 
   diskDamaged(name: NodeName, damage: DiskDamage): void {
-    if (damage === 'rolledBack' || damage === 'wiped') this.forgetful.add(name);
+    if (damage === 'rolledBack' || damage === 'wiped') this.nodesWithLostData.add(name);
     if (damage === 'rolledBack') this.#quarantine.add(name);
   }
 
@@ -106,10 +106,10 @@ export class Nemesis implements Partial<Observer> {
     }
     if (role !== 'candidate' || before?.role === 'candidate') return;
     const ambush = this.#ambushes.shift();
-    if (ambush !== undefined) this.#spring(this.#cluster.node(name), ambush);
+    if (ambush !== undefined) this.#triggerAmbush(this.#cluster.node(name), ambush);
   }
 
-  #spring(node: SimulatedNode, { point, downMs }: Ambush): void {
+  #triggerAmbush(node: SimulatedNode, { point, downMs }: Ambush): void {
     if (point.at !== 'later') {
       this.#downMs.set(node.name, downMs);
       node.crashPoint = { ...point };
@@ -119,7 +119,7 @@ export class Nemesis implements Partial<Observer> {
   }
 
   #startAgain(name: NodeName): void {
-    if (this.#healed && this.#atlas.isDamaged(name)) return;
+    if (this.#healed && this.#budget.isDamaged(name)) return;
     if (this.#refused.has(name)) return;
     if (!this.#quarantine.has(name) || this.#quarantine.admits(name)) {
       this.#cluster.node(name).start();
@@ -145,7 +145,7 @@ export class Nemesis implements Partial<Observer> {
         this.#cut(this.#resolved(action.pairs), action.forMs);
         return;
       case 'network':
-        this.#weather(action);
+        this.#degradeNetwork(action);
         return;
       case 'broker':
         for (const node of this.#cluster.alive) node.reconnect(action.awayMs);
@@ -222,7 +222,7 @@ export class Nemesis implements Partial<Observer> {
   #attack(node: SimulatedNode, { words, forMs }: Extract<Action, { kind: 'hostile' }>): void {
     const untilMs = this.#cluster.world.nowMs + forMs;
     const isOver = () => this.#healed || this.#cluster.world.nowMs > untilMs;
-    new HostileMember(this.#cluster, node, words).speak(isOver);
+    new HostileMember(this.#cluster, node, words).start(isOver);
   }
 
   #actOnDisk(node: SimulatedNode, action: DiskAction): void {
@@ -245,26 +245,26 @@ export class Nemesis implements Partial<Observer> {
         disk.behaviour.failure = action.failure;
         return;
       case 'lie':
-        if (this.#atlas.isDamaged(node.name) || !this.#atlas.takes(node.name)) return;
+        if (this.#budget.isDamaged(node.name) || !this.#budget.reserve(node.name)) return;
         disk.lie();
         return this.#later(action.forMs, () => this.#stopLying(node));
       case 'damage':
-        if (!this.#atlas.takes(node.name)) return;
+        if (!this.#budget.reserve(node.name)) return;
         disk.stopLying();
         return disk.damage(action.damage);
       case 'backUp':
         return disk.backUp();
       case 'rollBack':
-        if (!disk.hasBackup || !this.#atlas.takes(node.name)) return;
+        if (!disk.hasBackup || !this.#budget.reserve(node.name)) return;
         return this.#replace(node, action.downMs, () => disk.rollBack());
       case 'wipe':
-        if (!this.#atlas.takes(node.name)) return;
+        if (!this.#budget.reserve(node.name)) return;
         return this.#replace(node, action.downMs, () => disk.wipe());
     }
   }
 
   #stopLying({ name, disk }: SimulatedNode): void {
-    if (disk.stopLying()) this.#atlas.gives(name);
+    if (disk.stopLying()) this.#budget.release(name);
   }
 
   #replace(node: SimulatedNode, downMs: number, replace: () => void): void {
@@ -322,7 +322,7 @@ export class Nemesis implements Partial<Observer> {
     this.#later(forMs, () => archives?.set(at, null));
   }
 
-  #weather({ behaviour, forMs }: Extract<Action, { kind: 'network' }>): void {
+  #degradeNetwork({ behaviour, forMs }: Extract<Action, { kind: 'network' }>): void {
     const { network } = this.#cluster;
     Object.assign(network.behaviour, behaviour);
     this.#later(forMs, () => {
@@ -352,8 +352,8 @@ export class Nemesis implements Partial<Observer> {
   }
 
   /**
-   * Again and again, because there may be no leader, one that cannot change settings now, or one whose freezing commits
-   * only later.
+   * Retries, because there may be no leader, the leader may be unable to change settings yet, or
+   * the freeze may commit later.
    */
   #thaw(times = THAWS): void {
     this.#freeze(false);
@@ -377,7 +377,7 @@ export class Nemesis implements Partial<Observer> {
     this.#removals.set(name, channels.add(channel));
   }
 
-  /** It may have no channel left. */
+  /** Returns whether the node's removal was proposed in every channel. */
   mayBeRemovedFromAll(name: NodeName): boolean {
     return this.#removals.get(name)?.size === this.#cluster.channels.length;
   }
@@ -392,7 +392,9 @@ export class Nemesis implements Partial<Observer> {
     });
   }
 
-  /** Everything that was broken is whole again, but for what has lost its word: that is gone for good. */
+  /**
+   * Ends all faults and restarts all nodes. Nodes with damaged or lost data stay down permanently.
+   */
   heal(): void {
     this.#healed = true;
     this.#ambushes.length = 0;
@@ -400,7 +402,7 @@ export class Nemesis implements Partial<Observer> {
     const { network, nodes, world } = this.#cluster;
     network.heal();
     this.#cluster.archives?.heal();
-    this.#cluster.mail.isForgeryOver = true;
+    this.#cluster.memberNetwork.isForgeryOver = true;
     if (this.#hasFrozen) this.#thaw();
     for (const node of nodes) {
       network.setCapacity(node.name, CAPACITY);
@@ -415,7 +417,7 @@ export class Nemesis implements Partial<Observer> {
       node.resume();
       node.drain(false);
       this.#stopLying(node);
-      if (this.#atlas.isDamaged(node.name)) node.crash();
+      if (this.#budget.isDamaged(node.name)) node.crash();
       else this.#startAgain(node.name);
     }
   }

@@ -1,9 +1,9 @@
 /**
- * What goes wrong in a run, as data: a list of `[timeMs, action]`, in order of time.
+ * A fault plan: a list of `[timeMs, action]` pairs in time order.
  *
- * A plan is made from the seed before the run begins, or read from a file. Nothing in it depends on what the run does; what
- * is only known then is named by role (`leader`). An action that breaks something says for how long, so that leaving any
- * action out leaves a plan.
+ * A plan is generated from the seed before the run starts, or read from a file. It never depends on
+ * the run, so it refers to the current leader as `leader`. Each fault includes its own duration, so
+ * a plan remains valid if any action is removed.
  */
 
 import type { NodeName } from '../oracle/observer.ts';
@@ -14,36 +14,36 @@ import type { CrashPoint } from '../world/node.ts';
 import type { MemberChange } from './admin.ts';
 import type { Profile } from './profile.ts';
 
-/** A node by name, or the leader of the first channel when the action is carried out. */
+/** A node's name, or the leader of the first channel at the time of the action. */
 export type Target = NodeName | 'leader';
 
 export type Action =
   | { readonly kind: 'crash'; readonly node: Target; readonly downMs: number }
-  /** The next time the node passes this point, it dies. */
+  /** Crashes the node the next time it reaches this point. */
   | {
       readonly kind: 'crashAt';
       readonly node: Target;
       readonly point: CrashPoint;
       readonly downMs: number;
     }
-  /** The next node to become a candidate crashes at that moment. */
+  /** Crashes the next node that becomes a candidate, at this point. */
   | {
       readonly kind: 'ambush';
       readonly point: CrashPoint | { readonly at: 'later'; readonly afterMs: number };
       readonly downMs: number;
     }
-  /** So many submissions to the first channel at once. */
+  /** Sends a burst of submissions to the first channel. */
   | { readonly kind: 'flood'; readonly count: number }
   | { readonly kind: 'crashAll'; readonly downMs: number }
   | { readonly kind: 'stop'; readonly node: Target; readonly downMs: number }
   | { readonly kind: 'pause'; readonly node: Target; readonly forMs: number }
-  /** No message gets from one to the other. */
+  /** Drops all messages from the first node of each pair to the second. */
   | {
       readonly kind: 'cut';
       readonly pairs: readonly (readonly [Target, Target])[];
       readonly forMs: number;
     }
-  /** One against all others, in one or both directions. */
+  /** Partitions one node from all the others, in one or both directions. */
   | {
       readonly kind: 'isolate';
       readonly node: Target;
@@ -57,7 +57,7 @@ export type Action =
       readonly forMs: number;
     }
   | { readonly kind: 'reconnect'; readonly node: Target; readonly awayMs: number }
-  /** The broker restarts: everybody is away. */
+  /** Restarts the broker, which disconnects every node. */
   | { readonly kind: 'broker'; readonly awayMs: number }
   | {
       readonly kind: 'capacity';
@@ -72,7 +72,7 @@ export type Action =
       readonly forMs: number;
     }
   | { readonly kind: 'stallDisk'; readonly node: Target; readonly forMs: number }
-  /** Other programs leave it so much room. */
+  /** Reduces the free disk space to this amount. */
   | {
       readonly kind: 'fillDisk';
       readonly node: Target;
@@ -80,14 +80,14 @@ export type Action =
       readonly forMs: number;
     }
   | { readonly kind: 'failDisk'; readonly node: Target; readonly failure: 'error' | 'full' }
-  /** What it calls durable is lost, if the node dies within this time. */
+  /** Fakes syncs. Writes reported as durable are lost if the node crashes within this time. */
   | { readonly kind: 'lie'; readonly node: Target; readonly forMs: number }
   | { readonly kind: 'damage'; readonly node: Target; readonly damage: 'bitFlip' | 'tornRecord' }
   | { readonly kind: 'backUp'; readonly node: NodeName }
   | { readonly kind: 'rollBack'; readonly node: NodeName; readonly downMs: number }
   | { readonly kind: 'wipe'; readonly node: Target; readonly downMs: number }
   | { readonly kind: 'wallClock'; readonly node: Target; readonly aheadMs: number }
-  /** Its login is used for absurd numbers, too; `words` is the seed of what they are. */
+  /** Sends absurd values with the node's credentials. `words` is the seed for those values. */
   | {
       readonly kind: 'hostile';
       readonly node: NodeName;
@@ -95,7 +95,7 @@ export type Action =
       readonly forMs: number;
     }
   | { readonly kind: 'transfer'; readonly to: NodeName }
-  /** It leads nothing that another one can lead. */
+  /** Makes the node give up leadership wherever another node can lead. */
   | { readonly kind: 'drain'; readonly node: Target; readonly forMs: number }
   | {
       readonly kind: 'member';
@@ -103,9 +103,9 @@ export type Action =
       readonly change: MemberChange;
     }
   | { readonly kind: 'batch'; readonly maxTransactions: number; readonly timeoutMs: number }
-  /** Every channel takes no transactions for so long. */
+  /** Freezes every channel for this long. */
   | { readonly kind: 'freeze'; readonly forMs: number }
-  /** One address of the archive answers with an error, or not at all. */
+  /** Makes one archive server return errors or stop responding. */
   | {
       readonly kind: 'archive';
       readonly at: number;
@@ -116,19 +116,19 @@ export type Action =
 
 export type PlannedAction = readonly [timeMs: number, action: Action];
 
-/** All that a run needs beside the code: `seed` still drives latencies, workload and elections. */
+/** Everything that determines a run. `seed` drives the latencies, workload and elections. */
 export interface Plan {
   readonly seed: number;
   readonly profile: string;
   readonly safetyMs: number;
   readonly actions: readonly PlannedAction[];
-  /** What befalls messages, instead of chance at the rates of the actions. */
-  readonly fates?: readonly MessageFault[];
-  /** What is other than the profile and the seed have it. */
+  /** An explicit list of message faults, which replaces the random ones. */
+  readonly messageFaults?: readonly MessageFault[];
+  /** Overrides the profile that the seed generates. */
   readonly change?: ProfileChange;
 }
 
-/** All of a profile that a run asks for, as data. */
+/** The serializable fields of a profile that affect a run. */
 export type ProfileChange = Partial<Omit<Profile, 'name' | 'families' | 'everyMs'>>;
 
 export function describeAction(action: Action): string {

@@ -1,11 +1,13 @@
 /**
- * What a seed is about: its topology, its load, and which families of faults are on, how often.
+ * A profile defines a run's topology, its workload, and which fault families occur and how often.
  *
- * Swarm: each seed draws its own families and strengths; everything at once every time would find less. `light` is a swarm
- * under little load: what fails is as much, and several seeds take the time of one. The other named profiles turn some
- * families on for certain. `standard` and `singles` are fixed mixes for measuring, of the same faults and the same twenty
- * submissions a second: in `standard` an application has several at hand at a time, and the client library sends them in
- * one frame; in `singles` nearly each comes alone, and so costs a block of its own.
+ * In `swarm`, each seed picks its own families and weights, which finds more bugs than enabling all
+ * of them every time. `light` is a swarm with a smaller workload, so it runs several times faster.
+ * Most other profiles always enable a fixed set of families.
+ *
+ * `standard` and `singles` are for benchmarks. Both have the same faults and twenty submissions per
+ * second. `standard` submits mostly batches, while `singles` submits mostly single transactions,
+ * each of which needs its own block.
  */
 import type { BatchConfig, RaftConfig } from '@cairn/ledger';
 import { standardWorkload, type WorkloadBehaviour } from '../clients/clients.ts';
@@ -48,7 +50,7 @@ export const families = [
   'drains',
 ] as const;
 
-/** Drawn by a stream of their own, and seldom: what they are for takes no more. */
+/** These families are rarely enabled, and are chosen by a separate random stream. */
 const rareFamilies: readonly Family[] = [
   'ambushes',
   'floods',
@@ -56,13 +58,13 @@ const rareFamilies: readonly Family[] = [
   'lies',
   'fullDisks',
 ];
-/** Each drawn by a stream of its own, so that every other draw of a seed stays what it was. */
+/** Each of these has its own random stream, so that it does not affect a seed's other draws. */
 const hostile: Family = 'hostileMembers';
 const drains: Family = 'drains';
 
 /**
- * Subjects of one profile alone: a frozen channel orders nothing, and old blocks leave the disks only after hundreds of
- * others.
+ * `freezes` and `archives` each belong to one profile and are not part of the swarm. A frozen
+ * channel orders nothing, and pruning requires hundreds of blocks.
  */
 export type Family = (typeof families)[number] | 'freezes' | 'archives';
 
@@ -72,41 +74,43 @@ export interface Profile {
   readonly channels: number;
   readonly workload: WorkloadBehaviour;
   readonly readEveryMs: number;
-  /** Weights; a family that is not here is off. */
+  /** The weight of each enabled family. */
   readonly families: ReadonlyMap<Family, number>;
   /** Mean time between two actions. */
   readonly everyMs: number;
-  /** Clocks run between this much too slow and too fast. */
+  /** Clocks run fast or slow by up to this fraction. */
   readonly drift: number;
   readonly raft: RaftConfig;
   readonly batch: Partial<BatchConfig>;
   readonly blocksInFlightMax: number;
-  /** What a process had sent when it ended still arrives. */
+  /** Whether messages that are in flight when their sender exits are still delivered. */
   readonly hasLateWords: boolean;
   readonly frameBytesMax: number;
   readonly realSignatures: boolean;
-  /** Somebody follows each channel's stream. */
+  /** Whether a client follows each channel's stream. */
   readonly isFollowed: boolean;
-  /** The channels name a writer, who signs what honest clients submit. */
+  /** Whether the channels are restricted to one writer, whose key the valid clients use. */
   readonly hasWriters?: boolean;
-  /** Old blocks leave the disks for so many archives. */
+  /** The number of archives. Setting it enables pruning. */
   readonly archives?: number;
-  /** Every start of an orderer brings the other one of two releases: today's, and a made-up next one. */
+  /**
+   * Whether each restart switches an orderer between the current release and a fictional next one.
+   */
   readonly hasNeighbours?: boolean;
 }
 
-/** Families that a named profile is about; in `swarm` all may come. */
-const subjectsOfProfile: Readonly<Record<string, readonly Family[]>> = {
-  // What clients are told when they submit again after an unknown outcome.
+/** The fault families of each profile. `swarm` and `light` pick a random subset of theirs. */
+const familiesOfProfile: Readonly<Record<string, readonly Family[]>> = {
+  // Tests the replies to resubmissions after an unknown outcome.
   retries: [
     ...(['pauses', 'partitions', 'isolation', 'crashes', 'transfers', 'loss', 'latency'] as const),
     ...(['slowDisks', 'stops', 'reconnects', 'clogs', 'freezes'] as const),
   ],
   swarm: families,
-  // A flood is a heavy load by itself.
+  // Floods are excluded because they are a heavy load.
   light: families.filter((family) => family !== 'floods'),
   calm: [],
-  // Transactions that never pause, while orderers restart and members change.
+  // Keeps a constant load while orderers restart and members change.
   steady: ['crashes', 'stops', 'transfers', 'members'],
   crashes: ['crashes', 'crashPoints', 'blackouts', 'stops', 'pauses', 'slowDisks', 'ambushes'],
   network: [
@@ -127,9 +131,9 @@ const subjectsOfProfile: Readonly<Record<string, readonly Family[]>> = {
   members: ['members', 'transfers', 'batches', 'crashes', 'isolation', 'strandedChanges'],
   returns: ['members', 'wipes', 'rollBacks', 'bitFlips', 'crashes', 'stops', 'transfers'],
   hostile: ['hostileMembers', 'crashes', 'isolation', 'pauses', 'transfers', 'loss', 'wallClocks'],
-  // Clients and a member that may not write, or lie.
+  // Tests unauthorized clients and a hostile member.
   writers: ['hostileMembers', 'crashes', 'isolation', 'transfers', 'loss', 'batches'],
-  // Leaders of two releases in turn.
+  // Alternates leadership between two releases.
   releases: ['crashes', 'stops', 'transfers', 'isolation', 'loss', 'batches'],
   archives: [
     ...(['archives', 'crashes', 'crashPoints', 'stops', 'transfers', 'isolation'] as const),
@@ -138,7 +142,7 @@ const subjectsOfProfile: Readonly<Record<string, readonly Family[]>> = {
   clocks: ['wallClocks', 'transfers', 'crashes', 'pauses', 'isolation', 'loss', 'members'],
 };
 
-/** How often, and how many at a time, so that twenty submissions a second come of it. */
+/** Request rates and batch sizes that amount to twenty submissions per second. */
 const measured = {
   standard: { rate: 2.7, frameRate: 0.8, frameMax: 16 },
   singles: { rate: 13, frameRate: 0.1, frameMax: 6 },
@@ -146,9 +150,9 @@ const measured = {
 
 export type MeasuredProfile = keyof typeof measured;
 
-export const profileNames = [...Object.keys(subjectsOfProfile), ...Object.keys(measured)];
+export const profileNames = [...Object.keys(familiesOfProfile), ...Object.keys(measured)];
 
-/** Rare by themselves: what they break stays broken. */
+/** Lower weights for the most disruptive families. The default weight is 1. */
 const weightOf: Partial<Record<Family, number>> = {
   bitFlips: 0.2,
   rollBacks: 0.3,
@@ -168,15 +172,15 @@ const defaultTiming: RaftConfig = { tickMs: 100, electionTicks: 10, heartbeatTic
 
 export function profileOf(name: string, seed: number): Profile {
   if (isMeasured(name)) return measuredProfile(name);
-  const subjects = subjectsOfProfile[name];
+  const subjects = familiesOfProfile[name];
   if (subjects === undefined) throw new RangeError(`there is no profile ${name}`);
-  const chance = createRng(seed, 'topology');
+  const rng = createRng(seed, 'topology');
   const isLight = name === 'light';
   const isSwarm = name === 'swarm' || isLight;
   const load = isLight ? lightLoad : (loadOfProfile[name] ?? usualLoad);
   const chosen = subjects
     .filter((family) => !rareFamilies.includes(family) && family !== hostile && family !== drains)
-    .filter(() => !isSwarm || chance.happens(0.3));
+    .filter(() => !isSwarm || rng.happens(0.3));
   const rare = createRng(seed, 'rare');
   const rareOnes = subjects
     .filter((family) => rareFamilies.includes(family))
@@ -187,23 +191,23 @@ export function profileOf(name: string, seed: number): Profile {
     subjects.includes(drains) && (!isSwarm || createRng(seed, 'drains').happens(0.2));
   return {
     name,
-    orderers: chance.pick([1, 3, 3, 3, 3, 5, 5, 5, 5, 5]),
-    channels: chance.happens(0.2) ? 2 : 1,
-    workload: { ...workloadOf(chance, load), ...repeatsOf(name, seed) },
+    orderers: rng.pick([1, 3, 3, 3, 3, 5, 5, 5, 5, 5]),
+    channels: rng.happens(0.2) ? 2 : 1,
+    workload: { ...workloadOf(rng, load), ...repeatsOf(name, seed) },
     readEveryMs: load.readEveryMs,
     families: new Map([
-      ...weighted(chosen, chance),
+      ...weighted(chosen, rng),
       ...weighted(rareOnes, rare),
       ...weighted(isAttacked ? [hostile] : [], attack),
       ...weighted(isDrained ? [drains] : [], createRng(seed, 'drained')),
     ]),
-    everyMs: chance.pick([300, 800, 1_500, 1_500, 3_000]),
-    drift: chance.happens(0.4) ? 0.2 : 0,
-    raft: chance.happens(0.2) ? { ...defaultTiming, heartbeatTicks: 3 } : defaultTiming,
-    ...pipelineOf(chance.pick([1, 3, 3, 8]), rareOnes.includes('floods')),
+    everyMs: rng.pick([300, 800, 1_500, 1_500, 3_000]),
+    drift: rng.happens(0.4) ? 0.2 : 0,
+    raft: rng.happens(0.2) ? { ...defaultTiming, heartbeatTicks: 3 } : defaultTiming,
+    ...pipelineOf(rng.pick([1, 3, 3, 8]), rareOnes.includes('floods')),
     hasLateWords: rare.happens(0.2),
-    frameBytesMax: chance.pick([1024 * 1024, 1024 * 1024, 8 * 1024, 1_500]),
-    realSignatures: chance.happens(0.01),
+    frameBytesMax: rng.pick([1024 * 1024, 1024 * 1024, 8 * 1024, 1_500]),
+    realSignatures: rng.happens(0.01),
     isFollowed: rare.happens(0.5),
     ...(name === 'writers' && { hasWriters: true }),
     ...(name === 'releases' && { hasNeighbours: true }),
@@ -211,24 +215,24 @@ export function profileOf(name: string, seed: number): Profile {
   };
 }
 
-/** A long tail that nobody else has needs many small blocks on the way. */
+/** A long unreplicated log suffix requires many small blocks in flight. */
 function pipelineOf(drawn: number, isFlooded: boolean) {
   return isFlooded
     ? { blocksInFlightMax: 400, batch: { maxTransactions: 1 } }
     : { blocksInFlightMax: drawn, batch: {} };
 }
 
-/** Each transaction is a block of its own, so that hundreds of blocks are soon there. */
-const archived = (chance: Rng) => ({
+/** Gives each transaction its own block, so that the chain quickly reaches hundreds of blocks. */
+const archived = (rng: Rng) => ({
   orderers: 3,
   channels: 1,
-  archives: chance.pick([1, 2]),
+  archives: rng.pick([1, 2]),
   batch: { maxTransactions: 1 },
   blocksInFlightMax: 400,
 });
 
 interface Load {
-  /** Submissions in a second, in the mean. */
+  /** The choices for the mean submissions per second. */
   readonly rates: readonly number[];
   readonly burstRates: readonly number[];
   readonly patienceMax: number;
@@ -261,20 +265,22 @@ const loadOfProfile: Readonly<Record<string, Load>> = {
   archives: archivedLoad,
 };
 
-function workloadOf(chance: Rng, load: Load): WorkloadBehaviour {
+function workloadOf(rng: Rng, load: Load): WorkloadBehaviour {
   const { rates, burstRates, patienceMax } = load;
   return {
     ...standardWorkload,
     patienceMax,
-    rate: chance.pick(rates),
-    burstRate: chance.pick(burstRates),
-    hastyRate: chance.pick([0.02, 0.1]),
-    echoRate: chance.pick([0.02, 0.1]),
-    payloadBytesMax: chance.pick([100, 300, 300, 3_000]),
+    rate: rng.pick(rates),
+    burstRate: rng.pick(burstRates),
+    hastyRate: rng.pick([0.02, 0.1]),
+    echoRate: rng.pick([0.02, 0.1]),
+    payloadBytesMax: rng.pick([100, 300, 300, 3_000]),
   };
 }
 
-/** In one seed of five of a swarm. */
+/**
+ * Enables resubmissions in one seed out of five, except in the `retries` and `writers` profiles.
+ */
 function repeatsOf(name: string, seed: number): Partial<WorkloadBehaviour> {
   if (name === 'retries') return { hastyRate: 0.5, repeatRate: 0.9, namelessRate: 0.1 };
   if (name === 'writers') return { illegalRate: 0.1 };
@@ -282,10 +288,8 @@ function repeatsOf(name: string, seed: number): Partial<WorkloadBehaviour> {
   return isOn ? { repeatRate: 0.7, namelessRate: 0.05 } : {};
 }
 
-function weighted(chosen: readonly Family[], chance: Rng): Map<Family, number> {
-  return new Map(
-    chosen.map((family) => [family, (weightOf[family] ?? 1) * (0.25 + chance.real())]),
-  );
+function weighted(chosen: readonly Family[], rng: Rng): Map<Family, number> {
+  return new Map(chosen.map((family) => [family, (weightOf[family] ?? 1) * (0.25 + rng.real())]));
 }
 
 function isMeasured(name: string): name is MeasuredProfile {

@@ -1,10 +1,10 @@
 /**
- * Where a directory comes back that has quietly gone back to an older state: to the leader, and to nobody else.
+ * Lets a node whose data directory was silently rolled back talk only to the current leader.
  *
- * Such a voter breaks its word without knowing of it: what it acknowledged, and for whom it voted, is gone. Raft counts on
- * that word, so with one such voter among three no protocol is safe; the one who can tell is the leader that it once
- * acknowledged more to, and that one tells it to end. So it runs only while somebody leads every channel in the newest
- * term there ever was, hears that one alone, and waits otherwise.
+ * Such a voter has forgotten its acknowledgements and votes without knowing it, which no consensus
+ * protocol can tolerate. Only a leader that remembers its acknowledgements can detect the rollback
+ * and stop it. The node therefore runs only while one node leads every channel in the highest term
+ * so far, and is partitioned from all the others.
  */
 
 import type { ChannelView, NodeName } from '../oracle/observer.ts';
@@ -12,8 +12,8 @@ import type { Cluster } from '../world/cluster.ts';
 
 export class Quarantine {
   readonly #cluster: Cluster;
-  /** Who has lost its word, and whom it hears while it runs. */
-  readonly #tellers = new Map<NodeName, NodeName | null>();
+  /** Maps each rolled-back node to the leader that it may talk to, if any. */
+  readonly #leaders = new Map<NodeName, NodeName | null>();
   readonly #newestTerms = new Map<string, number>();
 
   constructor(cluster: Cluster) {
@@ -21,47 +21,47 @@ export class Quarantine {
   }
 
   add(name: NodeName): void {
-    this.#tellers.set(name, null);
+    this.#leaders.set(name, null);
   }
 
   has(name: NodeName): boolean {
-    return this.#tellers.has(name);
+    return this.#leaders.has(name);
   }
 
   sawTerm(channel: string, { term }: ChannelView): void {
     if (term > (this.#newestTerms.get(channel) ?? 0)) this.#newestTerms.set(channel, term);
   }
 
-  /** Lets it come back, if there is whom to come back to. */
+  /** Connects the node to the current leader only. Returns false if there is no suitable leader. */
   admits(name: NodeName): boolean {
-    const teller = this.#cluster.nodes.find((node) => node.name !== name && this.#leads(node.name));
-    if (teller === undefined) return false;
-    this.#tellers.set(name, teller.name);
+    const leader = this.#cluster.nodes.find((node) => node.name !== name && this.#leads(node.name));
+    if (leader === undefined) return false;
+    this.#leaders.set(name, leader.name);
     for (const other of this.#cluster.nodes) {
       if (other.name === name) continue;
-      const isCut = other !== teller;
+      const isCut = other !== leader;
       this.#cluster.network.setCut(name, other.name, isCut);
       this.#cluster.network.setCut(other.name, name, isCut);
     }
     return true;
   }
 
-  /** What one of the two says never reaches the other. */
+  /** Returns whether the quarantine blocks messages between the two nodes. */
   keepsApart(one: NodeName, other: NodeName): boolean {
     return this.#isKeptFrom(one, other) || this.#isKeptFrom(other, one);
   }
 
   #isKeptFrom(name: NodeName, other: NodeName): boolean {
-    return this.#tellers.has(name) && this.#tellers.get(name) !== other;
+    return this.#leaders.has(name) && this.#leaders.get(name) !== other;
   }
 
-  /** Those that run although whom they hear leads no more: they must end. */
+  /** The running quarantined nodes whose leader has been deposed. They must be stopped. */
   get abandoned(): NodeName[] {
-    if (this.#tellers.size === 0) return [];
-    return [...this.#tellers]
+    if (this.#leaders.size === 0) return [];
+    return [...this.#leaders]
       .filter(
-        ([name, teller]) =>
-          teller !== null && this.#cluster.node(name).isAlive && !this.#leads(teller),
+        ([name, leader]) =>
+          leader !== null && this.#cluster.node(name).isAlive && !this.#leads(leader),
       )
       .map(([name]) => name);
   }

@@ -1,11 +1,12 @@
 /**
- * Delta debugging (Zeller and Hildebrandt, 2002): which parts of a list are needed for something still to hold.
+ * Delta debugging (Zeller and Hildebrandt, 2002): finds a minimal sublist that satisfies a
+ * predicate.
  */
 
 /**
- * A shorter list for which `holds` is true, in the same order; `parts` itself is taken to hold. Nothing of it can be
- * left out
- * alone, unless `holds` has begun to refuse everything, as it may when time is up.
+ * Returns a sublist for which `holds` is true, assuming that it is true for `parts`. No single
+ * element can be removed from the result, unless `holds` starts rejecting everything, as it does
+ * when the time budget runs out.
  */
 export function shortest<Part>(
   parts: readonly Part[],
@@ -28,7 +29,7 @@ export function shortest<Part>(
   return kept;
 }
 
-/** What comes last goes first: it is needed least often. */
+/** Tries the last chunk first, because later actions are needed less often. */
 function withoutOneChunk<Part>(
   parts: readonly Part[],
   chunks: number,

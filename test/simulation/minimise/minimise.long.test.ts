@@ -14,8 +14,8 @@ const wholeOf = (seed: number, safetyMs: number): Plan => {
   return wholePlan(planOf(profile, seed, safetyMs), profile);
 };
 
-describe('the shortest list for which something holds', () => {
-  test('has just what is needed, in order, whatever that is', () => {
+describe('delta debugging', () => {
+  test('keeps exactly the required elements, in order', () => {
     const lists = fc.uniqueArray(fc.integer({ min: 0, max: 60 }), { maxLength: 30 });
     fc.assert(
       fc.property(lists, fc.infiniteStream(fc.boolean()), (parts, choice) => {
@@ -26,22 +26,22 @@ describe('the shortest list for which something holds', () => {
     );
   });
 
-  test('is what is shortest so far, once everything is refused', () => {
+  test('returns the shortest list so far once the predicate rejects everything', () => {
     let asked = 0;
     const holds = (fewer: readonly number[]) => ++asked <= 5 && fewer.includes(8);
     expect(shortest([1, 2, 3, 4, 5, 6, 7, 8], holds)).toEqual([7, 8]);
   });
 });
 
-/** A run that fails if something is so; it needs no cluster. */
-function bench(
+/** A fake simulator in which `fails` decides whether and when a plan fails. */
+function fakeSimulator(
   fails: (plan: Plan) => number | null,
-  fates: readonly MessageFault[] = [],
+  messageFaults: readonly MessageFault[] = [],
 ): MinimiseOptions {
   const tried = (plan: Plan): Tried => {
     const atMs = fails(plan);
     const failure = atMs === null ? null : { invariant: 'I-4', sentence: 'it fails', atMs };
-    return { failure, fates };
+    return { failure, messageFaults };
   };
   return { run: tried, isTimeUp: () => false, progress: () => {} };
 }
@@ -49,7 +49,7 @@ function bench(
 const at = (plan: Plan, kind: Action['kind']): PlannedAction | undefined =>
   plan.actions.find(([, action]) => action.kind === kind);
 
-describe('a failing plan made small', () => {
+describe('minimizing a failing plan', () => {
   const crash: PlannedAction = [31_234, { kind: 'crash', node: 'leader', downMs: 777 }];
   const pause: PlannedAction = [12_345, { kind: 'pause', node: 'orderer5', forMs: 90 }];
   const whole = wholeOf(3, 60_000);
@@ -66,10 +66,12 @@ describe('a failing plan made small', () => {
     ],
   };
 
-  test('keeps the actions that it takes, earlier and at round times', () => {
+  test('keeps the required actions, and moves them to earlier, round times', () => {
     const small = minimise(
       plan,
-      bench((each) => (at(each, 'pause') && at(each, 'crash') ? at(each, 'crash')![0] + 50 : null)),
+      fakeSimulator((each) =>
+        at(each, 'pause') && at(each, 'crash') ? at(each, 'crash')![0] + 50 : null,
+      ),
     )!;
     expect(small.plan.actions).toEqual([
       [1_000, { kind: 'pause', node: 'orderer2', forMs: 1_000 }],
@@ -80,45 +82,45 @@ describe('a failing plan made small', () => {
     expect(small.plan.change!.workload).toMatchObject({ clients: 1, submissionsMax: 0 });
   });
 
-  test('keeps nothing that fails by another rule, and is nothing if the plan does not fail', () => {
+  test('rejects plans that violate a different invariant, and returns null for a passing plan', () => {
     const fails = (each: Plan): Tried => ({
       failure: { invariant: at(each, 'pause') ? 'I-4' : 'I-8', sentence: '', atMs: 50_000 },
-      fates: [],
+      messageFaults: [],
     });
-    const small = minimise(plan, { ...bench(() => null), run: fails })!;
+    const small = minimise(plan, { ...fakeSimulator(() => null), run: fails })!;
     expect(at(small.plan, 'pause')).toBeDefined();
     expect(small.plan.actions).toHaveLength(1);
     expect(
       minimise(
         plan,
-        bench(() => null),
+        fakeSimulator(() => null),
       ),
     ).toBeNull();
   });
 
-  test('names the messages that it takes, instead of rates', () => {
-    const weather: PlannedAction = [
+  test('replaces fault rates with the individual message faults that are required', () => {
+    const networkFault: PlannedAction = [
       500,
       { kind: 'network', behaviour: { lossRate: 0.2 }, forMs: 9_000 },
     ];
-    const fates = Array.from({ length: 40 }, (_, each): MessageFault => [each, 'lost', 0]);
-    const isLost = ({ actions, fates: told }: Plan) =>
+    const messageFaults = Array.from({ length: 40 }, (_, each): MessageFault => [each, 'lost', 0]);
+    const isLost = ({ actions, messageFaults: told }: Plan) =>
       told === undefined ? actions.length > 0 : told.some(([message]) => message === 17);
     const small = minimise(
-      { ...plan, actions: [weather] },
-      bench((each) => (isLost(each) ? 8_000 : null), fates),
+      { ...plan, actions: [networkFault] },
+      fakeSimulator((each) => (isLost(each) ? 8_000 : null), messageFaults),
     )!;
     expect(small.plan.actions).toEqual([]);
-    expect(small.plan.fates).toEqual([[17, 'lost', 0]]);
+    expect(small.plan.messageFaults).toEqual([[17, 'lost', 0]]);
   });
 
-  test('ends when its time is up', () => {
-    const never = { ...bench(() => 40_000), isTimeUp: () => true };
+  test('stops when its time budget runs out', () => {
+    const never = { ...fakeSimulator(() => 40_000), isTimeUp: () => true };
     expect(minimise(plan, never)).toMatchObject({ runs: 1, plan: { safetyMs: 60_000 } });
   });
 });
 
-test('on fewer nodes, no missing node is referred to, and no node is partitioned from itself', () => {
+test('reducing the node count leaves no reference to a missing node and no self-partition', () => {
   const actions: PlannedAction[] = [
     [
       1,
@@ -141,11 +143,11 @@ test('on fewer nodes, no missing node is referred to, and no node is partitioned
   ]);
 });
 
-test('a plan with all its profile and all its fates written down is the same run', () => {
+test('a plan with an explicit profile and explicit message faults reproduces the same run', () => {
   const seed = seedWithLoss();
-  const first = run({ seed, safetyMs: 4_000, writesFates: true });
-  expect(first.fates.length).toBeGreaterThan(0);
-  const plan = { ...wholeOf(seed, 4_000), fates: first.fates };
+  const first = run({ seed, safetyMs: 4_000, recordsMessageFaults: true });
+  expect(first.messageFaults.length).toBeGreaterThan(0);
+  const plan = { ...wholeOf(seed, 4_000), messageFaults: first.messageFaults };
   const second = run({ seed, safetyMs: 4_000, plan: JSON.parse(JSON.stringify(plan)) as Plan });
   expect(second.hash).toBe(first.hash);
 });

@@ -1,9 +1,10 @@
 /**
- * Makes the plan of a failing run small, while the same invariant still fails.
+ * Shrinks the plan of a failing run, as long as the same invariant still fails.
  *
- * First it is cut at the failure; then actions go, as many at once as possible; then nodes, clients, submissions and
- * whatever else is other than in a plain run; what befalls messages becomes a list, of which most goes; at last times are
- * rounded. Every plan that is kept has failed in a run of its own. When the time is up, what is smallest so far is kept.
+ * It truncates the plan at the failure, and then removes actions, nodes, clients, submissions and
+ * unusual settings. Next, it turns random message faults into an explicit list and shrinks that
+ * list. Finally, it rounds the times. Each accepted plan is verified by a run. When the time budget
+ * runs out, the smallest plan so far is returned.
  */
 
 import type { Plan } from '../faults/plan.ts';
@@ -27,8 +28,8 @@ import {
 
 export interface Tried {
   readonly failure: Failure | null;
-  /** What chance did to messages. */
-  readonly fates: readonly MessageFault[];
+  /** The message faults that occurred in the run. */
+  readonly messageFaults: readonly MessageFault[];
 }
 
 export interface MinimiseOptions {
@@ -43,24 +44,24 @@ export interface Minimised {
   readonly runs: number;
 }
 
-/** More than this is no list to read, nor one to shorten in time. */
-const FATES_MAX = 20_000;
+/** A longer list would be unreadable, and too slow to shrink. */
+const MESSAGE_FAULTS_MAX = 20_000;
 
-/** Null if the plan does not fail. */
-export function minimise(plan: Plan, bench: MinimiseOptions): Minimised | null {
-  const { failure } = bench.run(plan);
-  return failure === null ? null : new Minimiser(plan, failure, bench).result();
+/** Returns null if the plan does not fail. */
+export function minimise(plan: Plan, options: MinimiseOptions): Minimised | null {
+  const { failure } = options.run(plan);
+  return failure === null ? null : new Minimiser(plan, failure, options).result();
 }
 
 class Minimiser {
-  readonly #bench: MinimiseOptions;
+  readonly #options: MinimiseOptions;
   readonly #invariant: string;
   #plan: Plan;
   #failure: Failure;
   #runs = 1;
 
-  constructor(plan: Plan, failure: Failure, bench: MinimiseOptions) {
-    this.#bench = bench;
+  constructor(plan: Plan, failure: Failure, options: MinimiseOptions) {
+    this.#options = options;
     this.#invariant = failure.invariant;
     this.#plan = plan;
     this.#failure = failure;
@@ -73,8 +74,8 @@ class Minimiser {
     this.#stage('plain', () => this.#each(plainer));
     this.#stage('clients', () => this.#each(plainerWorkload));
     this.#stage('submissions', () => this.#first(fewerSubmissions));
-    this.#stage('weather', () => this.#each(calmer));
-    this.#stage('messages', () => this.#fewerFates());
+    this.#stage('network', () => this.#each(calmer));
+    this.#stage('messages', () => this.#fewerMessageFaults());
     this.#stage('actions', () => this.#fewerActions());
     this.#stage('gaps', () => this.#eachAction(earlier));
     this.#stage('times', () => this.#eachAction(rounded));
@@ -82,18 +83,20 @@ class Minimiser {
   }
 
   #stage(name: string, work: () => void): void {
-    if (this.#bench.isTimeUp()) return;
+    if (this.#options.isTimeUp()) return;
     work();
-    const { actions, safetyMs, fates = [] } = this.#plan;
-    const size = `${actions.length} actions, ${fates.length} messages, ${safetyMs} ms`;
-    this.#bench.progress(`${name}: ${size}, after ${this.#runs} runs`);
+    const { actions, safetyMs, messageFaults = [] } = this.#plan;
+    const size = `${actions.length} actions, ${messageFaults.length} messages, ${safetyMs} ms`;
+    this.#options.progress(`${name}: ${size}, after ${this.#runs} runs`);
   }
 
-  /** Whether the plan fails as well; then it takes the place of the one before, cut where it failed. */
-  #takes(plan: Plan): boolean {
-    if (this.#bench.isTimeUp()) return false;
+  /**
+   * Runs a candidate. If it fails in the same way, it becomes the plan, truncated at the failure.
+   */
+  #tryCandidate(plan: Plan): boolean {
+    if (this.#options.isTimeUp()) return false;
     this.#runs += 1;
-    const { failure } = this.#bench.run(plan);
+    const { failure } = this.#options.run(plan);
     if (failure?.invariant !== this.#invariant) return false;
     this.#plan = cutAt(plan, failure.atMs);
     this.#failure = failure;
@@ -101,40 +104,44 @@ class Minimiser {
   }
 
   #first(step: Step): boolean {
-    return step(this.#plan).some((plan) => this.#takes(plan));
+    return step(this.#plan).some((plan) => this.#tryCandidate(plan));
   }
 
-  /** All that the step offers, one after the other; what was taken is not offered again. */
+  /** Tries each of the step's candidates in turn, regenerating them after each success. */
   #each(step: Step): void {
     let refused = 0;
     for (let plans = step(this.#plan); refused < plans.length; plans = step(this.#plan)) {
-      if (!this.#takes(plans[refused]!)) refused += 1;
+      if (!this.#tryCandidate(plans[refused]!)) refused += 1;
     }
   }
 
   #cut(): void {
-    const isEarly = this.#takes(cutAt(this.#plan, this.#failure.atMs));
+    const isEarly = this.#tryCandidate(cutAt(this.#plan, this.#failure.atMs));
     if (!isEarly || this.#failure.atMs > this.#plan.safetyMs) this.#first(shorter);
   }
 
   #fewerActions(): void {
     shortest(this.#plan.actions, (actions) => {
-      // What was taken may fail earlier, and has then lost more than was left out.
+      // An accepted candidate may have failed earlier, which also removed its later actions.
       const { safetyMs } = this.#plan;
       const fewer = cutAt({ ...this.#plan, actions }, safetyMs);
-      return fewer.actions.length === this.#plan.actions.length || this.#takes(fewer);
+      return fewer.actions.length === this.#plan.actions.length || this.#tryCandidate(fewer);
     });
   }
 
-  #fewerFates(): void {
+  #fewerMessageFaults(): void {
     if (!hasMessageFaults(this.#plan)) return;
-    const { fates } = this.#bench.run(this.#plan);
+    const { messageFaults } = this.#options.run(this.#plan);
     this.#runs += 1;
-    if (fates.length > FATES_MAX || !this.#takes(withoutRates({ ...this.#plan, fates }))) return;
-    shortest(fates, (fewer) => this.#takes({ ...this.#plan, fates: fewer }));
+    if (
+      messageFaults.length > MESSAGE_FAULTS_MAX ||
+      !this.#tryCandidate(withoutRates({ ...this.#plan, messageFaults }))
+    )
+      return;
+    shortest(messageFaults, (fewer) => this.#tryCandidate({ ...this.#plan, messageFaults: fewer }));
   }
 
-  /** From the last one on: what comes before it stays where it is. */
+  /** Works backward, so that a change does not move the actions that are still to be processed. */
   #eachAction(stepAt: (at: number) => Step): void {
     for (let at = this.#plan.actions.length - 1; at >= 0; at--) {
       if (at < this.#plan.actions.length) this.#first(stepAt(at));

@@ -1,7 +1,4 @@
-/**
- * `npm run sim -- --minimise S`: from a failing seed, or a failing plan, to the smallest plan that fails as well, kept as
- * data.
- */
+/** `npm run sim -- --minimise S`: shrinks a failing seed's plan and saves the result. */
 import { mkdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { stderr } from 'node:process';
@@ -29,42 +26,42 @@ export function runMinimise(
   };
   const minimised = minimise(
     plan,
-    benchOf(() => spentMs() > budgetMs),
+    minimiseOptions(() => spentMs() > budgetMs),
   );
   if (minimised === null) {
-    say(`seed ${seed} does not fail: there is nothing to make small`);
+    say(`seed ${seed} does not fail: there is nothing to minimize`);
     return 1;
   }
-  const file = keep(minimised, options, seed);
+  const file = savePlan(minimised, options, seed);
   for (const [timeMs, action] of minimised.plan.actions) {
     say(`  ${String(timeMs).padStart(6)} ms  ${describeAction(action)}`);
   }
   say(summaryOf(plan, minimised, spentMs()));
-  say(`see it: npm run sim -- ${mutantFlag(options)}--plan ${file}`);
+  say(`reproduce with: npm run sim -- ${mutantFlag(options)}--plan ${file}`);
   return 0;
 }
 
 const mutantFlag = ({ mutant }: SimulationOptions): string =>
   mutant === null ? '' : `--mutant '${mutant}' `;
 
-function benchOf(isTimeUp: () => boolean): MinimiseOptions {
+function minimiseOptions(isTimeUp: () => boolean): MinimiseOptions {
   return {
-    run: (plan) => run({ ...plan, plan, writesFates: true }),
+    run: (plan) => run({ ...plan, plan, recordsMessageFaults: true }),
     isTimeUp,
     progress: (line) => stderr.write(`${line}\n`),
   };
 }
 
 function summaryOf(before: Plan, { plan, failure, runs }: Minimised, spentMs: number): string {
-  const { actions, change, fates = [], safetyMs } = plan;
-  const size = `${before.actions.length} actions are ${actions.length}, ${fates.length} messages`;
+  const { actions, change, messageFaults = [], safetyMs } = plan;
+  const size = `${before.actions.length} actions are ${actions.length}, ${messageFaults.length} messages`;
   const length = `${before.safetyMs} ms are ${safetyMs}, ${change?.orderers} orderers`;
   const effort = `${runs} runs, ${Math.round(spentMs / 1_000)} s of CPU`;
   return `${failure.invariant}: ${size}; ${length}; ${effort}`;
 }
 
-/** Where the flags say, or among the plans that are played again in each test run. */
-function keep({ plan, failure }: Minimised, options: SimulationOptions, seed: number): string {
+/** Saves the plan to `--out`, or else to the directory of regression plans. */
+function savePlan({ plan, failure }: Minimised, options: SimulationOptions, seed: number): string {
   const { mutant, profile, out } = options;
   const words = [failure.invariant, mutant ?? profile, seed].join(' ').toLowerCase();
   const name = words.replaceAll(/[^a-z0-9]+/g, '-');

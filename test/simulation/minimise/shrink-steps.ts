@@ -1,6 +1,4 @@
-/**
- * Ways to make a plan smaller or plainer, each on its own: a step gives plans to try, the boldest first.
- */
+/** Steps that simplify a plan. Each step returns candidate plans, the most aggressive first. */
 
 import type { Action, Plan, PlannedAction, ProfileChange } from '../faults/plan.ts';
 import type { Profile } from '../faults/profile.ts';
@@ -9,13 +7,13 @@ import type { NetworkBehaviour } from '../world/network.ts';
 
 export type Step = (plan: Plan) => readonly Plan[];
 
-/** The plan with all that its profile says of the run in it, so that nothing but the code can change what it does. */
+/** Embeds the profile in the plan, so that later changes to the profile do not affect it. */
 export function wholePlan(plan: Plan, profile: Profile): Plan {
   const { name: _, families: __, everyMs: ___, ...change } = profile;
   return { ...plan, change };
 }
 
-/** What comes after the failure is not needed for it. */
+/** Drops the actions after the failure. */
 export function cutAt(plan: Plan, atMs: number): Plan {
   const safetyMs = Math.min(plan.safetyMs, atMs);
   return { ...plan, safetyMs, actions: plan.actions.filter(([timeMs]) => timeMs <= safetyMs) };
@@ -26,11 +24,11 @@ const changed = (plan: Plan, change: ProfileChange): Plan => ({
   change: { ...plan.change, ...change },
 });
 
-/** A run of half its length, and of three quarters: for what only shows at its end. */
+/** Tries 25%, 50% and 75% of the duration, for failures that appear only at the end of a run. */
 export const shorter: Step = (plan) =>
   [0.25, 0.5, 0.75].map((part) => cutAt(plan, Math.round(plan.safetyMs * part)));
 
-/** Another number of nodes is another run, in which the same may need another seed. */
+/** Changing the node count changes the whole run, so several seeds are tried. */
 export const fewerNodes: Step = (plan) => {
   if ((plan.change?.orderers ?? 0) <= 3) return [];
   const actions = plan.actions.flatMap(([timeMs, action]): PlannedAction[] => {
@@ -56,7 +54,7 @@ function movedTo(count: number, action: Action): Action | null {
   return moved.kind === 'clog' && moved.from === moved.to ? null : moved;
 }
 
-/** Everything that is other than in a plain run, one at a time. */
+/** Resets each unusual profile setting to its plain value, one at a time. */
 export function plainer(plan: Plan): readonly Plan[] {
   const { change = {} } = plan;
   const plain: ProfileChange = {
@@ -99,19 +97,21 @@ export const fewerSubmissions: Step = (plan) => {
     .map((count) => changed(plan, { workload: { ...workload, submissionsMax: count } }));
 };
 
-const fateRates: readonly (keyof NetworkBehaviour)[] = [
+const messageFaultRates: readonly (keyof NetworkBehaviour)[] = [
   'lossRate',
   'repeatRate',
   'repeatWithinMs',
   'reorderRate',
 ];
 
-/** Without what chance does to messages: the plan's fates say it one by one. */
+/** Removes the random fault rates, once the plan lists its message faults explicitly. */
 export function withoutRates(plan: Plan): Plan {
   const actions = plan.actions.flatMap(([timeMs, action]): PlannedAction[] => {
     if (action.kind !== 'network') return [[timeMs, action]];
     const behaviour = Object.fromEntries(
-      Object.entries(action.behaviour).filter(([name]) => !fateRates.includes(name as never)),
+      Object.entries(action.behaviour).filter(
+        ([name]) => !messageFaultRates.includes(name as never),
+      ),
     );
     const isEmpty = Object.keys(behaviour).length === 0;
     return isEmpty ? [] : [[timeMs, { ...action, behaviour }]];
@@ -122,10 +122,11 @@ export function withoutRates(plan: Plan): Plan {
 export const hasMessageFaults = ({ actions }: Plan): boolean =>
   actions.some(
     ([, action]) =>
-      action.kind === 'network' && fateRates.some((name) => action.behaviour[name] !== undefined),
+      action.kind === 'network' &&
+      messageFaultRates.some((name) => action.behaviour[name] !== undefined),
   );
 
-/** One part of the weather as usual. */
+/** Removes one setting from a network fault. */
 export function calmer(plan: Plan): readonly Plan[] {
   return plan.actions.flatMap(([timeMs, action], at) => {
     if (action.kind !== 'network' || Object.keys(action.behaviour).length < 2) return [];
@@ -137,7 +138,7 @@ export function calmer(plan: Plan): readonly Plan[] {
   });
 }
 
-/** What lies before the action at `at` without anything happening becomes short: it and all after it come earlier. */
+/** Shortens the idle gap before the action at index `at`, which moves all later actions too. */
 export const earlier =
   (at: number): Step =>
   (plan) => {
@@ -156,7 +157,7 @@ export const earlier =
 
 const timesIn = ['forMs', 'downMs', 'awayMs', 'afterMs'];
 
-/** The action at `at` with its times in whole seconds, or tenths or hundredths of one. */
+/** Rounds the times of the action at index `at` to 1 s, 100 ms or 10 ms. */
 export const rounded =
   (at: number): Step =>
   (plan) =>

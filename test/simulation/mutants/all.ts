@@ -1,12 +1,11 @@
-/**
- * Every mutant, in the order of the table.
- */
+/** The catalog of mutants that the simulator must detect. */
 
 import { archiveMutants } from './archive-mutants.ts';
 import { certificateMutants } from './certificate-mutants.ts';
 import { diskMutants } from './disk-mutants.ts';
 import { electionMutants } from './election-mutants.ts';
 import { idMutants } from './id-mutants.ts';
+import { invariantMutants } from './invariant-mutants.ts';
 import { logMutants } from './log-mutants.ts';
 import { membershipMutants } from './membership-mutants.ts';
 import type { Mutant } from './mutant.ts';
@@ -30,7 +29,9 @@ export const mutants: readonly Mutant[] = [
 ];
 
 export function mutantNamed(name: string): Mutant {
-  const found = [...mutants, ...soundReleases].find((each) => each.name === name);
+  const found = [...mutants, ...soundReleases, ...invariantMutants].find(
+    (each) => each.name === name,
+  );
   if (found === undefined) throw new RangeError(`there is no mutant "${name}"`);
   return found;
 }

@@ -1,16 +1,14 @@
-/**
- * Bugs of old blocks that leave the disks: deleted too soon, or believed because an archive says so.
- */
+/** Pruning bugs: deleting blocks too early, or trusting an archive without verification. */
 import type { Mutant } from './mutant.ts';
 
-const CUTS = 'packages/orderer/src/archive/pruning/channel-pruner.ts';
+const PRUNER = 'packages/orderer/src/archive/pruning/channel-pruner.ts';
 
 export const archiveMutants: readonly Mutant[] = [
   {
-    name: 'deleted without reading back',
+    name: 'pruned without reading back',
     bug: 'promise 11',
-    does: 'blocks are pruned although no archive was asked for their bytes',
-    file: CUTS,
+    does: 'blocks are pruned without being read back from any archive',
+    file: PRUNER,
     find: 'readFrom(0, 0);',
     replace: 'readFrom(this.#copies.length, 0);',
     expects: ['I-28'],
@@ -20,16 +18,16 @@ export const archiveMutants: readonly Mutant[] = [
     name: 'one archive is enough',
     bug: 'promise 11',
     does: 'blocks are pruned although only the first archive was read back',
-    file: CUTS,
+    file: PRUNER,
     find: 'read === null ? done() : readFrom(at + 1, read),',
     replace: 'read === null ? done() : readFrom(at + 2, read),',
     expects: ['I-28'],
     profile: 'archives',
   },
   {
-    name: 'bytes of an archive believed',
+    name: 'archived bytes not verified',
     bug: 'promise 3',
-    does: 'an old block is served as an archive gives it',
+    does: 'a pruned block is served from an archive without verification',
     file: 'packages/orderer/src/blocks/channel-blocks.ts',
     find: 'return hash !== null && !(block instanceof LedgerError) && this.isIntact(block, hash);',
     replace:

@@ -1,13 +1,11 @@
-/**
- * Bugs of checkpoints: what voters sign, and how their signatures are counted.
- */
+/** Certification bugs: what voters sign, and how their signatures are counted. */
 import type { Mutant } from './mutant.ts';
 
 export const certificateMutants: readonly Mutant[] = [
   {
     name: 'signs its log',
     bug: 'certificates',
-    does: 'a voter signs what stands in its log, committed or not',
+    does: 'a voter signs uncommitted entries in its log',
     file: 'packages/orderer/src/certify/certification.ts',
     find: '{ tree: this.tree, cosignatures: this.#cosignatures',
     replace: `{ cosignatures: this.#cosignatures, tree: Object.create(this.tree, {
@@ -44,9 +42,9 @@ export const certificateMutants: readonly Mutant[] = [
     scenario: 'certified by a majority',
   },
   {
-    name: 'previous voters are not asked',
+    name: 'outgoing voters ignored',
     bug: 'certificates',
-    does: 'while voters are exchanged, a majority of the next ones certifies alone',
+    does: 'during a membership change, a majority of the incoming voters certifies alone',
     file: 'packages/ledger/src/certified/quorum.ts',
     find: 'return outgoing.length === 0 ? [votersOf(config)] : [votersOf(config), outgoing];',
     replace: 'return outgoing.length < 0 ? [outgoing] : [votersOf(config)];',
@@ -66,7 +64,7 @@ export const certificateMutants: readonly Mutant[] = [
   {
     name: 'signs a smaller tree',
     bug: 'certificates',
-    does: 'after a start, a voter signs before the log that it found is applied',
+    does: 'after a restart, a voter signs before it has applied its stored log',
     file: 'packages/orderer/src/certify/signing-schedule.ts',
     find: 'const isFoundApplied = log.tail.every((entry) => entry !== this.#found);',
     replace: 'const isFoundApplied = true;',
@@ -74,7 +72,7 @@ export const certificateMutants: readonly Mutant[] = [
     scenario: 'never a smaller tree',
   },
   {
-    name: 'exchange begins unsigned',
+    name: 'membership change without signatures',
     bug: 'certificates',
     does: 'a membership change begins although no majority signs',
     file: 'packages/orderer/src/certify/certification.ts',
@@ -84,7 +82,7 @@ export const certificateMutants: readonly Mutant[] = [
     scenario: 'exchange with signatures',
   },
   {
-    name: 'silence ends an exchange',
+    name: 'membership change times out',
     bug: 'certificates',
     does: 'a membership change ends after two seconds without its handover',
     file: 'packages/orderer/src/certify/handovers.ts',

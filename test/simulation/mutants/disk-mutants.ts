@@ -1,6 +1,4 @@
-/**
- * Bugs of what is stored: left out, not checked, or read as something else.
- */
+/** Storage bugs: data that is omitted, unverified or misread. */
 import type { Mutant } from './mutant.ts';
 
 export const diskMutants: readonly Mutant[] = [
@@ -17,7 +15,7 @@ export const diskMutants: readonly Mutant[] = [
   {
     name: 'commit index one behind on disk',
     bug: 'B-14',
-    does: 'the commit index on disk is one lower than what it stands for',
+    does: 'the stored commit index is one too low',
     file: 'packages/store/src/records.ts',
     find: 'commit: u64()',
     replace:
@@ -28,7 +26,7 @@ export const diskMutants: readonly Mutant[] = [
   {
     name: 'records not checked',
     bug: 'B-16',
-    does: 'a record is used although its checksum does not hold',
+    does: 'a record is used despite a wrong checksum',
     file: 'packages/store/src/records.ts',
     find: 'crc32(record, crc32(key)) === CHECKED;',
     replace: 'record.length >= 0;',
@@ -39,7 +37,7 @@ export const diskMutants: readonly Mutant[] = [
   {
     name: 'blocks not checked',
     bug: 'B-17',
-    does: 'a stored block is served although its checksum does not hold',
+    does: 'a stored block is served despite a wrong checksum',
     file: 'packages/store/src/reading.ts',
     find: 'bytes.length !== record.length || blockChecksum(key, bytes) !== record.checksum',
     replace: 'bytes.length !== record.length',
@@ -50,7 +48,7 @@ export const diskMutants: readonly Mutant[] = [
   {
     name: 'damage read as the end of the log',
     bug: 'B-17',
-    does: 'where the newest entry is damaged the log is taken to end before it',
+    does: 'a damaged last entry is treated as the end of the log',
     file: 'packages/store/src/reading.ts',
     find: 'const newest = neededLogRecord(disk, place, core.last);',
     replace: `let newest = null;

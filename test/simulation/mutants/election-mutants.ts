@@ -1,13 +1,11 @@
-/**
- * Bugs of terms, votes and leadership.
- */
+/** Bugs in terms, votes and leadership. */
 import type { Mutant } from './mutant.ts';
 
 export const electionMutants: readonly Mutant[] = [
   {
     name: 'vote before disk',
     bug: 'B-01',
-    does: 'a granted vote leaves before it is on disk',
+    does: 'a vote is sent before it is on disk',
     file: 'packages/raft/src/outbox.ts',
     find: "case 'voteResponse': return !message.pre;",
     replace: "return !message.pre; case 'voteResponse': return false;",
@@ -25,7 +23,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'vote not persisted',
     bug: 'B-01',
-    does: 'the vote is left out of what is written',
+    does: 'the vote is omitted from the stored state',
     file: 'packages/store/src/records.ts',
     find: 'vote: u64()',
     replace: "vote: { read: u64<HardState['vote']>().read, write: (record) => void record.u64(0) }",
@@ -63,7 +61,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'vote for any log',
     bug: 'B-41',
-    does: 'a vote is granted without a look at the log of the candidate',
+    does: "a vote is granted without checking the candidate's log",
     file: 'packages/raft/src/election.ts',
     find: 'mayVote(state, message) && state.log.isUpToDate({ index: lastIndex, term: lastTerm });',
     replace: 'mayVote(state, message);',
@@ -82,7 +80,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'no pre-vote',
     bug: 'B-26',
-    does: 'a member that hears nobody raises its term immediately, again and again',
+    does: 'an isolated member keeps raising its term',
     file: 'packages/raft/src/election.ts',
     find: 'if (state.options.preVote && !transfer)',
     replace: 'if (false)',
@@ -92,7 +90,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'no lease',
     bug: 'B-26',
-    does: 'a follower that hears its leader still grants what another one asks for',
+    does: 'a follower with a live leader still grants votes',
     file: 'packages/raft/src/step.ts',
     find: "if (message.type === 'vote' && !message.force && inLease(state)) {",
     replace: "if (message.type === 'vote' && state.term < 0) {",
@@ -102,7 +100,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'no quorum check',
     bug: 'B-42',
-    does: 'a leader that nobody hears keeps leading',
+    does: 'an isolated leader does not step down',
     file: 'packages/raft/src/ticks.ts',
     find: 'state.options.checkQuorum && !quorumActive(state.tracker)',
     replace: 'false',
@@ -110,7 +108,7 @@ export const electionMutants: readonly Mutant[] = [
     scenario: 'B-42',
   },
   {
-    name: 'silence for a stale leader',
+    name: 'stale leader ignored',
     bug: 'B-23',
     does: 'a leader of an older term is not told about the newer one',
     file: 'packages/raft/src/step.ts',
@@ -120,9 +118,9 @@ export const electionMutants: readonly Mutant[] = [
     scenario: 'B-23',
   },
   {
-    name: 'silence for a stale pre-vote',
+    name: 'stale pre-vote ignored',
     bug: 'B-22',
-    does: 'who asks for pre-votes in an older term is not told about the newer one',
+    does: 'a pre-candidate in an older term is not told about the newer term',
     file: 'packages/raft/src/step.ts',
     find: "else if (message.type === 'vote' && message.pre)",
     replace: "else if (message.type === 'vote' && state.term < 0)",
@@ -130,9 +128,9 @@ export const electionMutants: readonly Mutant[] = [
     scenario: 'B-22',
   },
   {
-    name: 'late hand-over obeyed',
+    name: 'late transfer obeyed',
     bug: 'B-57',
-    does: 'a hand-over is obeyed although the log has grown since it was said',
+    does: 'a leadership transfer is obeyed although the log has grown since',
     file: 'packages/raft/src/election.ts',
     find: 'if (message.from !== state.leader || message.lastIndex !== state.log.last) {',
     replace: 'if (message.from !== state.leader) {',
@@ -140,9 +138,9 @@ export const electionMutants: readonly Mutant[] = [
     scenario: 'B-57',
   },
   {
-    name: 'hand-over without end',
+    name: 'transfer never aborted',
     bug: 'B-57',
-    does: 'a hand-over that nobody takes is never given up, and nothing is ordered meanwhile',
+    does: 'a failed leadership transfer is never aborted, which blocks proposals',
     file: 'packages/raft/src/ticks.ts',
     find: 'abortTransfer(state);',
     replace: '',

@@ -1,13 +1,13 @@
 /**
- * How long a mutant lives: from a first seed on, or through its scenario, until something finds it that finds nothing in the
- * code as it is.
+ * Runs a mutant with successive seeds, or with its scenario, until a trial fails that passes on the
+ * original code.
  */
 
 import type { Mutant } from './mutant.ts';
 import { type Detection, runTrial, type Trial } from './trial.ts';
 import { WorkerHandle } from './worker-handle.ts';
 
-/** What one start found: after how many seeds, and by what. */
+/** One detection: the trial, the number of seeds that it took, and the check that failed. */
 export interface Kill {
   readonly order: Trial;
   readonly seeds: number;
@@ -18,7 +18,7 @@ export interface Kill {
 export interface Evaluation {
   readonly mutant: string;
   readonly kills: readonly Kill[];
-  /** Starts that found nothing within the budget. */
+  /** The number of attempts that did not detect the mutant within the budget. */
   readonly survived: number;
 }
 
@@ -26,28 +26,28 @@ export interface Budget {
   readonly seeds: number;
   readonly starts: number;
   readonly safetyMs: number;
-  /** Seeds that scenarios are played with, at most. */
+  /** The maximum number of seeds for a scenario. */
   readonly plays: number;
-  /** Scripts are left out. */
+  /** Uses random runs even for a mutant that has a scenario. */
   readonly isByChance: boolean;
 }
 
 export async function evaluateMutant(mutant: Mutant, budget: Budget): Promise<Evaluation> {
-  const hound = new WorkerHandle();
+  const worker = new WorkerHandle();
   try {
     const kills: Kill[] = [];
     for (let start = 0; start < budget.starts; start++) {
-      const kill = await firstKill(hound, mutant.name, ordersFrom(mutant, budget, start));
+      const kill = await firstKill(worker, mutant.name, trialsFrom(mutant, budget, start));
       if (kill !== null) kills.push(kill);
     }
     return { mutant: mutant.name, kills, survived: budget.starts - kills.length };
   } finally {
-    hound.end();
+    worker.end();
   }
 }
 
-/** Starts lie far apart, so that none repeats another's seeds. */
-function* ordersFrom(mutant: Mutant, budget: Budget, start: number): Generator<Trial> {
+/** Each attempt uses a separate range of seeds. */
+function* trialsFrom(mutant: Mutant, budget: Budget, start: number): Generator<Trial> {
   const { profile = 'swarm' } = mutant;
   const scenario = budget.isByChance ? undefined : mutant.scenario;
   const { safetyMs } = budget;
@@ -60,15 +60,15 @@ function* ordersFrom(mutant: Mutant, budget: Budget, start: number): Generator<T
 }
 
 async function firstKill(
-  hound: WorkerHandle,
+  worker: WorkerHandle,
   mutant: string,
-  orders: Iterable<Trial>,
+  trials: Iterable<Trial>,
 ): Promise<Kill | null> {
   let seeds = 0;
-  for (const order of orders) {
+  for (const order of trials) {
     seeds += 1;
-    const found = await hound.ask(mutant, order);
-    if (found === null || isNothing(found) || !isSound(order)) continue;
+    const found = await worker.ask(mutant, order);
+    if (found === null || isPass(found) || !isSound(order)) continue;
     return { ...found, order, seeds };
   }
   return null;
@@ -76,13 +76,13 @@ async function firstKill(
 
 const sound = new Map<string, boolean>();
 
-/** Whether nothing is found in the code as it is: only then is what was found due to the mutant. */
+/** Returns whether the original code passes the trial, so that a failure is due to the mutant. */
 function isSound(order: Trial): boolean {
   const key = JSON.stringify(order);
-  const known = sound.get(key) ?? isNothing(runTrial(order));
+  const known = sound.get(key) ?? isPass(runTrial(order));
   sound.set(key, known);
   return known;
 }
 
-/** That too little happened says nothing of the code. */
-const isNothing = (found: Detection | null): boolean => found === null || found.by === 'vacuity';
+/** A vacuous run says nothing about the code. */
+const isPass = (found: Detection | null): boolean => found === null || found.by === 'vacuity';

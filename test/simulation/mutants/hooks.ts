@@ -1,9 +1,10 @@
 /**
- * The module hooks by which a process has its own code several times: as it is, and once for each mutant that it was asked
- * for (register.ts). They run beside the process.
+ * Module loader hooks that let one process load the original code and several mutated copies of it
+ * (see register.ts).
  *
- * A module imported as `file.js?mutant=NAME` belongs to that mutant, and so does all that it imports and that leads to the
- * changed file. Everything else is shared, which takes most of the time from a hunt. The changed file leaves the mutant's name in `globalThis`, as a proof that it was loaded.
+ * A module imported as `file.js?mutant=NAME` belongs to that mutant, as does each of its imports
+ * that depends on the mutated file. All other modules are shared, which saves most of the loading
+ * time. The mutated file stores the mutant's name in `globalThis`, to prove that it was loaded.
  */
 import { readFileSync } from 'node:fs';
 import type { LoadHook, ResolveHook } from 'node:module';
@@ -16,16 +17,16 @@ const mutantIn = (url: string | undefined): string | null =>
 
 const isOurs = (url: string): boolean => url.startsWith('file:') && !url.includes('/node_modules/');
 
-/** By module: which of ours import it. */
+/** Maps each module to the Cairn modules that import it. */
 const importers = new Map<string, string[]>();
 const read = new Set<string>();
 
-/** As the compiler writes it. */
+/** Matches imports in the form that the compiler emits. */
 const importPattern = /^(?:import|export|\}) ?(?:.* from )?'([^']+)';$/gm;
 
 type Find = (specifier: string, parentURL: string) => Promise<string>;
 
-/** Follows all imports of built modules from here on. */
+/** Records the transitive imports of a built module. */
 async function readImports(url: string, find: Find): Promise<void> {
   if (read.has(url)) return;
   read.add(url);
@@ -40,7 +41,7 @@ async function readImports(url: string, find: Find): Promise<void> {
 
 const leading = new Map<string, ReadonlySet<string>>();
 
-/** The changed file of this mutant, and all modules that lead to it. */
+/** Returns the mutated file and all the modules that depend on it. */
 function modulesOf(name: string): ReadonlySet<string> {
   const known = leading.get(name);
   if (known !== undefined) return known;

@@ -1,13 +1,11 @@
-/**
- * Bugs of "exactly once": each of the four places where an id is looked up, forgotten.
- */
+/** Exactly-once bugs: ids that are missed in the queue, the log, recent blocks or the index. */
 import type { Mutant } from './mutant.ts';
 
 export const idMutants: readonly Mutant[] = [
   {
     name: 'ids in the queue ignored',
     bug: 'promise 2',
-    does: 'an id that waits in the queue is queued again',
+    does: 'an id that is already queued is queued again',
     file: 'packages/orderer/src/submissions/submissions.ts',
     find: 'if (this.queue.find(bytes, start, length) !== null) return QUEUED;',
     replace: 'if (length < 0 && this.queue.find(bytes, start, length) !== null) return QUEUED;',
@@ -16,7 +14,7 @@ export const idMutants: readonly Mutant[] = [
   {
     name: 'ids in the tail ignored',
     bug: 'promise 2',
-    does: 'an id that stands in a proposed block is ordered again',
+    does: 'an id in a proposed block is ordered again',
     file: 'packages/orderer/src/blocks/channel-blocks.ts',
     find: ': this.#findRecent(place.block, place.index);',
     replace: `: place.block > this.#chain.log.base.state.number
@@ -38,7 +36,7 @@ export const idMutants: readonly Mutant[] = [
   {
     name: 'indexed ids ignored',
     bug: 'promise 2',
-    does: 'an id that stands in the index is ordered again',
+    does: 'an id in the index is ordered again',
     file: 'packages/orderer/src/blocks/channel-blocks.ts',
     find: 'const record = this.#chain.store.index.find(bytes, start, length);',
     replace: 'const record = this.#chain.store.index.find(bytes, start, length * 0);',
@@ -65,9 +63,9 @@ export const idMutants: readonly Mutant[] = [
     scenario: 'duplicate after restart',
   },
   {
-    name: 'ids of cut blocks kept',
+    name: 'ids of truncated blocks kept',
     bug: 'promise 4',
-    does: 'the ids of a block that was cut away still stand in the tail',
+    does: 'the ids of a truncated block are still considered pending',
     file: 'packages/orderer/src/channel/replica.ts',
     find: 'if (block !== null) ids.remove(block);',
     replace: '',
@@ -75,9 +73,9 @@ export const idMutants: readonly Mutant[] = [
     scenario: 'cut ids',
   },
   {
-    name: 'greatest id stands still',
+    name: 'greatest id not updated',
     bug: 'promise 2',
-    does: 'ids above the first index batch are taken for new without a look',
+    does: 'ids above the first index batch are assumed to be new',
     file: 'packages/store/src/id-index/update.ts',
     find: 'greatestId: greatestIdOf(sources, before.greatestId),',
     replace: 'greatestId: before.greatestId ?? greatestIdOf(sources, null),',

@@ -1,59 +1,93 @@
 import { availableParallelism } from 'node:os';
 import { afterAll, describe, expect, test } from 'vitest';
-import { mutants } from './all.ts';
+import { mutantNamed, mutants } from './all.ts';
+import { readInvariantPage } from './invariant-page.ts';
 import { readKills } from './report.ts';
 import type { Trial } from './trial.ts';
 import { WorkerHandle } from './worker-handle.ts';
 
 const known = readKills();
 
-const hounds = Array.from(
+const workers = Array.from(
   { length: Math.min(2, availableParallelism()) },
   () => new WorkerHandle(),
 );
-const free = [...hounds];
-const waiting: ((hound: WorkerHandle) => void)[] = [];
+const free = [...workers];
+const waiting: ((worker: WorkerHandle) => void)[] = [];
 
-const takeHound = (): Promise<WorkerHandle> => {
-  const hound = free.pop();
-  return hound === undefined
+const acquireWorker = (): Promise<WorkerHandle> => {
+  const worker = free.pop();
+  return worker === undefined
     ? new Promise((resolve) => waiting.push(resolve))
-    : Promise.resolve(hound);
+    : Promise.resolve(worker);
 };
 
-const giveBack = (hound: WorkerHandle): void => {
+const releaseWorker = (worker: WorkerHandle): void => {
   const next = waiting.shift();
-  if (next === undefined) free.push(hound);
-  else next(hound);
+  if (next === undefined) free.push(worker);
+  else next(worker);
 };
 
-/** Any of them will do: where chance draws anew because the simulator has changed, one of three still finds it. */
-async function isKilled(name: string, orders: readonly Trial[]): Promise<boolean> {
-  const hound = await takeHound();
+/** Any one trial is enough, because a change to the code can shift a seed's random draws. */
+async function isKilled(name: string, trials: readonly Trial[]): Promise<boolean> {
+  const worker = await acquireWorker();
   try {
-    for (const order of orders) {
-      const found = await hound.ask(name, order);
-      if (found !== null && found.by !== 'vacuity') return true;
+    for (const order of trials) {
+      const found = await worker.ask(name, order);
+      if (found === null || found.by === 'vacuity') continue;
+      if (order.onlyInvariant === undefined || found.by === order.onlyInvariant) return true;
     }
     return false;
   } finally {
-    giveBack(hound);
+    releaseWorker(worker);
   }
 }
 
 afterAll(() => {
-  for (const hound of hounds) hound.end();
+  for (const worker of workers) worker.end();
 });
 
-test('every mutant was killed when it was last hunted', () => {
+test('every mutant has a recorded kill', () => {
   expect(mutants.filter(({ name }) => !known[name]?.kills.length).map(({ name }) => name)).toEqual(
     [],
   );
 });
 
-describe.concurrent('killed is the mutant', () => {
-  test.for(Object.entries(known))('%s', { timeout: 120_000 }, async ([name, record], context) => {
-    const orders = record?.kills.map(({ order }) => order) ?? [];
-    context.expect(await isKilled(name, orders)).toBe(true);
+const recordedTrials = (name: string): Trial[] =>
+  known[name]?.kills.map(({ order }) => order) ?? [];
+
+/** Further trials, because a recorded kill may be due to a different invariant. */
+function extraTrials(name: string): Trial[] {
+  const { scenario, profile = 'swarm' } = mutantNamed(name);
+  return Array.from({ length: 20 }, (_, at) =>
+    scenario === undefined
+      ? { kind: 'seed', seed: at + 1, profile, safetyMs: 10_000 }
+      : { kind: 'scenario', scenario, seed: at + 1 },
+  );
+}
+
+const documented = readInvariantPage();
+
+describe.concurrent('the list of invariants', () => {
+  test.for(documented)(
+    '$invariant ($name) is violated by the mutant $mutant',
+    { timeout: 120_000 },
+    async ({ invariant, mutant }, context) => {
+      const trials = [...recordedTrials(mutant), ...extraTrials(mutant)].map((trial) => ({
+        ...trial,
+        onlyInvariant: invariant,
+      }));
+      context.expect(await isKilled(mutant, trials)).toBe(true);
+    },
+  );
+});
+
+describe.concurrent('the simulator kills the mutant', () => {
+  const others = Object.keys(known).filter(
+    (name) => !documented.some((row) => row.mutant === name),
+  );
+
+  test.for(others)('%s', { timeout: 120_000 }, async (name, context) => {
+    context.expect(await isKilled(name, recordedTrials(name))).toBe(true);
   });
 });

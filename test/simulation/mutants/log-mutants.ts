@@ -1,6 +1,4 @@
-/**
- * Bugs of replication, commit and what of the log is on disk.
- */
+/** Bugs in replication, commitment and log durability. */
 import type { Mutant } from './mutant.ts';
 
 export const logMutants: readonly Mutant[] = [
@@ -16,7 +14,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'acknowledgement one write early',
     bug: 'B-04',
-    does: 'what waits for a write leaves with the one before it',
+    does: 'messages that wait for a write are sent after the previous write',
     file: 'packages/orderer/src/channel/replica.ts',
     find: 'if (this.#persistedSeq >= this.#issuedSeq)',
     replace: 'if (this.#persistedSeq >= this.#issuedSeq - 1)',
@@ -32,7 +30,7 @@ export const logMutants: readonly Mutant[] = [
     expects: ['I-10', 'I-13'],
   },
   {
-    name: 'older terms by counting',
+    name: 'old term committed by counting',
     bug: 'B-34',
     does: 'an entry of an older term is committed as soon as a majority has it (Figure 8)',
     file: 'packages/raft/src/replication.ts',
@@ -53,7 +51,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'commit beyond match in heartbeats',
     bug: 'B-35',
-    does: 'heartbeats carry the commit index whatever the follower holds',
+    does: "heartbeats carry the commit index regardless of the follower's match index",
     file: 'packages/raft/src/replication.ts',
     find: 'const commit = lowerIndex(member.match, state.log.commit);',
     replace: 'const commit = state.log.commit;',
@@ -63,7 +61,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'no check of the previous entry',
     bug: 'B-37',
-    does: 'a follower appends whatever begins within its log',
+    does: "a follower appends without checking the previous entry's term",
     file: 'packages/raft/src/follower.ts',
     find: 'if (!log.matches(message.prevIndex, message.prevTerm)) {',
     replace: 'if (message.prevIndex > log.last) {',
@@ -71,9 +69,9 @@ export const logMutants: readonly Mutant[] = [
     scenario: 'B-41',
   },
   {
-    name: 'cut before append',
+    name: 'truncation before every append',
     bug: 'B-38',
-    does: 'a follower cuts its log where an append begins, even if it holds the same entries',
+    does: 'a follower truncates its log at each append, even if the entries match',
     file: 'packages/raft/src/follower.ts',
     find: 'const from = state.log.firstNew(entries);',
     replace: 'const from = entries[0]?.index ?? 0;',
@@ -83,7 +81,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'empty log believed',
     bug: 'swarm 100286',
-    does: 'who only told its term to the leader of an older one is taken to have an empty log',
+    does: 'a follower that only reported its term to a stale leader is assumed to have an empty log',
     file: 'packages/raft/src/replication.ts',
     find: "return state === 'probe' && match === index && index >= log.first - 1;",
     replace: "return state === 'probe' && match === index;",
@@ -100,9 +98,9 @@ export const logMutants: readonly Mutant[] = [
     expects: ['I-4', 'I-13', 'I-10'],
   },
   {
-    name: 'commit falls',
+    name: 'commit index decreases',
     bug: 'B-39',
-    does: 'the commit index follows whatever a message says, downwards too',
+    does: 'the commit index follows any message, even downward',
     file: 'packages/raft/src/log.ts',
     find: 'if (index <= this.#commit) return false; if (index > this.#last)',
     replace: 'if (index > this.#last)',
@@ -120,7 +118,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'applied before disk',
     bug: 'B-15',
-    does: 'committed entries are applied before they are on the own disk',
+    does: 'committed entries are applied before they are on the local disk',
     file: 'packages/raft/src/log.ts',
     find: 'return lowerIndex(this.#commit, this.disk.durable);',
     replace: 'return this.#commit;',
@@ -129,7 +127,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'acknowledgement of an overwritten range',
     bug: 'B-12',
-    does: 'a write under way vouches for entries that have replaced what it carried',
+    does: 'a pending write marks entries as durable that have since replaced its content',
     file: 'packages/raft/src/durability.ts',
     find: 'for (const write of this.#pending) write.last = lowerIndex(write.last, kept);',
     replace: '',
@@ -139,7 +137,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'truncation not written',
     bug: 'B-10',
-    does: 'the disk is not told that the log was cut',
+    does: 'a log truncation is not written to disk',
     file: 'packages/raft/src/durability.ts',
     find: 'if (this.issued > kept) this.truncating = true;',
     replace: '',
@@ -149,7 +147,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'probe never resumes',
     bug: 'B-43',
-    does: 'a member whose append was lost is never asked again',
+    does: 'a member whose append was lost is never probed again',
     file: 'packages/raft/src/replication.ts',
     find: 'member.resume();',
     replace: '',
@@ -158,7 +156,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'window never freed',
     bug: 'B-43',
-    does: 'acknowledged appends stay in the window of what is in flight',
+    does: 'acknowledged appends stay in the in-flight window',
     file: 'packages/raft/src/replication.ts',
     find: 'member.freeUpTo(index);',
     replace: '{}',

@@ -1,6 +1,4 @@
-/**
- * Mutants of membership: who votes, from when on, and who no longer does.
- */
+/** Membership bugs: which members vote, and when a change takes effect. */
 import type { Mutant } from './mutant.ts';
 
 export const membershipMutants: readonly Mutant[] = [
@@ -50,9 +48,9 @@ export const membershipMutants: readonly Mutant[] = [
     scenario: 'B-46',
   },
   {
-    name: 'stands with configuration unapplied',
+    name: 'campaign with an unapplied configuration',
     bug: 'B-31',
-    does: 'a member stands for election although a committed configuration waits to be applied',
+    does: 'a member campaigns although a committed configuration is unapplied',
     file: 'packages/raft/src/election.ts',
     find: 'if (state.log.hasUnappliedConfig) {',
     replace: 'if (false) {',
@@ -92,7 +90,7 @@ export const membershipMutants: readonly Mutant[] = [
     profile: 'members',
   },
   {
-    name: 'configuration applied although it was cut',
+    name: 'truncated configuration applied',
     bug: 'B-49',
     does: 'a configuration that another leader has overwritten takes effect',
     file: 'packages/raft/src/log.ts',
@@ -103,7 +101,7 @@ export const membershipMutants: readonly Mutant[] = [
     scenario: 'B-49',
   },
   {
-    name: 'exchange of voters without end',
+    name: 'joint configuration never left',
     bug: 'B-51',
     does: 'no leader proposes the second step of a membership change',
     file: 'packages/ledger/src/membership.ts',
@@ -114,7 +112,7 @@ export const membershipMutants: readonly Mutant[] = [
     scenario: 'B-46',
   },
   {
-    name: 'removed leader goes on',
+    name: 'removed leader keeps leading',
     bug: 'B-52',
     does: 'a leader without a vote in the new configuration keeps leading',
     file: 'packages/raft/src/membership.ts',
@@ -125,9 +123,9 @@ export const membershipMutants: readonly Mutant[] = [
     scenario: 'B-52 elected',
   },
   {
-    name: 'ids given twice',
+    name: 'node id reused',
     bug: 'B-53',
-    does: 'a new node gets the id of one that was dropped',
+    does: 'a new node gets the id of a removed node',
     file: 'packages/ledger/src/membership.ts',
     find: 'const node: Node = { id: config.nextNodeId, name, key: member.key, directory, votes: false };',
     replace: `const id = Math.max(...config.nodes.map((each) => each.id)) + 1;

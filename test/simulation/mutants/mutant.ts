@@ -1,9 +1,10 @@
 /**
- * A mutant: one known bug, put back into one source file while a process loads it. Data, no switch.
+ * A mutant is a known bug that is injected into one source file at load time, so production code
+ * needs no test switches.
  *
- * `find` stands for source text in which white space does not count, so that it survives another way of breaking lines. It
- * must occur exactly once; otherwise the mutant no longer fits. `find` and `replace` are TypeScript: the compiler checks
- * every source with its mutants in it (type-check.ts), so a replacement whose surroundings have changed is an error.
+ * `find` matches source text regardless of white space, so it survives reformatting. It must match
+ * exactly once. `type-check.ts` compiles the sources with the mutants applied, which detects
+ * replacements that no longer fit the surrounding code.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,29 +13,29 @@ import { checkout } from '../../docs/checkout.ts';
 
 export interface Mutant {
   readonly name: string;
-  /** Its number in the catalogue of known bugs, or the promise it breaks. */
+  /** The bug's number in the catalog of known bugs, or the guarantee that it breaks. */
   readonly bug: string;
-  /** What the code does wrong then. */
+  /** The faulty behavior. */
   readonly does: string;
-  /** The source, from the checkout's root. */
+  /** The source file, relative to the repository root. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
-  /** The checks that may detect it: invariants, promises, 'liveness', or 'I-21' for an assertion that stops the channel. */
+  /** The checks that may detect the mutant. A failed production assertion is reported as 'I-21'. */
   readonly expects: readonly string[];
-  /** Only orderers of the made-up next release have it; the others run the code without it. */
+  /** Applies the mutant only to orderers of the fictional next release. */
   readonly isOfNextRelease?: true;
-  /** Random runs that know its surroundings; the swarm, if not given. */
+  /** The profile for random runs. The default is `swarm`. */
   readonly profile?: string;
-  /** The script that finds it, where chance would take too long. */
+  /** A scenario that detects the mutant, if random runs would take too long. */
   readonly scenario?: string;
 }
 
 export class StaleMutantError extends Error {}
 
-/** Where `find` begins and ends in the source. Throws `StaleMutantError` if it does not occur exactly once. */
+/** Returns the range that `find` matches. Throws `StaleMutantError` unless it matches once. */
 export function placeOf({ name, file, find }: Mutant, source: string): readonly [number, number] {
-  const pattern = new RegExp(find.trim().split(/\s+/).map(literally).join('\\s+'), 'g');
+  const pattern = new RegExp(find.trim().split(/\s+/).map(escapeRegExp).join('\\s+'), 'g');
   const found = [...source.matchAll(pattern)];
   const [first] = found;
   if (first === undefined || found.length > 1) {
@@ -46,19 +47,19 @@ export function placeOf({ name, file, find }: Mutant, source: string): readonly 
   return [first.index, first.index + first[0].length];
 }
 
-const literally = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
+const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
-/** The source with the bug in it. */
+/** Returns the source with the mutant applied. */
 export function mutated(mutant: Mutant, source: string): string {
   const [start, end] = placeOf(mutant, source);
   return source.slice(0, start) + mutant.replace + source.slice(end);
 }
 
-/** The built file that the mutant takes the place of, from the checkout's root. */
+/** Returns the path of the built file that the mutant replaces, relative to the repository root. */
 export const builtFile = ({ file }: Mutant): string =>
   file.replace('/src/', '/dist/').replace(/\.ts$/, '.js');
 
-/** What that built file holds with the bug in it. */
+/** Compiles the mutated source to JavaScript. */
 export function compiled(mutant: Mutant): string {
   const source = readFileSync(join(checkout, mutant.file), 'utf8');
   const { code, errors } = transformSync(mutant.file, mutated(mutant, source), {

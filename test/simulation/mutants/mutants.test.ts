@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { mutants as hunted } from './all.ts';
+import { mutants as catalog } from './all.ts';
+import { invariantMutants } from './invariant-mutants.ts';
 import { compiled, mutated, StaleMutantError } from './mutant.ts';
 import { soundReleases } from './release-mutants.ts';
 import { typeErrors } from './type-check.ts';
 import { witnessMutants } from './witness-mutants.ts';
 
-const mutants = [...hunted, ...soundReleases, ...witnessMutants];
+const mutants = [...catalog, ...soundReleases, ...invariantMutants, ...witnessMutants];
 
-test('there are at least 45 mutants, each with a name of its own', () => {
+test('there are at least 45 mutants, and their names are unique', () => {
   expect(new Set(mutants.map(({ name }) => name)).size).toBe(mutants.length);
   expect(mutants.length).toBeGreaterThanOrEqual(45);
 });
@@ -17,7 +18,7 @@ describe('the mutant', () => {
     expect(compiled(mutant)).not.toBe(compiled({ ...mutant, replace: mutant.find }));
   });
 
-  test('that does not fit any more is an error', () => {
+  test('is rejected unless its text matches exactly once', () => {
     const mutant = { ...mutants[0]!, find: 'this text', replace: '' };
     expect(() => mutated(mutant, 'this\n  text and this text')).toThrow(StaleMutantError);
     expect(() => mutated(mutant, 'another text')).toThrow(StaleMutantError);
@@ -26,11 +27,11 @@ describe('the mutant', () => {
 });
 
 describe('the compiler', () => {
-  test('accepts the sources with all mutants in them', { timeout: 120_000 }, async () => {
+  test('accepts the sources with all mutants applied', { timeout: 120_000 }, async () => {
     expect(await typeErrors(mutants)).toEqual([]);
   });
 
-  test('refuses a mutant whose surroundings have changed', { timeout: 120_000 }, async () => {
+  test('rejects a mutant with a type error', { timeout: 120_000 }, async () => {
     const [mutant] = mutants;
     const rotten = { ...mutant!, replace: 'const rotten: number = "a hash";' };
     expect((await typeErrors([rotten])).join('\n')).toMatch(/Type 'string' is not assignable to/);

@@ -1,6 +1,4 @@
-/**
- * Bugs of blocks, answers and reads.
- */
+/** Bugs in blocks, replies and reads. */
 import type { Mutant } from './mutant.ts';
 
 export const ordererMutants: readonly Mutant[] = [
@@ -15,18 +13,18 @@ export const ordererMutants: readonly Mutant[] = [
     expects: ['I-16', 'promise 1'],
   },
   {
-    name: 'wrong place in the receipt',
+    name: 'wrong position in the receipt',
     bug: 'promise 1',
-    does: 'in a block of several requests every receipt after the first names another position',
+    does: 'in a block with several requests, all receipts but the first have a wrong position',
     file: 'packages/orderer/src/submissions/submissions.ts',
     find: 'request.endCommitted(from, to, placeIn(block, index));',
     replace: 'request.endCommitted(from, to, placeIn(block, 0));',
     expects: ['promise 1', 'I-16'],
   },
   {
-    name: 'refused although proposed',
+    name: 'proposed transaction rejected',
     bug: 'promise 4',
-    does: 'with leadership, what stands in a proposed block is refused as never ordered',
+    does: 'on losing leadership, proposed transactions are rejected as never ordered',
     file: 'packages/orderer/src/submissions/submissions.ts',
     find: 'for (const proposal of this.#proposals.takeAll()) this.#waiters.takeOver(proposal);',
     replace: `for (const { runs } of this.#proposals.takeAll()) {
@@ -35,9 +33,9 @@ export const ordererMutants: readonly Mutant[] = [
     expects: ['promise 4', 'I-24'],
   },
   {
-    name: 'never ordered, says the deadline',
+    name: 'rejected at the deadline',
     bug: 'promise 4',
-    does: 'whatever passes its deadline is said to be never ordered, proposed or not',
+    does: 'an expired transaction is reported as never ordered, even if it was proposed',
     file: 'packages/orderer/src/submissions/deadlines.ts',
     find: 'return queued !== null && !this.isAwaited(queued.request, queued.position, nowMs);',
     replace: 'return queued === null || !this.isAwaited(queued.request, queued.position, nowMs);',
@@ -57,7 +55,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'refused without a majority',
     bug: 'promise 4',
-    does: 'a leader that another one has replaced says "never ordered" of an id',
+    does: 'a deposed leader reports an id as never ordered',
     file: 'packages/orderer/src/record/leader-proof.ts',
     find: 'if (!this.#raft.isConfirmed(this.#question)) return;',
     replace: 'this.#raft.isConfirmed(this.#question);',
@@ -68,7 +66,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'confirmed before its first commit',
     bug: 'promise 4',
-    does: 'a new leader says "never ordered" of an id that an older log may still commit',
+    does: 'a new leader reports an id as never ordered that an older log may still commit',
     file: 'packages/raft/src/raft.ts',
     find: "if (role !== 'leader' || log.termAt(log.commit) !== term) return false;",
     replace:
@@ -80,7 +78,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'refused by a follower',
     bug: 'promise 4',
-    does: 'an orderer that does not lead says "never ordered" of an id',
+    does: 'a follower reports an id as never ordered',
     file: 'packages/orderer/src/submissions/outcomes.ts',
     find: "return id === undefined || request.hasNewId ? 'always' : trueOfId(code);",
     replace: "return trueOfId(code) === 'never' ? 'always' : trueOfId(code);",
@@ -89,9 +87,9 @@ export const ordererMutants: readonly Mutant[] = [
     scenario: 'refusal of a follower',
   },
   {
-    name: 'unproved, and told all the same',
+    name: 'unconfirmed rejection sent',
     bug: 'promise 4',
-    does: 'with leadership, refusals that wait for their proof are told',
+    does: 'on losing leadership, rejections that await a quorum check are sent',
     file: 'packages/orderer/src/record/leader-proof.ts',
     find: 'this.#endAsked(false);',
     replace: 'this.#endAsked(true);',
@@ -102,7 +100,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'denied by a leader that was replaced',
     bug: 'promise 4',
-    does: 'a leader that was cut off or paused tells what it has as if it were all',
+    does: 'a partitioned or paused leader answers reads from its stale state',
     file: 'packages/orderer/src/endpoints/leader-questions.ts',
     find: 'channel.proveLeadership((isProved) => (isProved ? this.#answerHere(tell) : tell(null)));',
     replace: 'tell(answerOf(channel));',
@@ -129,7 +127,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'old block shown as the newest',
     bug: 'promise 4',
-    does: 'the newest block is the newest one here, whatever the leader has',
+    does: 'a follower serves its own latest block without asking the leader',
     file: 'packages/orderer/src/endpoints/fetch.ts',
     find: "if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);",
     replace: 'if (known !== null) answer(number);',
@@ -138,7 +136,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'block denied by a follower',
     bug: 'promise 4',
-    does: 'a follower says of a block that it has not received that it does not exist',
+    does: 'a follower reports that a block it has not received does not exist',
     file: 'packages/orderer/src/endpoints/block-reads.ts',
     find: 'else if (number >= answer.height) missingAt(answer.height);',
     replace: 'else if (number >= 0) missingAt(answer.height);',
@@ -147,7 +145,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'height of a follower',
     bug: 'promise 4',
-    does: 'info tells the height of this orderer as that of the channel',
+    does: "info returns a follower's height as the channel's height",
     file: 'packages/orderer/src/endpoints/info.ts',
     find: 'else if (answer.info === null) respondInfo(context, request);',
     replace: 'else if (answer.info === null || answer.height > 0) respondInfo(context, request);',
@@ -156,7 +154,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'conflict not seen',
     bug: 'promise 2',
-    does: 'other bytes under a known id get the receipt of the first ones',
+    does: 'a different payload under a known id gets the original receipt',
     file: 'packages/orderer/src/submissions/outcomes.ts',
     find: 'if (equalMarks(waiter.leafMark, leafMark)) {',
     replace: 'if (true) {',
@@ -165,16 +163,16 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'reserved id accepted',
     bug: 'promise 4',
-    does: 'a client may use an id that is kept for config blocks',
+    does: 'a client may use an id that is reserved for config blocks',
     file: 'packages/orderer/src/submissions/admission.ts',
     find: 'if (isReserved(request, position)) {',
     replace: 'if (false) {',
     expects: ['promise 4', 'I-21'],
   },
   {
-    name: 'read ahead of the disk',
+    name: 'served before the commit is durable',
     bug: 'promise 6',
-    does: 'a committed block is shown before the commit index is on disk',
+    does: 'a committed block is served before the commit index is on disk',
     file: 'packages/orderer/src/channel/channel.ts',
     find: 'this.visible.advance(blocks.heightAt(this.#replica.commitOnDisk, log.base));',
     replace: 'this.visible.advance(this.height);',
@@ -212,7 +210,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'leads without a disk',
     bug: 'liveness',
-    does: 'a leader whose disk stands still keeps leading',
+    does: 'a leader with a stalled disk keeps leading',
     file: 'packages/orderer/src/stall-watch.ts',
     find: 'const isLate = writingMs >= STALLED_MS;',
     replace: 'const isLate = false;',
@@ -220,9 +218,9 @@ export const ordererMutants: readonly Mutant[] = [
     scenario: 'stalled disk',
   },
   {
-    name: 'time of the leader alone',
+    name: 'timestamp from the leader alone',
     bug: 'I-25',
-    does: 'a leader dates blocks with its own clock',
+    does: 'a leader timestamps blocks with its own clock',
     file: 'packages/orderer/src/channel/proposer.ts',
     find: 'const wallMs = time.blockTimestampMs ?? 0;',
     replace: 'const wallMs = host.wallMs();',
@@ -240,9 +238,9 @@ export const ordererMutants: readonly Mutant[] = [
     profile: 'clocks',
   },
   {
-    name: 'clocks bound to the own wall clock',
+    name: 'peer clocks follow the wall clock',
     bug: 'I-25',
-    does: 'the clocks of others are kept as their distance from the own wall clock, which jumps',
+    does: 'peer clocks are stored as offsets from the local wall clock, which can jump',
     file: 'packages/orderer/src/peers/peer.ts',
     find: 'new PeerClock(needs.ports.clock)',
     replace: 'new PeerClock({ monotonicMs: () => needs.ports.clock.wallMs() })',
@@ -262,7 +260,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'an older directory passes',
     bug: 'B-18',
-    does: 'a member that has lost what it acknowledged is not told so',
+    does: 'a member that lost acknowledged entries is not rejected',
     file: 'packages/orderer/src/peers/lost-data.ts',
     find: '!hasForgotten(newest, message)',
     replace: 'hasForgotten(newest, message) !== undefined',
@@ -273,7 +271,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'an older start passes',
     bug: 'B-18',
-    does: 'an orderer on an older copy of its directory is not stopped by its newer starts',
+    does: 'an orderer on an older copy of its directory is not detected by its start count',
     file: 'packages/orderer/src/peers/starts.ts',
     find: '} else if (starts >= this.#own.starts) {',
     replace: '} else if (starts >= this.#own.starts && starts < 0) {',
@@ -284,7 +282,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'removed from one, runs none',
     bug: 'light 986',
-    does: 'an orderer that was removed from one of its channels ends itself when it starts',
+    does: 'an orderer that was removed from one of its channels exits at startup',
     file: 'packages/orderer/src/channel/membership.ts',
     find: 'const named = committed.findLastIndex(',
     replace: `if (ownNodeIn(committed.at(-1)!.config, own) === null) throw new StartError('BAD_CONFIGURATION', 'removed');
@@ -295,7 +293,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'removed voter is silent',
     bug: 'light 986',
-    does: 'who was removed answers nobody any more in that channel, once it is started again',
+    does: 'after a restart, a removed member ignores all messages in that channel',
     file: 'packages/orderer/src/peers/inbound.ts',
     find: 'const from = membership.senderOf({ name: address.from, node, directory });',
     replace: `const from = membership.isMember

@@ -1,13 +1,11 @@
-/**
- * Checks on what other members say, taken out one by one.
- */
+/** Each of these mutants removes one check on messages from other members. */
 import type { Mutant } from './mutant.ts';
 
 export const peerMutants: readonly Mutant[] = [
   {
     name: 'any term is entered',
     bug: 'one word forever',
-    does: 'a member that names an absurd term takes all others there',
+    does: "one member's absurd term spreads to all the others",
     file: 'packages/raft/src/wellformed.ts',
     find: 'if (message.term > termMax)',
     replace: 'if (false)',
@@ -17,7 +15,7 @@ export const peerMutants: readonly Mutant[] = [
   {
     name: 'one member is a majority',
     bug: 'one word forever',
-    does: 'terms beyond all clocks are entered when one member names them',
+    does: 'an implausibly high term is accepted from a single member',
     file: 'packages/orderer/src/channel/term-limit.ts',
     find: 'length >= majorityOf(voters.size)',
     replace: 'length >= 1',
@@ -27,7 +25,7 @@ export const peerMutants: readonly Mutant[] = [
   {
     name: 'any seal proves',
     bug: 'one word forever',
-    does: 'an orderer believes in an acknowledgement that it never gave',
+    does: 'an orderer accepts a forged record of its own acknowledgement',
     file: 'packages/orderer/src/peers/lost-data.ts',
     find: 'if (!this.#seal.isOwn(channel.channelId, notice))',
     replace: 'if (false)',
@@ -35,9 +33,9 @@ export const peerMutants: readonly Mutant[] = [
     profile: 'hostile',
   },
   {
-    name: 'far behind by hearsay',
+    name: 'any commit index believed',
     bug: 'one word forever',
-    does: 'an orderer believes every commit index that it was ever told',
+    does: 'an orderer trusts every commit index that it has ever received',
     file: 'packages/orderer/src/channel/catch-up.ts',
     find: 'if (leader !== message.from || term !== message.term)',
     replace: `this.#leaderCommits.set(channel, { commit: message.commit, atMs: Infinity });
@@ -46,36 +44,36 @@ export const peerMutants: readonly Mutant[] = [
     profile: 'hostile',
   },
   {
-    name: 'repeated frames count',
+    name: 'replayed frames accepted',
     bug: 'stolen login',
-    does: 'a frame counts each time it arrives, however old it is',
+    does: 'a replayed frame is accepted, regardless of its age',
     file: 'packages/orderer/src/peers/arrivals.ts',
     find: 'if (!this.#isFirst(count))',
     replace: 'if (false)',
     expects: ['I-23'],
   },
   {
-    name: 'frames of ended processes count',
+    name: 'frames of exited processes accepted',
     bug: 'stolen login',
-    does: 'a process counts although it has not answered this one',
+    does: 'frames are accepted from a process that has not completed the handshake',
     file: 'packages/orderer/src/peers/arrivals.ts',
     find: 'if (answer !== this.#question) {',
     replace: 'if (answer < 0) {',
     expects: ['I-23', 'liveness'],
   },
   {
-    name: 'the code for another receiver fits',
+    name: 'MAC for another receiver accepted',
     bug: 'stolen login',
-    does: 'a frame counts whichever receiver its code was made for',
+    does: 'a frame is accepted even if its MAC is for another receiver',
     file: 'packages/orderer/src/peers/inbound.ts',
     find: 'const peer = coded.keyAmong(crypto, peers);',
     replace: 'const peer = coded.keyAmong(crypto, peers) ?? peers[0];',
     expects: ['I-23'],
   },
   {
-    name: 'votes wait for no answer',
+    name: 'vote request before the handshake',
     bug: 'lost votes',
-    does: 'a request for votes leaves although its receiver will drop it, and nobody repeats it',
+    does: 'a vote request is sent although its receiver will drop it, and is not retried',
     file: 'packages/orderer/src/peers/outbound.ts',
     find: "return isVote(message) && to.state === 'silent';",
     replace: 'return false;',
@@ -83,9 +81,9 @@ export const peerMutants: readonly Mutant[] = [
     scenario: 'asked early',
   },
   {
-    name: 'promises wait for no start',
+    name: 'vote before the start is recorded',
     bug: 'B-18',
-    does: 'a vote counts at a member that would not recognise an older copy of its sender',
+    does: 'a vote is sent to a member that could not recognize an older copy of the sender',
     file: 'packages/orderer/src/peers/outbound.ts',
     find: 'if (isPromise(message) && !this.#needs.starts.mayPromise(to)) return true;',
     replace: '',
@@ -95,7 +93,7 @@ export const peerMutants: readonly Mutant[] = [
   {
     name: 'bodies unchecked',
     bug: 'stolen login',
-    does: 'a follower writes a block whose body the broker has changed: no code covers it',
+    does: 'a follower stores a block whose body, which no MAC covers, was modified by the broker',
     file: 'packages/ledger/src/verify.ts',
     find: 'if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block)))',
     replace: 'if (false)',

@@ -1,13 +1,13 @@
 /**
- * Loads code of ours with a known bug in it, beside the same code without it: a process of its own for each mutant would
- * spend more time on starting than on finding the bug. Works in built code only.
+ * Loads mutated code alongside the original, because starting a process for each mutant would take
+ * longer than detecting it. This works only with built code.
  */
 import { register } from 'node:module';
 import { mutantNamed } from './all.ts';
 
 let isRegistered = false;
 
-/** The module at `url`, and all that it imports, with the mutant in it. Throws if nothing of that has the mutant's file. */
+/** Imports the module at `url` with the mutant applied to its dependencies. */
 export async function importWithMutant(url: URL, name: string): Promise<unknown> {
   mutantNamed(name);
   if (!isRegistered) register(new URL('./hooks.js', import.meta.url));
@@ -18,8 +18,8 @@ export async function importWithMutant(url: URL, name: string): Promise<unknown>
   return loaded;
 }
 
-/** The bug that was loaded last; null: none. */
-export function mutantHere(): string | null {
+/** Returns the name of the most recently loaded mutant, or null. */
+export function loadedMutant(): string | null {
   const name: unknown = Reflect.get(globalThis, 'mutant');
   return typeof name === 'string' ? name : null;
 }

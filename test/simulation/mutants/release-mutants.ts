@@ -1,6 +1,7 @@
 /**
- * New rules of the next release, in a cluster with orderers of today's: each refuses transactions of over 200 bytes
- * (`NEW_BYTES_MAX`), written where "Where to make changes" in docs/internals/architecture.md sends it, or where it must not stand.
+ * Mutants that give the next release a new rule in a mixed cluster: reject transactions over 200
+ * bytes (`NEW_BYTES_MAX`). The rule is added either in the wrong place, or where "Where to make
+ * changes" in docs/internals/architecture.md recommends.
  */
 import type { Mutant } from './mutant.ts';
 
@@ -10,7 +11,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     ...shared,
     name: 'a new rule for blocks',
-    does: 'followers of the next release judge blocks by a rule that the configuration does not name',
+    does: 'followers of the next release apply a block rule that is not in the configuration',
     file: 'packages/ledger/src/write-rules.ts',
     find: 'if (end - start > batch.maxTransactionBytes)',
     replace: 'if (end - start > Math.min(200, batch.maxTransactionBytes))',
@@ -19,12 +20,12 @@ export const releaseMutants: readonly Mutant[] = [
   },
 ];
 
-/** No bug: nothing may find it. */
+/** Correct changes, which no check may report. */
 export const soundReleases: readonly Mutant[] = [
   {
     ...shared,
     name: 'a new rule for leaders',
-    does: 'leaders of the next release refuse what those of today take',
+    does: 'leaders of the next release reject transactions that current leaders accept',
     file: 'packages/orderer/src/submissions/submissions.ts',
     find: "if (this.#leadership.isGroupOutOfSpace) return { code: 'DISK_FULL' };",
     replace: `if (this.#leadership.isGroupOutOfSpace) return { code: 'DISK_FULL' };

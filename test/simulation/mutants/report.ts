@@ -1,4 +1,6 @@
-/** What is kept of a hunt: the seeds by which `npm test` shows each mutant killed. */
+/**
+ * Reads and writes `kills.json`, which records the trials that the tests replay for each mutant.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../docs/checkout.ts';
@@ -11,16 +13,16 @@ const killsFile = join(checkout, 'test/simulation/mutants/kills.json');
 interface KillRecord {
   readonly kills: readonly Kill[];
   readonly survived: number;
-  /** Of a mutant that has a script: how random runs found it. */
+  /** For a mutant that has a scenario, the random runs that also detected it. */
   readonly byChance?: readonly Kill[];
 }
 
-/** How each mutant died when it was last hunted, by its name. */
+/** The latest evaluation of each mutant, keyed by name. */
 export type Kills = Readonly<{ [name: string]: KillRecord | undefined }>;
 
 export const readKills = (): Kills => JSON.parse(readFileSync(killsFile, 'utf8')) as Kills;
 
-/** What was found takes the place of what was known of the mutant; mutants that are no more go. */
+/** Replaces one mutant's record, and drops the records of mutants that no longer exist. */
 export function writeKills(result: Evaluation): void {
   const before = readKills();
   const known = mutants.flatMap((mutant) => {
@@ -32,7 +34,7 @@ export function writeKills(result: Evaluation): void {
   writeFileSync(killsFile, `${JSON.stringify(kills, null, 2)}\n`);
 }
 
-/** A script that kills is kept: it is quicker, and chance may change its mind. */
+/** Prefers scenario kills, which are faster and more stable than random ones. */
 function recordOf(
   { scenario }: Mutant,
   { kills, survived }: Evaluation,

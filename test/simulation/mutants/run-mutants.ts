@@ -1,16 +1,16 @@
 /**
- * `npm run sim -- --mutants`: hunts every mutant, several times from different seeds, and writes how each died into
- * `kills.json`, for `npm test`.
+ * `npm run sim -- --mutants`: tries to kill each mutant several times from different seeds, and
+ * records the kills in `kills.json` for the tests to replay.
  *
- *   --only NAME     one mutant, or all whose names contain it
- *   --missing       those that were not killed when they were last hunted, or never hunted
- *   --chance        by random runs, also those that have a script
- *   --seeds N       the budget of each start [2000]
- *   --starts N      how often each is hunted [3]
- *   --seconds T     simulated seconds of a run in which everything fails [10]
- *   --workers N     mutants at a time [one a core]
+ *   --only NAME     run the mutants whose names contain NAME
+ *   --missing       run the mutants that survived last time, or have no record
+ *   --chance        use random runs, even for mutants that have a scenario
+ *   --seeds N       try at most this many seeds per attempt [2000]
+ *   --starts N      make this many attempts per mutant [3]
+ *   --seconds T     inject faults for this many simulated seconds [10]
+ *   --workers N     run this many mutants in parallel [one per core]
  *
- * Exit codes: 0 all were killed, 1 one survived its budget, 2 wrong flags.
+ * Exits with 0 if all mutants were killed, 1 if any survived, and 2 for invalid flags.
  */
 import { availableParallelism } from 'node:os';
 import { stdout } from 'node:process';
@@ -49,9 +49,9 @@ export async function runMutants(words: readonly string[]): Promise<number> {
   }
   const [seeds = 0, starts = 0, seconds = 0, workers = 0] = numbers;
   const budget: Budget = { seeds, starts, safetyMs: seconds * 1_000, plays: PLAYS, isByChance };
-  const chases = await chaseAll(chosen, budget, workers);
-  const survivors = chases.filter(({ survived }) => survived > 0).length;
-  say(`${chases.length - survivors} of ${chases.length} mutants were killed each time`);
+  const evaluations = await evaluateAll(chosen, budget, workers);
+  const survivors = evaluations.filter(({ survived }) => survived > 0).length;
+  say(`${evaluations.length - survivors} of ${evaluations.length} mutants were killed each time`);
   return survivors === 0 ? 0 : 1;
 }
 
@@ -63,23 +63,23 @@ function parse(words: readonly string[]) {
   }
 }
 
-async function chaseAll(
+async function evaluateAll(
   chosen: readonly Mutant[],
   budget: Budget,
   workers: number,
 ): Promise<Evaluation[]> {
-  const chases = new Map<string, Evaluation>();
+  const evaluations = new Map<string, Evaluation>();
   const waiting = chosen.values();
   const work = async (): Promise<void> => {
     for (const mutant of waiting) {
       const result = await evaluateMutant(mutant, budget);
-      chases.set(mutant.name, result);
+      evaluations.set(mutant.name, result);
       writeKills(result);
       say(describe(result));
     }
   };
   await Promise.all(Array.from({ length: workers }, work));
-  return chosen.map(({ name }) => chases.get(name)!);
+  return chosen.map(({ name }) => evaluations.get(name)!);
 }
 
 function describe({ mutant, kills, survived }: Evaluation): string {

@@ -1,10 +1,10 @@
 /**
- * The process that runs mutants: it is told a mutant and a seed or a scenario, and answers what was found. It ends with the
- * process that started it.
+ * A worker process that runs trials against mutants and returns the results. It exits with its
+ * parent.
  */
 import { Orderer } from '@cairn/orderer';
 import { mutantNamed } from './all.ts';
-import { importWithMutant, mutantHere } from './register.ts';
+import { importWithMutant, loadedMutant } from './register.ts';
 import type { Detection, Trial } from './trial.ts';
 
 export interface TrialRequest {
@@ -19,13 +19,13 @@ async function answer({ mutant, order }: TrialRequest): Promise<Detection | null
   if (code === undefined) {
     const url = new URL('./trial.js', import.meta.url);
     code = (await importWithMutant(url, mutant)) as typeof import('./trial.ts');
-    if (mutantHere() !== mutant) throw new Error(`no run loads the file of the mutant ${mutant}`);
+    if (loadedMutant() !== mutant) throw new Error(`no run loads the file of the mutant ${mutant}`);
     loaded.set(mutant, code);
   }
   return code.runTrial(order, mutantNamed(mutant).isOfNextRelease ? Orderer : undefined);
 }
 
 process.on('disconnect', () => process.exit(0));
-process.on('message', async (question) => {
-  process.send!({ found: await answer(question as TrialRequest) });
+process.on('message', async (request) => {
+  process.send!({ found: await answer(request as TrialRequest) });
 });

@@ -1,34 +1,36 @@
-/**
- * One seed or one scenario, and what was found in it. Loaded once for each mutant, with that mutant in the code.
- */
-import { run } from '../runs/run.ts';
+/** Runs one seed or scenario. This module is loaded once per mutant, with that mutant applied. */
+import { type RunOptions, run, runTwice } from '../runs/run.ts';
 import { scenarioNamed } from '../scenarios/all.ts';
 import { play } from '../scenarios/run-scenario.ts';
 import type { ClusterOptions } from '../world/cluster.ts';
 
-export type Trial =
-  | {
-      readonly kind: 'seed';
-      readonly seed: number;
-      readonly profile: string;
-      readonly safetyMs: number;
-    }
-  | { readonly kind: 'scenario'; readonly scenario: string; readonly seed: number };
+export type Trial = Pick<RunOptions, 'onlyInvariant'> &
+  (
+    | {
+        readonly kind: 'seed';
+        readonly seed: number;
+        readonly profile: string;
+        readonly safetyMs: number;
+      }
+    | { readonly kind: 'scenario'; readonly scenario: string; readonly seed: number }
+  );
 
-/** Null: nothing was found. */
+/** The check that failed in a trial, and its message. */
 export interface Detection {
   readonly by: string;
   readonly sentence: string;
 }
 
-/** `todaysCode`: only orderers of the next release have the mutant. */
+/** Returns null if the trial passes. With `currentCode`, only the next release has the mutant. */
 export function runTrial(
-  order: Trial,
-  todaysCode?: ClusterOptions['todaysCode'],
+  trial: Trial,
+  currentCode?: ClusterOptions['currentCode'],
 ): Detection | null {
+  const { onlyInvariant } = trial;
+  const runSeed = onlyInvariant === 'I-22' ? runTwice : run;
   const failure =
-    order.kind === 'seed'
-      ? run({ ...order, todaysCode }).failure
-      : play(scenarioNamed(order.scenario), order.seed, todaysCode).failure;
+    trial.kind === 'seed'
+      ? runSeed({ ...trial, currentCode }).failure
+      : play(scenarioNamed(trial.scenario), trial.seed, { currentCode, onlyInvariant }).failure;
   return failure && { by: failure.invariant, sentence: failure.sentence };
 }

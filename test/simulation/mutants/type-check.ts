@@ -1,9 +1,10 @@
 /**
- * Has the compiler check the sources with the mutants in them: text that is replaced keeps its place for long after its
- * surroundings have changed, and a mutant that passes the wrong argument is found immediately and proves nothing.
+ * Type-checks the sources with the mutants applied. A mutant's text can still match after the
+ * surrounding code has changed, and a mutant that then passes a wrong argument is killed trivially
+ * and proves nothing.
  *
- * All mutants are put in at once, which takes as long as one. Where two want the same text there is a second copy of the
- * sources, and so on.
+ * All mutants are applied to one copy of the sources. Overlapping mutants go into additional
+ * copies.
  */
 import { spawn } from 'node:child_process';
 import {
@@ -27,9 +28,9 @@ interface Patch {
 
 const sourceOf = (file: string): string => readFileSync(join(checkout, file), 'utf8');
 
-/** What the compiler says against them, one error a line, with the name of the mutant where that is known. */
+/** Returns the compiler's errors, one per element. */
 export async function typeErrors(mutants: readonly Mutant[]): Promise<string[]> {
-  // Within the checkout, where its dependencies are found.
+  // The copies must be inside the repository, so that their dependencies resolve.
   mkdirSync(join(checkout, 'test', 'dist'), { recursive: true });
   const folder = mkdtempSync(join(checkout, 'test', 'dist', 'mutants-'));
   try {
@@ -44,7 +45,7 @@ export async function typeErrors(mutants: readonly Mutant[]): Promise<string[]> 
   }
 }
 
-/** Within a layer no two want the same text. */
+/** Splits the mutants into layers in which no two overlap. */
 function layersOf(mutants: readonly Mutant[]): Patch[][] {
   const layers: Patch[][] = [];
   for (const mutant of mutants) {
@@ -79,10 +80,17 @@ function writeSources(copy: string, patches: readonly Patch[]): void {
   }
   const paths = packages.map((name) => [`@cairn/${name}`, [`./packages/${name}/src/index.ts`]]);
   const compilerOptions = {
-    ...{ composite: false, declaration: false, declarationMap: false, sourceMap: false },
-    ...{ noEmit: true, types: ['node'], paths: Object.fromEntries(paths) },
-    // What a bug leaves out may have been all that used something.
-    ...{ noUnusedLocals: false, noUnusedParameters: false, allowUnreachableCode: true },
+    composite: false,
+    declaration: false,
+    declarationMap: false,
+    sourceMap: false,
+    noEmit: true,
+    types: ['node'],
+    paths: Object.fromEntries(paths),
+    // A mutant may remove the only use of a variable.
+    noUnusedLocals: false,
+    noUnusedParameters: false,
+    allowUnreachableCode: true,
   };
   const project = { extends: join(checkout, 'tsconfig.json'), compilerOptions, files };
   writeFileSync(join(copy, 'tsconfig.json'), JSON.stringify({ ...project, references: [] }));

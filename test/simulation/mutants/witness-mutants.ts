@@ -1,13 +1,11 @@
-/**
- * Bugs of a witness, which no run of the simulator has: `witness.test.ts` hunts them.
- */
+/** Witness bugs. The simulator has no witnesses, so `witness.test.ts` detects these. */
 import type { Mutant } from './mutant.ts';
 
 export const witnessMutants: readonly Mutant[] = [
   {
     name: 'answers before its file is synced',
     bug: 'certificates',
-    does: 'a witness serves a signature that a power cut makes it forget',
+    does: 'a witness serves a signature that it would lose in a power failure',
     file: 'packages/witness/src/witnessed-channel.ts',
     find: `writeFile(this.#stateFile, text);
     this.#stateText = text;

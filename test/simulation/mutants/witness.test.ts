@@ -1,4 +1,4 @@
-/** A witness whose disk refuses a write serves what it signed before, unless it has a known bug. */
+/** After a failed write, a witness must keep serving its previous signature. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -24,7 +24,7 @@ interface WitnessModule {
 const [mutant] = witnessMutants;
 const built = join(checkout, builtFile(mutant!));
 
-/** The size that it serves after a write of a larger one has failed. */
+/** Returns the tree size that the witness serves after it fails to store a larger one. */
 async function servedAfterFailure(file: string): Promise<number | undefined> {
   const { WitnessedChannel } = (await import(pathToFileURL(file).href)) as WitnessModule;
   const directory = makeGuardedDirectory('cairn-witness-');
@@ -38,24 +38,27 @@ async function servedAfterFailure(file: string): Promise<number | undefined> {
   const now = (): number => channel.timeS * 1_000;
   const { genesis, channelId } = channel;
   const witness = await WitnessedChannel.open({
-    ...{ channel: 'mychannel', channelId, directory: directory.path, now },
+    channel: 'mychannel',
+    channelId,
+    directory: directory.path,
+    now,
     key: { name: 'witness.example', signer: signerOf(9), vkey: '' },
     openLight: () => new LightClient({ genesis, fetch, now, crypto }),
   });
   await witness.update();
   expect(witness.signed?.size).toBe(4);
   channel.grow(1);
-  // A directory stands where the next file is written.
+  // Make the next write fail by putting a directory at the path of its temporary file.
   mkdirSync(join(directory.path, `mychannel-${channelId}.json.${process.pid}.tmp`));
   await expect(witness.update()).rejects.toThrow(/Cannot write/);
   return witness.signed?.size;
 }
 
-test('a witness serves no signature that is not on its disk', async () => {
+test('a witness never serves a signature that is not on its disk', async () => {
   expect(await servedAfterFailure(built)).toBe(4);
 });
 
-test(`killed is the mutant "${mutant!.name}"`, async () => {
+test(`the mutant "${mutant!.name}" is killed`, async () => {
   const changed = built.replace(/\.js$/, `.mutant-${process.pid}.js`);
   onTestFinished(() => rmSync(changed, { force: true }));
   writeFileSync(changed, compiled(mutant!));

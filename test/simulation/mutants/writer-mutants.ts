@@ -1,13 +1,11 @@
-/**
- * Bugs of the rule about writers: each place where it is asked, forgotten.
- */
+/** Each of these mutants removes one check of a channel's writer policy. */
 import type { Mutant } from './mutant.ts';
 
 export const writerMutants: readonly Mutant[] = [
   {
-    name: 'strangers in the queue',
+    name: 'unauthorized write queued',
     bug: 'writers',
-    does: 'the leader admits what nobody may write, and refuses it only at the cut',
+    does: 'the leader queues unauthorized transactions, and rejects them only when it cuts a block',
     file: 'packages/orderer/src/submissions/submissions.ts',
     find: 'const broken = brokenRuleIn(request, position, rules, this.#channel.authors);',
     replace:
@@ -16,9 +14,9 @@ export const writerMutants: readonly Mutant[] = [
     scenario: 'writers at admission',
   },
   {
-    name: 'strangers at the cut',
+    name: 'unauthorized write in a block',
     bug: 'writers',
-    does: 'what waited when the channel named its writers is cut into a block',
+    does: 'transactions queued before a writer policy took effect are put into a block',
     file: 'packages/orderer/src/submissions/submissions.ts',
     find: 'brokenRuleIn(request, position, rules, authors)?.code ??',
     replace: 'brokenRuleIn(request, position, { ...rules, policies: {} }, authors)?.code ??',
@@ -28,7 +26,7 @@ export const writerMutants: readonly Mutant[] = [
   {
     name: 'any author for followers',
     bug: 'writers',
-    does: 'followers acknowledge a block with what nobody may write',
+    does: 'followers acknowledge a block with an unauthorized transaction',
     file: 'packages/ledger/src/verify.ts',
     find: 'return checkIds(block) ?? checkWriteRules(block, expected);',
     replace:

@@ -1,18 +1,19 @@
 /**
- * Nothing grows without bound (I-19), in any state, no quorum included.
+ * Checks that resource usage is bounded (I-19), even without a quorum.
  *
- * Looked at: what one node sends in a second, and, whenever a leader's state changes, what it has on its way to each member
- * and what waits in its queue. The limits are those that the orderer was given; for the rate, four times what a leader was
- * ever seen to need: hundreds of small blocks after an outage, each to four followers.
+ * It checks each node's message rate, the size of appends, and a leader's in-flight appends and
+ * queue. The limits are the orderer's configured ones. The rate limit is four times the highest
+ * rate observed, which was a leader sending hundreds of small blocks to four followers after an
+ * outage.
  */
 import type { Checker, Model } from './model.ts';
 import type { ChannelView, NodeName, SentMessage, Verdict } from './observer.ts';
 
-export const MESSAGES_A_SECOND_MAX = 20_000;
-/** As the orderer configures its Raft core. */
+export const MESSAGES_PER_SECOND_MAX = 20_000;
+/** These match the orderer's Raft configuration. */
 export const INFLIGHT_APPENDS_MAX = 64;
 export const APPEND_BYTES_MAX = 512 * 1024;
-const CHANGES_BETWEEN_LOOKS = 8;
+const CHANGES_PER_CHECK = 8;
 
 export function bounds(model: Model, verdict: Verdict): Checker {
   return new Bounds(model, verdict);
@@ -38,9 +39,9 @@ class Bounds implements Checker {
     }
     const count = (this.#sent.get(from) ?? 0) + 1;
     this.#sent.set(from, count);
-    if (count > MESSAGES_A_SECOND_MAX) {
+    if (count > MESSAGES_PER_SECOND_MAX) {
       const text = `${from} has sent ${count} messages in second ${second}`;
-      this.#verdict.fail('I-19', `${text}: at most ${MESSAGES_A_SECOND_MAX}`);
+      this.#verdict.fail('I-19', `${text}: at most ${MESSAGES_PER_SECOND_MAX}`);
     }
     if (message.type !== 'append' || message.entries.length < 2) return;
     const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
@@ -50,15 +51,15 @@ class Bounds implements Checker {
   }
 
   channelChanged(node: NodeName, channel: string, { role }: ChannelView): void {
-    if (role !== 'leader' || ++this.#changes % CHANGES_BETWEEN_LOOKS !== 0) return;
-    const { watched } = this.#model;
-    const status = watched.statusOf(node, channel);
+    if (role !== 'leader' || ++this.#changes % CHANGES_PER_CHECK !== 0) return;
+    const { cluster } = this.#model;
+    const status = cluster.statusOf(node, channel);
     for (const { id, inflight } of status?.progress ?? []) {
       if (inflight <= INFLIGHT_APPENDS_MAX) continue;
       const text = `${node} has ${inflight} appends on their way to member ${id} of ${channel}`;
       this.#verdict.fail('I-19', `${text}: at most ${INFLIGHT_APPENDS_MAX}`);
     }
-    const load = watched.loadOf(node, channel);
+    const load = cluster.loadOf(node, channel);
     if (load === undefined) return;
     const { queued, queuedMax, queuedBytes, queuedBytesMax } = load;
     if (queued <= queuedMax && queuedBytes <= queuedBytesMax) return;

@@ -1,7 +1,9 @@
 /**
- * What is known of one channel over all machines and the whole run: its tree of logs, who led when, what is committed.
+ * The oracle's model of one channel across all nodes and the whole run: the tree of logs, the
+ * leader of each term, and the committed entries.
  *
- * The committed chain grows by what leaders say is committed, after the judges have heard of it; it is never taken back.
+ * The committed chain grows when a leader reports a commit, after the checkers have seen that
+ * commit. It never shrinks.
  */
 import { type ChannelConfig, type Node, votersOf } from '@cairn/ledger';
 import { majorityOf } from '@cairn/raft';
@@ -20,15 +22,15 @@ export class ChannelModel {
   readonly name: string;
   readonly tree: LogTree;
   readonly replicas = new Map<NodeName, Replica>();
-  /** By term. */
+  /** Keyed by term. */
   readonly leaders = new Map<number, Leading>();
   readonly committed: LogEntry[];
-  /** By number. */
+  /** Indexed by block number. */
   readonly committedBlocks: LogEntry[] = [];
-  /** The highest index that a leader of each term has said to be committed. */
+  /** The highest index that the leader of each term has reported as committed. */
   readonly commitOf = new Map<number, number>();
   highestTerm = 0;
-  /** By id. */
+  /** Keyed by node id. */
   readonly #nodes = new Map<number, Node>();
   readonly #configs = new Map<LogEntry, ChannelConfig>();
   readonly #configIn: (block: Uint8Array) => ChannelConfig;
@@ -59,7 +61,7 @@ export class ChannelModel {
     return replica;
   }
 
-  /** Undefined also for a node whose data directory is gone: its orderer has another one now. */
+  /** Returns undefined if the id is unknown, or if its data directory has been replaced. */
   replicaOfNode(id: number): Replica | undefined {
     const node = this.#nodes.get(id);
     if (node === undefined || this.#directoryOf(node.name, this.name) !== node.directory)
@@ -67,7 +69,7 @@ export class ChannelModel {
     return this.replicas.get(node.name);
   }
 
-  /** The document in a config entry. */
+  /** Decodes the configuration in a config entry. */
   configOf(entry: LogEntry): ChannelConfig {
     let config = this.#configs.get(entry);
     if (config === undefined) {
@@ -78,7 +80,7 @@ export class ChannelModel {
     return config;
   }
 
-  /** The config entries in force at `applied` and at each index after it up to `to`, newest first. */
+  /** Returns the config entries in effect from index `applied` up to `entry`, newest first. */
   configsBetween(entry: LogEntry, applied: number): LogEntry[] {
     const found: LogEntry[] = [];
     let config = entry.config;
@@ -90,7 +92,7 @@ export class ChannelModel {
     return found;
   }
 
-  /** A majority of each set of voters of the configuration satisfies `has`. */
+  /** Returns whether a majority of each voter set in the configuration satisfies `has`. */
   isQuorum(configEntry: LogEntry, has: (member: number) => boolean): boolean {
     const config = this.configOf(configEntry);
     const { outgoing } = config;
@@ -100,7 +102,10 @@ export class ChannelModel {
     return outgoing.length === 0 || outgoing.filter(has).length >= majorityOf(outgoing.length);
   }
 
-  /** The whole chain below `entry` is committed. Null, or where it contradicts what was committed before. */
+  /**
+   * Commits `entry` and its ancestors. Returns an entry that conflicts with an earlier commit, or
+   * null.
+   */
   extendTo(entry: LogEntry, grown: (entry: LogEntry) => void): LogEntry | null {
     const added: LogEntry[] = [];
     let below: LogEntry | null = entry;

@@ -1,6 +1,4 @@
-/**
- * The little that the judges ask of a cluster beside what they are told.
- */
+/** Lets the checkers query the few facts about a cluster that events do not provide. */
 import { configOf, decodeBlock, decodeBlockHead, idsOf, orThrow, toHex } from '@cairn/ledger';
 import { type Cluster, standardLimits } from '../world/cluster.ts';
 import { RecordReader } from '../world/record-reader.ts';
@@ -8,8 +6,8 @@ import type { ClusterProbe } from './model.ts';
 
 export function probeOf(cluster: Cluster): ClusterProbe {
   const { crypto, world } = cluster;
-  const hashOf = remembered((block) => toHex(orThrow(decodeBlockHead(crypto, block)).hash));
-  const idsIn = remembered((block) => idsOf(orThrow(decodeBlock(crypto, block)).body));
+  const hashOf = memoize((block) => toHex(orThrow(decodeBlockHead(crypto, block)).hash));
+  const idsIn = memoize((block) => idsOf(orThrow(decodeBlock(crypto, block)).body));
   return {
     eventNumber: () => world.events,
     nowMs: () => world.nowMs,
@@ -42,9 +40,9 @@ export function probeOf(cluster: Cluster): ClusterProbe {
   };
 }
 
-/** The tree has each block once, and asks the same of it many times. */
-function remembered<Found>(read: (block: Uint8Array) => Found): (block: Uint8Array) => Found {
-  const known = new Map<Uint8Array, Found>();
+/** Memoizes a decoder. The log tree holds each block once, and decodes it many times. */
+function memoize<Value>(read: (block: Uint8Array) => Value): (block: Uint8Array) => Value {
+  const known = new Map<Uint8Array, Value>();
   return (block) => {
     let found = known.get(block);
     if (found === undefined) {

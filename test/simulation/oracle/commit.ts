@@ -1,13 +1,14 @@
 /**
- * The commit index: who may raise it, how far, and what is applied.
+ * Checks the commit index and the applied entries.
  *
- *   I-9   every node applies the one committed chain (that this never changes, the model finds)
- *   I-10  what a leader calls committed is on the disks of a majority of every set of voters of its configuration
- *   I-11  the entry at a commit index that a leader has raised is of its own term
- *   I-12  commit never falls; commit <= last; applied <= commit and <= what is durable; followers know of no more
- *         than leaders have told; a new life knows at least what its disk says
+ *   I-9   Every node applies the same committed chain. The model checks that it never changes.
+ *   I-10  A committed entry is on the disks of a majority of each voter set.
+ *   I-11  A leader advances the commit index only to an entry of its own term.
+ *   I-12  commit never decreases, commit <= last, and applied <= min(commit, durable). A follower's
+ *         commit is at most what leaders have reported, and a restart preserves the stored commit.
  *
- * Within one event a leader may apply a configuration and then commit more under it: then either of the two must agree.
+ * Within one event, a leader may apply a configuration and then commit more entries under it. In
+ * that case, a quorum of either configuration is sufficient.
  */
 import { describeEntry, type LogEntry } from './log-tree.ts';
 import type { Checker, CommitRaise, Model } from './model.ts';
@@ -76,7 +77,7 @@ class Commits implements Checker {
   };
 }
 
-/** What is wrong with how far a channel has come, in words; null: nothing. */
+/** Describes the rule that the channel's indexes violate, or returns null. */
 function brokenRule(
   now: ChannelView,
   before: ChannelView | null,

@@ -1,14 +1,14 @@
 /**
- * Configurations (I-14).
+ * Checks membership changes (I-14).
  *
- *   a  a leader's log holds one config entry at most that it has not applied
- *   b  who proposes one has committed an entry of its own term
- *   c  no two members under different configurations could win one term: whatever votes elect the one leave too few for
- *      the other (judged when somebody asks for votes)
- *   d  who becomes leader was granted votes by a majority of each set of voters of its own configuration, and of nobody else
- *   e  nobody stands for election with a committed configuration that it has not applied
- *   f  an id means one orderer and one data directory forever, and a removed node does not return under it
- *   g  what Raft counts with is what the newest applied config block says
+ *   a  A leader's log holds at most one unapplied config entry.
+ *   b  A leader proposes a config entry only after committing an entry of its own term.
+ *   c  Two members with different configurations cannot win the same term with disjoint
+ *      quorums. This is checked whenever a candidate requests votes.
+ *   d  A new leader has votes from a majority of each voter set in its configuration.
+ *   e  No member campaigns while a committed configuration is unapplied.
+ *   f  A node id always refers to the same orderer and data directory, and is never reused.
+ *   g  Raft counts votes by the latest applied config block.
  */
 import { raftConfOf } from '@cairn/ledger';
 import type { RaftStatus } from '@cairn/raft';
@@ -26,7 +26,7 @@ export function configuration(model: Model, verdict: Verdict): Checker {
 class Configuration implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
-  /** By channel, term and candidate: who granted it a vote, as it has heard. */
+  /** The votes that each candidate has received, keyed by channel, term and candidate. */
   readonly #grants = new Map<string, Set<number>>();
   readonly #members = new Map<
     string,
@@ -59,7 +59,7 @@ class Configuration implements Checker {
     }
   }
 
-  /** Every other member that is up and counts by another configuration. */
+  /** Compares the candidate with each running member that uses a different configuration. */
   #checkRivals({ from, channel: name }: SentMessage): void {
     const channel = this.#model.channel(name);
     const own = channel.replica(from);
@@ -105,7 +105,7 @@ class Configuration implements Checker {
     const replica = channel.replica(node);
     if (now.role === 'leader') this.#checkPending(replica, now);
     else if (now.role !== 'follower' && now.role !== before?.role)
-      this.#checkStanding(replica, now);
+      this.#checkCandidacy(replica, now);
     if (now.applied !== before?.applied) this.#checkInForce(channel, replica, before);
   }
 
@@ -118,11 +118,14 @@ class Configuration implements Checker {
     this.#fail(`${text} config entries in (${applied}, ${issued.last}]: one at a time`);
   }
 
-  #checkStanding({ node, channel, issued }: Replica, { role, applied, commit }: ChannelView): void {
+  #checkCandidacy(
+    { node, channel, issued }: Replica,
+    { role, applied, commit }: ChannelView,
+  ): void {
     const end = issued.entries[Math.min(commit, issued.last)];
     const begin = issued.entries[applied];
     if (end === undefined || begin === undefined || end.configCount === begin.configCount) return;
-    // Behind a slow disk its log may be another one by now, without a word of that to the disk yet.
+    // With a slow disk, the in-memory log may have been replaced without a write being issued yet.
     if (this.#model.channel(channel).committed[end.index] !== end) return;
     const text = `${node} is ${role} in ${channel} with applied ${applied} and commit ${commit}`;
     this.#fail(`${text}, and configuration ${end.config!.index} between: apply it first`);
@@ -133,7 +136,7 @@ class Configuration implements Checker {
     const applied = issued.entries[view?.applied ?? 0];
     const previous = before === null ? null : issued.entries[before.applied];
     if (applied?.config == null || applied.config === previous?.config) return;
-    const status = this.#model.watched.statusOf(node, channel.name);
+    const status = this.#model.cluster.statusOf(node, channel.name);
     if (status === undefined) return;
     const expected = textOf(raftConfOf(channel.configOf(applied.config)));
     const counted = textOf(status.conf);
@@ -163,7 +166,7 @@ class Configuration implements Checker {
   };
 }
 
-/** As of the last event of the process; of its disk if it is down. */
+/** Uses the process's latest state, or its disk if the process is down. */
 function configInForce({ issued, view, durable }: Replica): LogEntry | null {
   return issued.entries[view?.applied ?? durable.hard.commit]?.config ?? null;
 }
@@ -177,7 +180,7 @@ function contender(channel: ChannelModel, own: Replica, config: LogEntry): Conte
   return { supporters, isQuorum: (voters) => channel.isQuorum(config, (id) => voters.has(id)) };
 }
 
-/** The vote rule: terms first, then length. */
+/** Raft's election restriction: compare the last terms first, and then the log lengths. */
 function isUpToDate(candidate: Replica, voter: Replica): boolean {
   const own = candidate.issued.entries[candidate.issued.last]!;
   const other = voter.issued.entries[voter.issued.last]!;

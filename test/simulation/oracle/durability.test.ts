@@ -14,128 +14,128 @@ import {
 } from './fixture.ts';
 
 describe('durability', () => {
-  test('I-4: a vote leaves before it is on disk', () => {
-    const stage = OracleFixture.led();
-    stage.write(C, { term: 3, vote: 2 });
-    stage.send(C, B, grant(3));
-    expect(stage.broken).toBe('I-4');
+  test('I-4: a vote is sent before it is on disk', () => {
+    const fixture = OracleFixture.led();
+    fixture.write(C, { term: 3, vote: 2 });
+    fixture.send(C, B, grant(3));
+    expect(fixture.violated).toBe('I-4');
   });
 
-  test('I-4: a vote request leaves before the own vote is on disk', () => {
-    const stage = OracleFixture.led();
-    stage.write(C, { term: 3, vote: 3 });
-    stage.send(C, B, vote(3, 2, 2));
-    expect(stage.broken).toBe('I-4');
+  test("I-4: a vote request is sent before the candidate's own vote is on disk", () => {
+    const fixture = OracleFixture.led();
+    fixture.write(C, { term: 3, vote: 3 });
+    fixture.send(C, B, vote(3, 2, 2));
+    expect(fixture.violated).toBe('I-4');
   });
 
-  test('I-4: a candidate quotes an entry that it does not hold', () => {
-    const stage = OracleFixture.led();
-    stage.store(C, { term: 3, vote: 3 });
-    stage.view(C, { term: 3, role: 'candidate' });
-    stage.send(C, B, vote(3, 3, 2));
-    expect(stage.broken).toBe('I-4');
+  test('I-4: a candidate claims an entry that it does not hold', () => {
+    const fixture = OracleFixture.led();
+    fixture.store(C, { term: 3, vote: 3 });
+    fixture.view(C, { term: 3, role: 'candidate' });
+    fixture.send(C, B, vote(3, 3, 2));
+    expect(fixture.violated).toBe('I-4');
   });
 
-  test('I-4: an acknowledgement leaves before its entry is on disk', () => {
-    const stage = OracleFixture.led();
-    stage.write(B, {}, [entry(3, 2, 'a')]);
-    stage.send(B, A, acknowledgement(2, 3));
-    expect(stage.broken).toBe('I-4');
+  test('I-4: an acknowledgement is sent before its entry is on disk', () => {
+    const fixture = OracleFixture.led();
+    fixture.write(B, {}, [entry(3, 2, 'a')]);
+    fixture.send(B, A, acknowledgement(2, 3));
+    expect(fixture.violated).toBe('I-4');
   });
 
-  test('I-4: an acknowledgement speaks of another entry than the leader has there', () => {
-    const stage = OracleFixture.led();
-    stage.store(A, {}, [entry(3, 2, 'a')]);
-    stage.store(B, { term: 3 }, [entry(3, 1, 'b')]);
-    stage.store(C, { term: 2 }, [entry(3, 1, 'b')]);
-    stage.failures.length = 0;
-    stage.send(C, A, acknowledgement(2, 3));
-    expect(stage.broken).toBe('I-4');
+  test("I-4: a follower acknowledges an entry that differs from the leader's", () => {
+    const fixture = OracleFixture.led();
+    fixture.store(A, {}, [entry(3, 2, 'a')]);
+    fixture.store(B, { term: 3 }, [entry(3, 1, 'b')]);
+    fixture.store(C, { term: 2 }, [entry(3, 1, 'b')]);
+    fixture.failures.length = 0;
+    fixture.send(C, A, acknowledgement(2, 3));
+    expect(fixture.violated).toBe('I-4');
   });
 
-  test('a message that waited behind a higher term is not binding', () => {
-    const stage = OracleFixture.led();
-    stage.store(C, { term: 4, vote: 0 });
-    stage.send(C, A, acknowledgement(2, 3));
-    stage.send(C, B, vote(3, 9, 2));
-    expect(stage.broken).toBeNull();
+  test('a delayed message from an earlier term is not binding', () => {
+    const fixture = OracleFixture.led();
+    fixture.store(C, { term: 4, vote: 0 });
+    fixture.send(C, A, acknowledgement(2, 3));
+    fixture.send(C, B, vote(3, 9, 2));
+    expect(fixture.violated).toBeNull();
   });
 
-  test('I-13: a leader believes that a member holds what it does not', () => {
-    const stage = OracleFixture.led();
-    for (const node of [A, B]) stage.store(node, {}, [entry(3, 2, 'a')]);
+  test("I-13: a leader's match index covers an entry that the member lacks", () => {
+    const fixture = OracleFixture.led();
+    for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     const member = (node: string, match: number) => ({ id: memberOf(node), match });
     const progress = [member(A, 3), member(B, 3), member(C, 3)];
-    stage.statuses.set(A, { term: 2, progress } as never);
-    stage.view(A, { last: 3, commit: 3 });
-    expect(stage.broken).toBe('I-13');
+    fixture.statuses.set(A, { term: 2, progress } as never);
+    fixture.view(A, { last: 3, commit: 3 });
+    expect(fixture.violated).toBe('I-13');
   });
 
-  test('I-13: a heartbeat calls committed what its receiver does not hold', () => {
-    const stage = OracleFixture.led();
-    for (const node of [A, B]) stage.store(node, {}, [entry(3, 2, 'a')]);
-    stage.send(A, C, { type: 'heartbeat', term: 2, commit: 2, probe: 0 });
-    expect(stage.broken).toBeNull();
-    stage.send(A, C, { type: 'heartbeat', term: 2, commit: 3, probe: 0 });
-    expect(stage.broken).toBe('I-13');
+  test('I-13: a heartbeat commits an entry that its receiver lacks', () => {
+    const fixture = OracleFixture.led();
+    for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
+    fixture.send(A, C, { type: 'heartbeat', term: 2, commit: 2, probe: 0 });
+    expect(fixture.violated).toBeNull();
+    fixture.send(A, C, { type: 'heartbeat', term: 2, commit: 3, probe: 0 });
+    expect(fixture.violated).toBe('I-13');
   });
 
-  test('I-15: a new life begins with less than the disk holds', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.crash(B);
-    stage.observer.life(B, { kind: 'started', life: 2 });
+  test('I-15: a restarted process has fewer entries than its disk', () => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.crash(B);
+    fixture.observer.life(B, { kind: 'started', life: 2 });
     const view = { nodeId: memberOf(B), role: 'follower', leader: memberOf(A) } as const;
     const found = { ...view, term: 2, commit: 2, applied: 2, last: 2 };
-    stage.observer.channelChanged(B, CHANNEL, found as never, null);
-    expect(stage.broken).toBe('I-15');
+    fixture.observer.channelChanged(B, CHANNEL, found as never, null);
+    expect(fixture.violated).toBe('I-15');
   });
 
   test('I-15: a log is written with a gap', () => {
-    const stage = OracleFixture.led();
-    stage.write(B, {}, [entry(4, 2, 'b')]);
-    expect(stage.broken).toBe('I-15');
+    const fixture = OracleFixture.led();
+    fixture.write(B, {}, [entry(4, 2, 'b')]);
+    expect(fixture.violated).toBe('I-15');
   });
 
-  test('I-15: a later write is durable before an earlier one', () => {
-    const stage = OracleFixture.led();
-    stage.write(B, {}, [entry(3, 2, 'a')]);
-    const unknown = { seq: 999, begunAgain: [], operations: 1, channels: [{} as never] };
-    stage.observer.diskDurable(B, unknown);
-    expect(stage.broken).toBe('I-15');
+  test('I-15: a later write becomes durable before an earlier one', () => {
+    const fixture = OracleFixture.led();
+    fixture.write(B, {}, [entry(3, 2, 'a')]);
+    const unknown = { seq: 999, resetChannels: [], operations: 1, channels: [{} as never] };
+    fixture.observer.diskDurable(B, unknown);
+    expect(fixture.violated).toBe('I-15');
   });
 
-  test('a disk that was rolled back is read anew, and owes its votes and entries no more', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.send(C, A, acknowledgement(2, 3));
-    stage.store(C, { term: 3, vote: 2 });
-    stage.send(C, B, grant(3));
-    stage.crash(C);
-    stage.rollBack(C, { term: 2, commit: 2 }, [entry(1, 1, 'config 0'), entry(2, 2)]);
-    stage.start(C, 2);
-    stage.store(C, { term: 3, vote: 1 });
-    stage.send(C, A, grant(3));
-    expect(stage.broken).toBeNull();
-    stage.send(C, A, acknowledgement(3, 3));
-    expect(stage.broken).toBe('I-4');
+  test('a rolled-back disk is reread, and its earlier votes and entries are no longer binding', () => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.send(C, A, acknowledgement(2, 3));
+    fixture.store(C, { term: 3, vote: 2 });
+    fixture.send(C, B, grant(3));
+    fixture.crash(C);
+    fixture.rollBack(C, { term: 2, commit: 2 }, [entry(1, 1, 'config 0'), entry(2, 2)]);
+    fixture.start(C, 2);
+    fixture.store(C, { term: 3, vote: 1 });
+    fixture.send(C, A, grant(3));
+    expect(fixture.violated).toBeNull();
+    fixture.send(C, A, acknowledgement(3, 3));
+    expect(fixture.violated).toBe('I-4');
   });
 
-  test('a copy with flipped bits is not a contradiction', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.crash(C);
+  test('flipped bits in a restored copy are not a violation', () => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.crash(C);
     const copy = [entry(1, 1, 'config 0'), entry(2, 2), entry(3, 2, 'flipped')];
-    stage.rollBack(C, { term: 2, commit: 2 }, copy);
-    expect(stage.broken).toBeNull();
+    fixture.rollBack(C, { term: 2, commit: 2 }, copy);
+    expect(fixture.violated).toBeNull();
   });
 
   test.each([
     { where: 'in the middle', terms: [1, 130, 2] },
     { where: 'at the end', terms: [1, 2, 66] },
-  ])('a copy that has a flipped term $where holds what it held', ({ terms }) => {
-    const stage = replicated(OracleFixture.led());
-    stage.crash(C);
+  ])('a restored copy with a corrupted term $where keeps its original entries', ({ terms }) => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.crash(C);
     const copy = terms.map((term, at) => entry(at + 1, term, at === 0 ? 'config 0' : undefined));
-    stage.rollBack(C, { term: 2, commit: 2 }, copy);
-    stage.start(C, 2);
-    expect(stage.broken).toBeNull();
+    fixture.rollBack(C, { term: 2, commit: 2 }, copy);
+    fixture.start(C, 2);
+    expect(fixture.violated).toBeNull();
   });
 });

@@ -1,14 +1,17 @@
 /**
- * What is said of a disk is true of that disk, at the moment it is said.
+ * Checks that every claim about a disk is true at the moment it is made.
  *
- *   I-4   a vote request, a vote and an acknowledgement leave only once what they promise is durable
- *   I-13  a leader's `match` of a member is on that member's disk, the same entry; so is what a heartbeat calls committed
- *   I-15  what a process finds when it starts is what was last durable, nothing more, nothing less
+ *   I-4   Vote requests, votes and acknowledgements are sent only after their state is durable.
+ *   I-13  A member's disk holds the entry at its `match` index, and at a heartbeat's commit index.
+ *   I-15  A process starts with exactly the state that was last durable.
  *
- * A message that waited behind a slow disk may leave when its term is already over there: a later write, merged with its
- * own, has made a higher term durable. Nothing can rest on it then: who votes in the higher term after it still held the
- * entry, and who did not vote there is not in the quorum that elected somebody without it.
- * I-10, which reads the disks too, stands with the commit index. Gaps in what is written fail I-15 in the model.
+ * A message that waited for a slow disk may be sent after its term has ended on that node, because
+ * a later write, merged with its own, made a higher term durable. Such a message is harmless: if
+ * the node votes in the higher term, it still held the entry when it did, and otherwise it is not
+ * part of the quorum that elects a leader without the entry.
+ *
+ * I-10 also reads the disks, but is in `commit.ts`. The model reports gaps in a written log as
+ * I-15.
  */
 import type { Message } from '@cairn/raft';
 import { describeEntry } from './log-tree.ts';
@@ -35,7 +38,7 @@ class Durability implements Checker {
     const { from, channel, message } = sent;
     switch (message.type) {
       case 'heartbeat':
-        this.#checkToldCommit(sent, message.commit);
+        this.#checkHeartbeatCommit(sent, message.commit);
         break;
       case 'vote':
         if (!message.pre) this.#checkRequest(this.#replica(from, channel), message);
@@ -53,7 +56,9 @@ class Durability implements Checker {
     }
   }
 
-  /** The vote on disk, if it is for the receiver: the sender may know that one by the node that it was before. */
+  /**
+   * Returns the stored vote if it is for the receiver, which the sender may know by an older id.
+   */
   #voteFor({ from, to, channel, message }: SentMessage): number {
     const { vote } = this.#replica(from, channel).durable.hard;
     return this.#model.channel(channel).replicaOfNode(vote)?.node === to ? vote : message.to;
@@ -63,12 +68,12 @@ class Durability implements Checker {
     return this.#model.channel(channel).replica(node);
   }
 
-  /** The receiver takes the commit index for its own log: any leader must hold what was committed there. */
-  #checkToldCommit({ from, to, channel: name, message }: SentMessage, commit: number): void {
+  /** The receiver applies the commit index to its own log, so it must hold the committed entry. */
+  #checkHeartbeatCommit({ from, to, channel: name, message }: SentMessage, commit: number): void {
     const channel = this.#model.channel(name);
     const committed = channel.committed[commit];
     const receiver = channel.replica(to);
-    if (committed === undefined || receiver.holds(committed) || receiver.hasForgotten) return;
+    if (committed === undefined || receiver.holds(committed) || receiver.hasLostData) return;
     const disk = `whose disk holds ${describeEntry(receiver.durable.entries[commit])} there`;
     const text = `${from} tells ${to} in term ${message.term} that ${commit} of ${name} is committed`;
     this.#verdict.fail('I-13', `${text}, ${disk}, and not ${describeEntry(committed)}`);
@@ -117,7 +122,9 @@ class Durability implements Checker {
     );
   }
 
-  /** Undefined: not written by the leader, hence of its own term. Null: the leader is gone. */
+  /**
+   * Returns undefined if the leader has not written the entry yet, and null if the leader is gone.
+   */
   #leaderEntry(channelName: string, term: number, index: number) {
     const channel = this.#model.channel(channelName);
     const leading = channel.leaders.get(term);
@@ -131,12 +138,12 @@ class Durability implements Checker {
     if (now.role === 'leader' && now.commit !== before?.commit) this.#checkMatches(node, channel);
   };
 
-  /** A voter's first act may be to stand for election: alone, it is a candidate before the event is over. */
+  /** A sole voter campaigns immediately, so it may be a candidate by the end of its first event. */
   #checkRecovery({ node, channel, durable }: Replica, now: NonNullable<Replica['view']>): void {
     const { hard, last } = durable;
-    const stands = now.role === 'candidate' && now.term === hard.term + 1;
+    const isCampaigning = now.role === 'candidate' && now.term === hard.term + 1;
     const isSame = now.last === last && now.commit === hard.commit && now.applied === hard.commit;
-    if (isSame && (now.term === hard.term || stands)) return;
+    if (isSame && (now.term === hard.term || isCampaigning)) return;
     const found = `term ${now.term}, commit ${now.commit}, applied ${now.applied}, last ${now.last}`;
     const disk = `term ${hard.term}, commit ${hard.commit}, last ${last}`;
     const text = `${node} starts ${channel} with ${found}, and its disk holds ${disk}`;
@@ -146,11 +153,11 @@ class Durability implements Checker {
   #checkMatches(node: string, name: string): void {
     const channel = this.#model.channel(name);
     const leader = channel.replica(node);
-    const status = this.#model.watched.statusOf(node, name);
+    const status = this.#model.cluster.statusOf(node, name);
     if (status === undefined || status.term !== channel.highestTerm) return;
     for (const { id, match } of status.progress) {
       const member = match === 0 ? undefined : channel.replicaOfNode(id);
-      if (member === undefined || member.hasForgotten) continue;
+      if (member === undefined || member.hasLostData) continue;
       const held = member.durable.entries[match];
       const own = leader.issued.entries[match];
       if (held !== undefined && (own === undefined ? held.term === status.term : held === own)) {

@@ -2,52 +2,52 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, grant, OracleFixture, vote } from './fixture.ts';
 
 describe('elections', () => {
-  test('I-1: two members lead one term', () => {
-    const stage = OracleFixture.led();
-    stage.view(B, { role: 'leader' });
-    expect(stage.broken).toBe('I-1');
+  test('I-1: two members lead the same term', () => {
+    const fixture = OracleFixture.led();
+    fixture.view(B, { role: 'leader' });
+    expect(fixture.violated).toBe('I-1');
   });
 
-  test('I-1: a member leads its term again after a restart', () => {
-    const stage = OracleFixture.led();
-    stage.crash(A);
-    stage.start(A, 2);
-    stage.send(A, B, { type: 'heartbeat', term: 2, commit: 0, probe: 0 });
-    expect(stage.broken).toBe('I-1');
+  test('I-1: a member leads the same term again after a restart', () => {
+    const fixture = OracleFixture.led();
+    fixture.crash(A);
+    fixture.start(A, 2);
+    fixture.send(A, B, { type: 'heartbeat', term: 2, commit: 0, probe: 0 });
+    expect(fixture.violated).toBe('I-1');
   });
 
-  test('I-2: a member grants its vote to two candidates, on either side of a crash', () => {
-    const stage = OracleFixture.led();
-    stage.store(C, { term: 3, vote: 1 });
-    stage.send(C, A, grant(3));
-    stage.crash(C);
-    stage.send(C, B, grant(3));
-    expect(stage.broken).toBe('I-2');
+  test('I-2: a member votes for two candidates, before and after a crash', () => {
+    const fixture = OracleFixture.led();
+    fixture.store(C, { term: 3, vote: 1 });
+    fixture.send(C, A, grant(3));
+    fixture.crash(C);
+    fixture.send(C, B, grant(3));
+    expect(fixture.violated).toBe('I-2');
   });
 
-  test('I-2: a member that has asked for votes grants its own to another', () => {
-    const stage = OracleFixture.led();
-    stage.store(C, { term: 3, vote: 3 });
-    stage.send(C, A, vote(3, 2, 2));
-    stage.send(C, B, grant(3));
-    expect(stage.broken).toBe('I-2');
+  test('I-2: a candidate votes for another member in the same term', () => {
+    const fixture = OracleFixture.led();
+    fixture.store(C, { term: 3, vote: 3 });
+    fixture.send(C, A, vote(3, 2, 2));
+    fixture.send(C, B, grant(3));
+    expect(fixture.violated).toBe('I-2');
   });
 
-  test('I-3: the term falls on disk', () => {
-    const stage = OracleFixture.led();
-    stage.write(B, { term: 1 });
-    expect(stage.broken).toBe('I-3');
+  test('I-3: the term decreases on disk', () => {
+    const fixture = OracleFixture.led();
+    fixture.write(B, { term: 1 });
+    expect(fixture.violated).toBe('I-3');
   });
 
   test('I-3: a vote changes within its term', () => {
-    const stage = OracleFixture.led();
-    stage.write(B, { vote: 3 });
-    expect(stage.broken).toBe('I-3');
+    const fixture = OracleFixture.led();
+    fixture.write(B, { vote: 3 });
+    expect(fixture.violated).toBe('I-3');
   });
 
-  test('I-3: the term falls in memory', () => {
-    const stage = OracleFixture.led();
-    stage.view(B, { term: 1 });
-    expect(stage.broken).toBe('I-3');
+  test('I-3: the term decreases in memory', () => {
+    const fixture = OracleFixture.led();
+    fixture.view(B, { term: 1 });
+    expect(fixture.violated).toBe('I-3');
   });
 });

@@ -1,12 +1,12 @@
 /**
- * Elections and votes, over the whole run and across restarts.
+ * Checks elections and votes over the whole run, across restarts.
  *
- *   I-1  a term has one leader at most, and nobody leads a term twice
- *   I-2  in a term, a member's vote goes to one candidate; asking for votes is voting for oneself
- *   I-3  the term never falls; within a term a vote, once cast, never changes, in memory or on disk
+ *   I-1  A term has at most one leader, and no node leads the same term twice.
+ *   I-2  A member votes for one candidate per term. Requesting votes is a vote for itself.
+ *   I-3  The term never decreases, and a vote never changes within its term.
  *
- * A directory that was rolled back or wiped has forgotten its votes: what it says afterwards is held against nothing it said
- * before. That it may say anything at all is judged where entries are.
+ * A data directory that was rolled back or wiped has lost its votes, so its later messages are not
+ * compared with its earlier ones. The log invariants detect any harm that its votes cause.
  */
 import type { Checker, Model } from './model.ts';
 import type { NodeName, SentMessage, Verdict } from './observer.ts';
@@ -19,7 +19,7 @@ export function elections(model: Model, verdict: Verdict): Checker {
 class Elections implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
-  /** By node and channel: the candidate voted for in each term. */
+  /** The candidate voted for in each term, keyed by node and channel. */
   readonly #votes = new Map<string, Map<number, number>>();
 
   constructor(model: Model, verdict: Verdict) {
@@ -28,7 +28,7 @@ class Elections implements Checker {
   }
 
   led: NonNullable<Checker['led']> = (channel, { term, node, life }, before) => {
-    if (before === undefined || this.#model.isForgetful(before.node)) return;
+    if (before === undefined || this.#model.hasLostData(before.node)) return;
     const text = `${node} (life ${life}) leads ${channel.name} in term ${term}`;
     const other = `${before.node} (life ${before.life}) has led that term`;
     this.#verdict.fail('I-1', `${text}, and ${other}: a term has one leader, once`);

@@ -1,9 +1,9 @@
 /**
- * After an error, silence (I-21).
+ * Checks that a failed process or channel stays silent (I-21).
  *
- * Once a disk has failed a write, its process sends nothing more in that life and nothing more of it becomes durable. Once a
- * channel has failed on a node, the node says nothing of it and writes nothing for it until it is started again, or has
- * received the channel anew. Whether an end was right, given what was done to the machine, the run itself expects or not.
+ * After a disk write fails, the process sends nothing and persists nothing until it restarts. After
+ * a channel fails, its node sends and writes nothing for that channel until the node restarts or
+ * fetches the channel again. `ExitChecker` decides whether the failure itself was justified.
  */
 import type { Checker, Model } from './model.ts';
 import type { LifeEvent, NodeName, SentMessage, Verdict } from './observer.ts';
@@ -14,7 +14,7 @@ export function failStop(_model: Model, verdict: Verdict): Checker {
 
 class FailStop implements Checker {
   readonly #verdict: Verdict;
-  /** What must be silent, and why: nodes, and channels of nodes. */
+  /** The nodes and channels that must stay silent, with the reason. */
   readonly #silent = new Map<string, string>();
 
   constructor(verdict: Verdict) {

@@ -1,7 +1,8 @@
 /**
- * Three orderers made of words: events told to the oracle by hand, right ones and wrong ones, for its own tests.
+ * A fake three-orderer cluster for testing the oracle. Tests feed it both valid and invalid events.
  *
- * Verbs keep what a machine would keep (its hard state, the end of its log, its view), so that a test says only what is odd.
+ * The fixture tracks each node's hard state, last index and view, so that a test specifies only the
+ * unusual values.
  */
 import {
   type ChannelConfig,
@@ -31,7 +32,7 @@ import {
 export const CHANNEL = 'mychannel';
 export const [A, B, C] = ['orderer1', 'orderer2', 'orderer3'] as const;
 
-type Kept = Omit<ChannelRecordWrite, 'entries' | 'channel'>;
+type StoredState = Omit<ChannelRecordWrite, 'entries' | 'channel'>;
 type Hard = { term?: number; vote?: number; commit?: number };
 
 export const memberOf = (node: NodeName): MemberId => Number(node.at(-1)) as MemberId;
@@ -42,7 +43,7 @@ export function entry(index: number, term: number, text: string | null = null): 
   return { index: index as Index, term: term as Term, kind, block };
 }
 
-const fresh: Kept = {
+const fresh: StoredState = {
   hard: { term: 1 as Term, vote: 0 as MemberId, commit: 1 as Index },
   first: 2 as Index,
   last: 1 as Index,
@@ -67,17 +68,17 @@ const directoryOf = (node: string): number => Number(node.at(-1));
 export class OracleFixture {
   readonly failures: { readonly invariant: string; readonly sentence: string }[] = [];
   readonly observer: Observer;
-  /** By the text of a config block; `config 0` is block 0. */
+  /** Keyed by the text of the config block. `config 0` is block 0. */
   readonly configs = new Map([['config 0', configWith(3)]]);
   readonly statuses = new Map<NodeName, Pick<RaftStatus, 'term' | 'progress' | 'conf'>>();
   load: Load | undefined;
-  /** By the text of a block; EPOCH_MS, if it is not here. */
+  /** Keyed by the text of the block. The default is `EPOCH_MS`. */
   readonly timestamps = new Map<string, number>();
   readonly clocksAheadMs = new Map<NodeName, number>();
-  /** What a disk holds when it is read anew. */
+  /** The content that the oracle finds when it rereads a disk. */
   copy: ChannelRecordWrite[] = [];
   event = 0;
-  readonly #kept = new Map<NodeName, Kept>();
+  readonly #stored = new Map<NodeName, StoredState>();
   readonly #views = new Map<NodeName, ChannelView>();
   readonly #pending = new Map<NodeName, DiskTransaction[]>();
   #seq = 0;
@@ -86,11 +87,11 @@ export class OracleFixture {
 
   constructor() {
     const textOf = (block: Uint8Array) => utf8Decode(block) ?? '';
-    const watched = {
+    const cluster = {
       eventNumber: () => this.event,
       nowMs: () => 0,
       statusOf: (node: NodeName) => this.statuses.get(node) as RaftStatus | undefined,
-      stored: () => ({ seq: 0, begunAgain: [], operations: 0, channels: this.copy }),
+      stored: () => ({ seq: 0, resetChannels: [], operations: 0, channels: this.copy }),
       configIn: (block: Uint8Array) => this.configs.get(textOf(block))!,
       directoryOf,
       hashOf: (block: Uint8Array) => `hash of ${textOf(block)}`,
@@ -101,38 +102,38 @@ export class OracleFixture {
     };
     const fail = (invariant: string, sentence: string) =>
       this.failures.push({ invariant, sentence });
-    this.observer = observerOf(oraclesOver(watched, { fail }));
+    this.observer = observerOf(oraclesOver(cluster, { fail }));
   }
 
-  /** The first rule that was broken; null if none was. */
-  get broken(): string | null {
+  /** The first invariant that was violated, or null. */
+  get violated(): string | null {
     return this.failures[0]?.invariant ?? null;
   }
 
-  /** All three are up; the first leads term 2 and has committed its no-op at index 2; everybody has applied it. */
+  /** Returns a cluster in which A leads term 2, and every node has applied its no-op at index 2. */
   static led(): OracleFixture {
-    const stage = new OracleFixture();
-    for (const node of [A, B, C]) stage.start(node, 1);
-    stage.elect(A, 2, [B]);
-    stage.store(A, {}, [entry(2, 2)]);
+    const fixture = new OracleFixture();
+    for (const node of [A, B, C]) fixture.start(node, 1);
+    fixture.elect(A, 2, [B]);
+    fixture.store(A, {}, [entry(2, 2)]);
     for (const node of [B, C]) {
-      stage.store(node, { term: 2 }, [entry(2, 2)]);
-      stage.view(node, { term: 2, last: 2, leader: memberOf(A) });
+      fixture.store(node, { term: 2 }, [entry(2, 2)]);
+      fixture.view(node, { term: 2, last: 2, leader: memberOf(A) });
     }
-    stage.commitEverywhere(2);
-    return stage;
+    fixture.commitEverywhere(2);
+    return fixture;
   }
 
   start(node: NodeName, life: number): void {
     this.observer.life(node, { kind: 'started', life });
     this.#views.delete(node);
-    if (!this.#kept.has(node)) this.store(node, {}, [entry(1, 1, 'config 0')]);
-    const { hard, last } = this.#kept.get(node)!;
+    if (!this.#stored.has(node)) this.store(node, {}, [entry(1, 1, 'config 0')]);
+    const { hard, last } = this.#stored.get(node)!;
     const { term, commit } = hard;
     this.view(node, { role: 'follower', term, commit, applied: commit, last });
   }
 
-  /** Asks for votes, is granted them, leads: all of it as it should be. */
+  /** Runs a valid election in which `voters` grant their votes to `node`. */
   elect(node: NodeName, term: number, voters: readonly NodeName[]): void {
     this.store(node, { term, vote: memberOf(node) });
     this.view(node, { role: 'candidate', term });
@@ -156,15 +157,20 @@ export class OracleFixture {
     node: NodeName,
     hard: Hard,
     entries: readonly WrittenEntry[] = [],
-    odd: Partial<Kept> = {},
+    overrides: Partial<StoredState> = {},
   ): void {
-    const before = this.#kept.get(node) ?? fresh;
+    const before = this.#stored.get(node) ?? fresh;
     const last = entries.at(-1)?.index ?? before.last;
-    const kept = { ...before, hard: { ...before.hard, ...hard } as Kept['hard'], last, ...odd };
-    this.#kept.set(node, kept);
+    const kept = {
+      ...before,
+      hard: { ...before.hard, ...hard } as StoredState['hard'],
+      last,
+      ...overrides,
+    };
+    this.#stored.set(node, kept);
     this.#seq += 1;
     const channels = [{ channel: CHANNEL, ...kept, entries }];
-    const transaction = { seq: this.#seq, begunAgain: [], channels, operations: 1 };
+    const transaction = { seq: this.#seq, resetChannels: [], channels, operations: 1 };
     this.#pending.set(node, [...(this.#pending.get(node) ?? []), transaction]);
     this.observer.diskIssued(node, transaction);
   }
@@ -178,18 +184,18 @@ export class OracleFixture {
     this.sync(node);
   }
 
-  /** Pending writes are lost, of which a test must take care itself if it continues with this node. */
+  /** Discards pending writes. A test that keeps using this node must reset its state itself. */
   crash(node: NodeName): void {
     this.observer.life(node, { kind: 'crashed' });
     this.observer.diskCrashed(node, [], this.#pending.get(node) ?? []);
     this.#pending.delete(node);
   }
 
-  /** The disk holds an older copy from here on. */
+  /** Replaces the disk's content with an older copy. */
   rollBack(node: NodeName, hard: Hard, entries: readonly WrittenEntry[]): void {
     const last = entries.at(-1)!.index;
-    const kept = { ...fresh, hard: { ...fresh.hard, ...hard } as Kept['hard'], last };
-    this.#kept.set(node, kept);
+    const kept = { ...fresh, hard: { ...fresh.hard, ...hard } as StoredState['hard'], last };
+    this.#stored.set(node, kept);
     this.copy = [{ channel: CHANNEL, ...kept, entries }];
     this.observer.diskDamaged(node, 'rolledBack');
   }
@@ -257,11 +263,11 @@ export const append = (
   entries,
 });
 
-/** The leader and both others hold one more entry, which is not committed yet. */
-export function replicated(stage: OracleFixture, text: string | null = 'a'): OracleFixture {
+/** Stores one more entry on all three nodes, without committing it. */
+export function replicated(fixture: OracleFixture, text: string | null = 'a'): OracleFixture {
   for (const node of [A, B, C]) {
-    stage.store(node, {}, [entry(3, 2, text)]);
-    stage.view(node, { last: 3 });
+    fixture.store(node, {}, [entry(3, 2, text)]);
+    fixture.view(node, { last: 3 });
   }
-  return stage;
+  return fixture;
 }

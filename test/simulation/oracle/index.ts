@@ -1,13 +1,9 @@
 /**
- * The oracle: every invariant of the catalogue, checked at the event that could break it, one family a file.
+ * The oracle checks each invariant at the event that could violate it. Each file in this directory
+ * covers one group of invariants, and docs/internals/invariants.md lists them all.
  *
- *   I-1 I-2 I-3          elections.ts       I-4 I-13 I-15        durability.ts     I-5 I-6 I-7 I-8      logs.ts
- *   I-9 I-10 I-11 I-12   commit.ts          I-14                 configuration.ts  I-16 I-24            honesty.ts
- *   I-17                 reads.ts           I-18                 snapshots.ts      I-19                 bounds.ts
- *   I-21                 fail-stop.ts       I-23                 wire.ts           I-25                 time.ts
- *
- * I-20 is the liveness phase of a run, I-22 the comparison of two runs of one seed. I-26 and I-27 are in
- * `runs/certificates.ts`, I-28 is in `runs/cuts.ts`.
+ * Some invariants are checked in `../runs` instead: I-20 in `liveness.ts`, I-22 in `run.ts`,
+ * I-26 and I-27 in `certificates.ts`, and I-28 in `pruning.ts`.
  */
 import type { Cluster } from '../world/cluster.ts';
 import { bounds } from './bounds.ts';
@@ -43,13 +39,13 @@ const families: readonly ((model: Model, verdict: Verdict) => Checker)[] = [
 
 export type MakeOracles = (cluster: Cluster, verdict: Verdict) => readonly Partial<Observer>[];
 
-/** Every judge of a run, in the order in which they are told. */
+/** Creates all the checkers of a run, in the order in which they receive events. */
 export const allOracles: MakeOracles = (cluster, verdict) => oraclesOver(probeOf(cluster), verdict);
 
-/** The model is told first: the judges see what follows from an event before they are told the event itself. */
-export function oraclesOver(watched: ClusterProbe, verdict: Verdict): readonly Partial<Observer>[] {
-  const model = new Model(watched, verdict);
-  const judges = families.map((family) => family(model, verdict));
-  model.tell(judges);
-  return [model, ...judges];
+/** The model comes first, so checkers see an event's derived effects before the event itself. */
+export function oraclesOver(cluster: ClusterProbe, verdict: Verdict): readonly Partial<Observer>[] {
+  const model = new Model(cluster, verdict);
+  const checkers = families.map((family) => family(model, verdict));
+  model.setCheckers(checkers);
+  return [model, ...checkers];
 }

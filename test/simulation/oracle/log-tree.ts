@@ -1,9 +1,10 @@
 /**
- * Every log that was ever written in a channel, as one tree: an entry stands below the one before it.
+ * Stores every log ever written in a channel as one tree, in which an entry's parent is its
+ * predecessor.
  *
- * An entry is its term, its kind, its bytes and everything before it. The same entry is one object, wherever it is written,
- * so two logs agree up to an index exactly if they hold the same object there: what a chained hash would say, without its
- * cost and without its doubt.
+ * An entry is identified by its term, kind, bytes and parent, and equal entries share one object.
+ * Two logs therefore match up to an index exactly when they hold the same object there. This works
+ * like a hash chain, without the cost of hashing or the risk of collisions.
  */
 import type { EntryKind } from '@cairn/raft';
 
@@ -13,13 +14,13 @@ export interface LogEntry {
   readonly kind: EntryKind;
   /** Null for a no-op. */
   readonly block: Uint8Array | null;
-  /** Null for the root alone, which stands at index 0. */
+  /** Null only for the root, at index 0. */
   readonly parent: LogEntry | null;
-  /** The newest config entry at or below this one. */
+  /** The latest config entry at or before this entry. */
   readonly config: LogEntry | null;
-  /** How many config entries stand at or below this one. */
+  /** The number of config entries up to and including this entry. */
   readonly configCount: number;
-  /** How many blocks stand at or below this one: its own has this number less one. */
+  /** The number of blocks up to and including this entry, which is its block number plus one. */
   readonly blockCount: number;
   readonly children: LogEntry[];
 }
@@ -38,11 +39,11 @@ export class LogTree {
     blockCount: 0,
     children: [],
   };
-  /** By index: of each term the first entry that was seen there. Mostly there is one term. */
+  /** For each index, the first entry seen in each term. Most indexes have only one term. */
   readonly #places: LogEntry[][] = [];
   readonly #contradicted: (first: LogEntry, other: LogEntry) => void;
 
-  /** `contradicted` is told of two different entries of one index and term. */
+  /** Calls `contradicted` when two different entries have the same index and term. */
   constructor(contradicted: (first: LogEntry, other: LogEntry) => void) {
     this.#contradicted = contradicted;
   }
@@ -51,7 +52,7 @@ export class LogTree {
     return this.#places[index]?.find((entry) => entry.term === term);
   }
 
-  /** The entry of this content after `parent`; made if it was never seen. */
+  /** Returns the child of `parent` with this content, creating it if necessary. */
   after(parent: LogEntry, content: EntryContent): LogEntry {
     for (const child of parent.children) if (isSame(child, content)) return child;
     const made = entryAfter(parent, content);
@@ -92,7 +93,7 @@ function isSame(entry: LogEntry, { term, kind, block }: EntryContent): boolean {
   return entry.block !== null && block !== null && Buffer.compare(entry.block, block) === 0;
 }
 
-/** Where two logs part, in words: for sentences about entries that should be one. */
+/** Describes an entry for a failure message. */
 export function describeEntry(entry: LogEntry | undefined): string {
   if (entry === undefined) return 'nothing';
   const size = entry.block === null ? '' : ` of ${entry.block.length} bytes`;

@@ -1,11 +1,11 @@
 /**
- * Logs against each other, and against what was promised of them.
+ * Checks logs against each other, and against earlier commits and acknowledgements.
  *
- *   I-5  one index and term, anywhere, ever: one entry, and one log below it (the model's tree finds the contradiction);
- *        terms never fall along a log
- *   I-6  a leader adds to its log and takes nothing away
- *   I-7  nobody takes away what it knows to be committed, nor what it has acknowledged to the leader of the term it is in
- *   I-8  who becomes leader holds everything that leaders of lower terms have committed
+ *   I-5  Entries with the same index and term are identical and have identical predecessors (the
+ *        log tree detects this). Terms never decrease along a log.
+ *   I-6  A leader only appends to its log.
+ *   I-7  No node removes a committed entry, or one that it acknowledged in its current term.
+ *   I-8  A new leader holds every entry that was committed in an earlier term.
  */
 import type { ChannelModel, Leading } from './channel-model.ts';
 import { describeEntry, type LogEntry } from './log-tree.ts';
@@ -80,8 +80,8 @@ class Logs implements Checker {
 
   life: NonNullable<Checker['life']> = (node, { kind }) => {
     if (kind !== 'started') return;
-    // A new life owes the acknowledgements of the one before, unless its directory lost its word.
-    if (!this.#model.isForgetful(node)) return;
+    // Acknowledgements remain binding after a restart, unless the data directory lost data.
+    if (!this.#model.hasLostData(node)) return;
     for (const channel of this.#model.channels.values()) {
       channel.replica(node).acknowledged = { term: 0, index: 0 };
     }

@@ -1,8 +1,9 @@
 /**
- * What all judges share: every disk as its transactions left it, every log, who led, what is committed.
+ * The state that all checkers share: the content of every disk and log, the leaders, and the
+ * committed entries.
  *
- * Told first of everything; it then tells the judges what follows from it, in one place and once. Nothing here comes from
- * the inside of a node but what is asked of `ClusterProbe`.
+ * The model receives each event first, derives its effects once, and reports them to the checkers.
+ * It inspects a node's internal state only through `ClusterProbe`.
  */
 import type { ChannelConfig } from '@cairn/ledger';
 import type { Index, RaftStatus } from '@cairn/raft';
@@ -21,24 +22,24 @@ import type {
 } from './observer.ts';
 import type { HardImage, Replica, ResolvedWrite } from './replica.ts';
 
-/** What is asked of the world beside what it tells. */
+/** The facts that the oracle queries from the cluster, because no event reports them. */
 export interface ClusterProbe {
-  /** Events run so far: what is told under one number belongs to one event. */
+  /** The number of events run so far. Observations with the same number belong to one event. */
   eventNumber(): number;
   nowMs(): number;
-  /** What Raft knows on that node; undefined if the channel does not run there. */
+  /** The node's Raft status, or undefined if the channel is not running there. */
   statusOf(node: NodeName, channel: string): RaftStatus | undefined;
-  /** Everything on the disk, as one transaction. */
+  /** The disk's entire content, as one transaction. */
   stored(node: NodeName): DiskTransaction;
   configIn(block: Uint8Array): ChannelConfig;
-  /** The number of its data directory in the channel, or of the one that it had last. */
+  /** The number of the node's current or most recent data directory in the channel. */
   directoryOf(node: NodeName, channel: string): number;
   hashOf(block: Uint8Array): string;
   idsIn(block: Uint8Array): readonly string[];
   timestampIn(block: Uint8Array): number;
   /** How far each machine's wall clock is ahead. */
   clocksAheadMs(): Iterable<readonly [node: NodeName, aheadMs: number]>;
-  /** Transactions and blocks that wait on that node for the channel. */
+  /** The size and limits of the channel's submission queue on the node. */
   loadOf(node: NodeName, channel: string): Load | undefined;
 }
 
@@ -49,45 +50,49 @@ export interface Load {
   readonly queuedBytesMax: number;
 }
 
-/** A write that has just gone to a disk. */
+/** A write that was just issued to a disk. */
 export interface SeenWrite {
   readonly channel: ChannelModel;
   readonly replica: Replica;
   readonly write: ResolvedWrite;
   readonly record: ChannelRecordWrite;
   readonly before: HardImage;
-  /** Entries that stood in the log and do not any more, ascending. */
+  /** The entries that this write removes from the log, in ascending order. */
   readonly removed: readonly LogEntry[];
 }
 
-/** A leader says that more is committed than it has said before. */
+/** A leader has advanced its commit index. */
 export interface CommitRaise {
   readonly channel: ChannelModel;
   readonly replica: Replica;
   readonly term: number;
   readonly index: number;
-  /** Undefined if nobody has ever written what it may mean. */
+  /** Undefined if no node has written a matching entry. */
   readonly entry: LogEntry | undefined;
 }
 
 export interface Checker extends Partial<Observer> {
   wrote?(write: SeenWrite): void;
-  /** Somebody leads a term: seen for the first time in this life. `before`: who was seen leading it. */
+  /** A process was first seen leading a term. `before` is any earlier leader of that term. */
   led?(channel: ChannelModel, leading: Leading, before: Leading | undefined): void;
   leaderCommitted?(raise: CommitRaise): void;
   committed?(channel: ChannelModel, entry: LogEntry): void;
-  /** The node has lost or given up what its disk held of the channel, and owes nothing that it said before. */
+  /**
+   * The node lost or discarded its data for the channel, so its earlier messages no longer bind it.
+   */
   forgot?(node: NodeName, channel: string): void;
 }
 
-/** Who cares for what, found once: asking eleven judges each time whether they do costs more than the answer. */
-function toldOf(judges: readonly Checker[]) {
+/**
+ * Collects the handlers for each event once, which is faster than testing every checker each time.
+ */
+function handlersOf(checkers: readonly Checker[]) {
   return {
-    wrote: judges.flatMap((judge) => judge.wrote?.bind(judge) ?? []),
-    led: judges.flatMap((judge) => judge.led?.bind(judge) ?? []),
-    leaderCommitted: judges.flatMap((judge) => judge.leaderCommitted?.bind(judge) ?? []),
-    committed: judges.flatMap((judge) => judge.committed?.bind(judge) ?? []),
-    forgot: judges.flatMap((judge) => judge.forgot?.bind(judge) ?? []),
+    wrote: checkers.flatMap((checker) => checker.wrote?.bind(checker) ?? []),
+    led: checkers.flatMap((checker) => checker.led?.bind(checker) ?? []),
+    leaderCommitted: checkers.flatMap((checker) => checker.leaderCommitted?.bind(checker) ?? []),
+    committed: checkers.flatMap((checker) => checker.committed?.bind(checker) ?? []),
+    forgot: checkers.flatMap((checker) => checker.forgot?.bind(checker) ?? []),
   };
 }
 
@@ -97,26 +102,26 @@ interface PendingWrite {
 }
 
 export class Model implements Partial<Observer> {
-  readonly watched: ClusterProbe;
+  readonly cluster: ClusterProbe;
   readonly channels = new Map<string, ChannelModel>();
   readonly #verdict: Verdict;
   readonly #pending = new Map<NodeName, PendingWrite[]>();
   readonly #lives = new Map<NodeName, number>();
-  #judges = toldOf([]);
+  #handlers = handlersOf([]);
 
-  constructor(watched: ClusterProbe, verdict: Verdict) {
-    this.watched = watched;
+  constructor(cluster: ClusterProbe, verdict: Verdict) {
+    this.cluster = cluster;
     this.#verdict = verdict;
   }
 
-  tell(judges: readonly Checker[]): void {
-    this.#judges = toldOf(judges);
+  setCheckers(checkers: readonly Checker[]): void {
+    this.#handlers = handlersOf(checkers);
   }
 
   channel(name: string): ChannelModel {
     let channel = this.channels.get(name);
     if (channel === undefined) {
-      channel = new ChannelModel(name, this.watched, (first, other) => {
+      channel = new ChannelModel(name, this.cluster, (first, other) => {
         const both = `${describeEntry(first)} and another ${describeEntry(other)}`;
         this.#verdict.fail('I-5', `${name}: two logs of one term and index hold ${both}`);
       });
@@ -129,9 +134,11 @@ export class Model implements Partial<Observer> {
     return this.#lives.get(node) ?? 0;
   }
 
-  /** A directory lost its word: what it once said binds it no more. */
-  isForgetful(node: NodeName): boolean {
-    return [...this.channels.values()].some((each) => each.replica(node).hasForgotten);
+  /**
+   * Returns whether the node has lost durable data, so that its earlier messages no longer bind it.
+   */
+  hasLostData(node: NodeName): boolean {
+    return [...this.channels.values()].some((each) => each.replica(node).hasLostData);
   }
 
   messageSent({ from, channel: name, message }: SentMessage): void {
@@ -165,18 +172,18 @@ export class Model implements Partial<Observer> {
     const before = channel.leaders.get(term);
     channel.leaders.set(term, leading);
     channel.highestTerm = Math.max(channel.highestTerm, term);
-    for (const led of this.#judges.led) led(channel, leading, before);
+    for (const led of this.#handlers.led) led(channel, leading, before);
   }
 
   #leaderCommits(channel: ChannelModel, replica: Replica, term: number, index: number): void {
     replica.leaderCommit = index;
     const own = replica.issued.entries[index];
-    // A leader whose disk stands still may have handed over less than others have of it.
+    // A leader with a stalled disk may have replicated entries that it has not yet written itself.
     const entry = own ?? channel.tree.at(index, term);
-    // What was committed before the node led is no news, if it holds it: the log below says so.
+    // Ignore entries that were already committed, provided that this leader holds the same ones.
     if (index <= channel.commit && entry === channel.committed[index]) return;
     const raise = { channel, replica, term, index, entry };
-    for (const leaderCommitted of this.#judges.leaderCommitted) leaderCommitted(raise);
+    for (const leaderCommitted of this.#handlers.leaderCommitted) leaderCommitted(raise);
     if (entry === undefined) return;
     const contradicted = this.#commit(channel, entry);
     channel.commitOf.set(term, Math.max(index, channel.commitOf.get(term) ?? 0));
@@ -189,12 +196,12 @@ export class Model implements Partial<Observer> {
 
   #commit(channel: ChannelModel, entry: LogEntry): LogEntry | null {
     return channel.extendTo(entry, (each) => {
-      for (const committed of this.#judges.committed) committed(channel, each);
+      for (const committed of this.#handlers.committed) committed(channel, each);
     });
   }
 
   diskIssued(node: NodeName, transaction: DiskTransaction): void {
-    for (const name of transaction.begunAgain) this.#forget(this.channel(name), node);
+    for (const name of transaction.resetChannels) this.#forget(this.channel(name), node);
     if (transaction.channels.length === 0) return;
     const writes = transaction.channels.map((record) => this.#issued(node, record));
     const pending = this.#pending.get(node);
@@ -211,7 +218,7 @@ export class Model implements Partial<Observer> {
     const kept = from < 0 ? record.last : write.entries[from]!.index - 1;
     const removed = kept < replica.issued.last ? entries.slice(kept + 1) : [];
     const seen = { channel, replica, write, record, before, removed };
-    for (const wrote of this.#judges.wrote) wrote(seen);
+    for (const wrote of this.#handlers.wrote) wrote(seen);
     replica.issued.apply(write);
     const { term, commit } = record.hard;
     if (replica.ledTerm === term && commit > replica.leaderCommit) {
@@ -263,24 +270,25 @@ export class Model implements Partial<Observer> {
     }
   }
 
-  /** What stands on the disk now was written by nobody of late: it is read anew. */
+  /** Rereads a disk whose content was replaced from outside the process. */
   diskDamaged(node: NodeName, damage: DiskDamage): void {
     if (damage !== 'rolledBack' && damage !== 'wiped') return;
     for (const channel of this.channels.values()) this.#forget(channel, node);
-    for (const record of this.watched.stored(node).channels) this.#reread(node, record);
+    for (const record of this.cluster.stored(node).channels) this.#reread(node, record);
   }
 
   #forget(channel: ChannelModel, node: NodeName): void {
     const { forgotten, durable } = channel.replica(node);
     channel.replicas.delete(node);
     channel.replica(node).forgotten = [...forgotten, durable];
-    for (const forgot of this.#judges.forgot) forgot(node, channel.name);
+    for (const forgot of this.#handlers.forgot) forgot(node, channel.name);
   }
 
   /**
-   * A copy may hold flipped bits of its own, which are nobody's writing: what was written at a place is known. Read from the
-   * end, since an entry tells all before it; one whose term is damaged is what the disk held there before. Old blocks that
-   * have left the disk have no records of their entries.
+   * Rebuilds a replica's log from a restored copy. The copy may contain flipped bits, so entries
+   * are looked up in the log tree instead of added to it. The walk goes backward, because an entry
+   * determines all its predecessors, including pruned ones that have no records. If an entry's term
+   * is corrupted, the entry that the disk previously held at that index is used.
    */
   #reread(node: NodeName, record: ChannelRecordWrite): void {
     const channel = this.channel(record.channel);

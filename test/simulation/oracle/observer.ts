@@ -1,19 +1,20 @@
 /**
- * What the world tells those who judge it, write it down or count it.
+ * The events that the simulator reports to checkers, traces and coverage counters.
  *
- * Everything here is seen at a port: messages as they leave a node's bus and as they reach another's, disk transactions as
- * they are handed over and as they become durable, the life of processes, what a channel says of itself after each event,
- * what clients asked and were told. Observers change nothing; one that finds a violation calls `Verdict.fail`.
+ * All events are observed at ports: messages as they are sent and delivered, disk transactions as
+ * they are issued and become durable, process starts and exits, channel status, and client requests
+ * and replies. Observers never change the simulation, and report violations with `Verdict.fail`.
  *
- * Nodes are named as orderers (`orderer1`); members are Raft ids. Bytes are shared, not copied: never change them.
+ * Nodes are identified by orderer name (`orderer1`), and members by Raft id. Byte arrays are
+ * shared, so observers must not modify them.
  */
 import type { EntryKind, Index, MemberId, Message, Role, Term } from '@cairn/raft';
 
 export type NodeName = string;
 
-/** One Raft message on the way, decoded once. The same object is told when it is sent and each time it is delivered. */
+/** A decoded Raft message. The same object is reported when it is sent and at each delivery. */
 export interface SentMessage {
-  /** Counts up through the run. */
+  /** Increases throughout the run. */
   readonly id: number;
   readonly sentAtMs: number;
   readonly from: NodeName;
@@ -23,7 +24,7 @@ export interface SentMessage {
   readonly bytes: number;
 }
 
-/** What a transaction says of one log entry; the block's bytes are canonical, null for a no-op. */
+/** A log entry in a disk transaction. `block` holds the canonical bytes, or null for a no-op. */
 export interface WrittenEntry {
   readonly index: Index;
   readonly term: Term;
@@ -31,22 +32,22 @@ export interface WrittenEntry {
   readonly block: Uint8Array | null;
 }
 
-/** One channel's part of a disk transaction, decoded from its records. `last` < an older entry's index: it is cut. */
+/** One channel's part of a disk transaction. Existing entries after `last` are truncated. */
 export interface ChannelRecordWrite {
   readonly channel: string;
   readonly hard: { readonly term: Term; readonly vote: MemberId; readonly commit: Index };
   readonly first: Index;
   readonly last: Index;
   readonly newestNumber: number;
-  /** Ascending; each replaces what stood at its index. */
+  /** In ascending order. Each entry replaces any existing entry at its index. */
   readonly entries: readonly WrittenEntry[];
 }
 
 export interface DiskTransaction {
-  /** Counts up through the life of a process. */
+  /** Increases throughout the lifetime of a process. */
   readonly seq: number;
-  /** Channels that were given up on this disk and begin there again, with nothing but what this transaction writes. */
-  readonly begunAgain: readonly string[];
+  /** Channels whose data was discarded, and which restart from this transaction's content. */
+  readonly resetChannels: readonly string[];
   readonly channels: readonly ChannelRecordWrite[];
   readonly operations: number;
 }
@@ -55,13 +56,13 @@ export type DiskDamage = 'bitFlip' | 'tornRecord' | 'rolledBack' | 'wiped';
 
 export type LifeEvent =
   | { readonly kind: 'started'; readonly life: number }
-  /** The process exits immediately; its undurable writes are told by `diskCrashed`. */
+  /** The process exited immediately. `diskCrashed` reports its pending writes. */
   | { readonly kind: 'crashed' }
   | { readonly kind: 'stopping' }
   | { readonly kind: 'stopped' }
   | { readonly kind: 'paused' }
   | { readonly kind: 'resumed' }
-  /** The process ended itself: a fail-stop on a disk error, or a refusal to start as a voter. */
+  /** The process stopped itself after a disk error, or refused to start as a voter. */
   | { readonly kind: 'fatal'; readonly code: string; readonly message: string }
   /** One channel stopped on this node. */
   | {
@@ -70,10 +71,10 @@ export type LifeEvent =
       readonly code: string;
       readonly message: string;
     }
-  /** The channel that had stopped on this node continues there, received anew under a new number. */
+  /** A failed channel resumed on this node, after being fetched again under a new number. */
   | { readonly kind: 'channelRenewed'; readonly channel: string };
 
-/** What a channel says of itself after an event of its node. */
+/** A channel's status after an event on its node. */
 export interface ChannelView {
   readonly nodeId: MemberId;
   readonly role: Role;
@@ -86,10 +87,10 @@ export interface ChannelView {
 
 export interface Submission {
   readonly client: string;
-  /** One attempt: a retry under the same id is a new one. */
+  /** The attempt number. Each retry under the same id is a new attempt. */
   readonly attempt: number;
-  /** Tells apart what one client submits several times under one id. */
-  readonly wish?: number;
+  /** Distinguishes separate requests by one client under the same id. */
+  readonly request?: number;
   readonly channel: string;
   readonly id: string;
   readonly payload: Uint8Array;
@@ -99,9 +100,9 @@ export interface Answer {
   readonly status: number;
   readonly code: string | null;
   readonly duplicate: boolean;
-  /** Why this request orders nothing, although an earlier one under its id may. */
+  /** Why this attempt was not ordered, although an earlier one under the same id may be. */
   readonly cause?: string | null;
-  /** False if nobody looked for the id. */
+  /** False if the reply does not refer to the transaction's id. */
   readonly isOfId?: boolean;
   readonly place: {
     readonly block: number;
@@ -118,80 +119,86 @@ export interface ServedBlock {
 }
 
 /**
- * Delivered, and no message to this node as it stands: bytes that mean nothing, an append of which one block's signed head
- * is damaged (all else in it is sound), what was sent to another, what a hostile member says beside its honest traffic.
- * `late`: a repeated frame that its receiver has not counted before, so it may count now.
- * `accepted`: such a frame of an attacker without a signing key, and its receiver has not counted it as dropped.
+ * The kinds of invalid frame that a node can receive.
+ *
+ * - `damaged`: corrupted bytes.
+ * - `damagedBlock`: an otherwise intact append in which one block's signed head is corrupted.
+ * - `misrouted`: a frame that was addressed to another node.
+ * - `hostile`: a frame that a hostile member sent in addition to its normal traffic.
+ * - `late`: a replayed frame that the receiver has not seen before, and may therefore accept.
+ * - `accepted`: a frame from an attacker without a signing key that the receiver did not drop.
  */
 export type Garbage = 'damaged' | 'damagedBlock' | 'misrouted' | 'hostile' | 'late' | 'accepted';
 
 export interface Observer {
-  /** Once for each frame between orderers, before what is in it is told. */
+  /** Called once for each frame between orderers, before its messages are reported. */
   frameSent(from: NodeName, frame: Uint8Array): void;
   messageSent(sent: SentMessage): void;
   messageDelivered(sent: SentMessage): void;
   garbageDelivered(to: NodeName, what: string, kind: Garbage): void;
   diskIssued(node: NodeName, transaction: DiskTransaction): void;
   diskDurable(node: NodeName, transaction: DiskTransaction): void;
-  /** After a crash: what had been issued and was durable although nobody was told, and what is lost. */
+  /**
+   * After a crash, reports which pending transactions survived unacknowledged, and which were lost.
+   */
   diskCrashed(
     node: NodeName,
     survived: readonly DiskTransaction[],
     lost: readonly DiskTransaction[],
   ): void;
-  /** The disk failed a transaction: nothing issued from here on becomes durable. */
+  /** A transaction failed, so no later transaction becomes durable. */
   diskFailed(node: NodeName, kind: 'error' | 'full' | 'stalled'): void;
-  /** Bytes changed or vanished behind the process's back. For `rolledBack` and `wiped`, read the disk anew. */
+  /** The disk was modified externally. After `rolledBack` or `wiped`, it must be reread. */
   diskDamaged(node: NodeName, damage: DiskDamage): void;
   life(node: NodeName, event: LifeEvent): void;
-  /** `before` is null for the first view of a life. Told only if something changed. */
+  /** Called only when the status changes. `before` is null for the first status after a start. */
   channelChanged(
     node: NodeName,
     channel: string,
     now: ChannelView,
     before: ChannelView | null,
   ): void;
-  /** A line of the orderer's log, in etcd's words. */
+  /** A line in the orderer's log. */
   logged(node: NodeName, channel: string, term: number, text: string): void;
   submitted(submission: Submission): void;
   answered(submission: Submission, answer: Answer): void;
   served(block: ServedBlock): void;
-  /** The nemesis or the admin did something, in words. */
+  /** Describes an injected fault or an administrative action. */
   acted(text: string): void;
 }
 
-/** Ends the run: the first call counts. `invariant` is 'I-4', 'promise 2', 'liveness', ... */
+/** Ends the run at the first failure. `invariant` is a name such as 'I-4' or 'liveness'. */
 export interface Verdict {
   fail(invariant: string, sentence: string): void;
 }
 
-type Told = (...given: readonly unknown[]) => void;
+type Handler = (...given: readonly unknown[]) => void;
 
-/** Tells each event to every observer that cares for it, in the order they were given. */
+/** Combines observers into one that forwards each event to them in the given order. */
 export function observerOf(observers: readonly Partial<Observer>[]): Observer {
-  const told = (name: keyof Observer): Told => {
-    const calls = observers.flatMap((each) => each[name]?.bind(each) ?? []) as Told[];
-    // No event has more than four parts; a spread would cost more than what it calls.
+  const broadcast = (name: keyof Observer): Handler => {
+    const calls = observers.flatMap((each) => each[name]?.bind(each) ?? []) as Handler[];
+    // No event has more than four arguments, and a spread would cost more than the call itself.
     return (first, second, third, fourth) => {
       for (let at = 0; at < calls.length; at++) calls[at]!(first, second, third, fourth);
     };
   };
   return {
-    frameSent: told('frameSent'),
-    messageSent: told('messageSent'),
-    messageDelivered: told('messageDelivered'),
-    garbageDelivered: told('garbageDelivered'),
-    diskIssued: told('diskIssued'),
-    diskDurable: told('diskDurable'),
-    diskCrashed: told('diskCrashed'),
-    diskFailed: told('diskFailed'),
-    diskDamaged: told('diskDamaged'),
-    life: told('life'),
-    channelChanged: told('channelChanged'),
-    logged: told('logged'),
-    submitted: told('submitted'),
-    answered: told('answered'),
-    served: told('served'),
-    acted: told('acted'),
+    frameSent: broadcast('frameSent'),
+    messageSent: broadcast('messageSent'),
+    messageDelivered: broadcast('messageDelivered'),
+    garbageDelivered: broadcast('garbageDelivered'),
+    diskIssued: broadcast('diskIssued'),
+    diskDurable: broadcast('diskDurable'),
+    diskCrashed: broadcast('diskCrashed'),
+    diskFailed: broadcast('diskFailed'),
+    diskDamaged: broadcast('diskDamaged'),
+    life: broadcast('life'),
+    channelChanged: broadcast('channelChanged'),
+    logged: broadcast('logged'),
+    submitted: broadcast('submitted'),
+    answered: broadcast('answered'),
+    served: broadcast('served'),
+    acted: broadcast('acted'),
   };
 }

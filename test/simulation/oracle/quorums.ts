@@ -1,14 +1,12 @@
-/**
- * Could two members win one term? Counted over all sets of voters, for the few members a channel has.
- */
+/** Decides whether two members could win the same term, by trying every subset of the voters. */
 
-/** A member who might stand: who would vote for it, and which sets of voters would make it a leader. */
+/** A potential candidate: the members that would vote for it, and its quorum rule. */
 export interface Contender {
   readonly supporters: readonly number[];
   readonly isQuorum: (members: ReadonlySet<number>) => boolean;
 }
 
-/** Two disjoint quorums of supporters, one for each; null if there are none. */
+/** Returns a quorum for `one` that leaves a disjoint quorum for `other`, or null if none exists. */
 export function disjointQuorums(one: Contender, other: Contender): readonly number[] | null {
   const { supporters } = one;
   for (let bits = 1; bits < 1 << supporters.length; bits++) {

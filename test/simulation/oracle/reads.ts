@@ -1,9 +1,9 @@
 /**
- * What an orderer shows (I-17, promises 3 and 6).
+ * Checks the blocks that an orderer serves (I-17, and promises 3 and 6).
  *
- * Readers ask for blocks by number here; `clients/askers.ts` judges what is said of blocks that are missing. So a read is honest if the block is committed at the moment it
- * is shown, and stays; and if the orderer that shows it has the commit index on its disk that covers it, so that it can show
- * it again after a crash.
+ * A served block must be committed, and the serving orderer's durable commit index must cover it,
+ * so that the orderer can serve it again after a crash. `clients/query-clients.ts` checks the
+ * replies about missing blocks.
  */
 import { describeEntry } from './log-tree.ts';
 import type { Checker, Model } from './model.ts';
@@ -20,12 +20,12 @@ export function reads(model: Model, verdict: Verdict): Checker {
         verdict.fail('I-17', `${text}, and only ${blocks} blocks are committed`);
         return;
       }
-      if (model.watched.hashOf(entry.block!) !== hash) {
+      if (model.cluster.hashOf(entry.block!) !== hash) {
         verdict.fail('I-17', `${text} with hash ${hash}, and ${describeEntry(entry)} is committed`);
         return;
       }
-      const { durable, hasForgotten } = channel.replica(node);
-      if (hasForgotten || durable.hard.commit >= entry.index) return;
+      const { durable, hasLostData } = channel.replica(node);
+      if (hasLostData || durable.hard.commit >= entry.index) return;
       const disk = `its disk knows of commit ${durable.hard.commit} only`;
       verdict.fail('I-17', `${text}, which is log index ${entry.index}, and ${disk}`);
     },

@@ -1,8 +1,8 @@
 /**
- * One channel on one machine: what its disk was given, what is durable of it, and what its process said of itself.
+ * Models one channel on one node: its issued writes, its durable state and its reported status.
  *
- * The logs are rebuilt from the transactions that went to the disk, never asked of the node. Two images: `issued` is what
- * the process has handed over, `durable` what a crash would leave for certain.
+ * The logs are rebuilt from disk transactions, and never read from the node. `issued` includes
+ * pending writes, while `durable` holds only what is certain to survive a crash.
  */
 
 import type { LogEntry } from './log-tree.ts';
@@ -14,7 +14,7 @@ export interface HardImage {
   readonly commit: number;
 }
 
-/** A channel's part of a transaction, with its entries found in the tree. */
+/** A channel's part of a transaction, with its entries resolved in the log tree. */
 export interface ResolvedWrite {
   readonly hard: HardImage;
   readonly last: number;
@@ -25,7 +25,7 @@ const NOTHING: HardImage = { term: 0, vote: 0, commit: 0 };
 
 export class LogImage {
   hard: HardImage = NOTHING;
-  /** By index; the root stands at 0. */
+  /** Indexed by log index, with the root at 0. */
   readonly entries: LogEntry[];
 
   constructor(root: LogEntry) {
@@ -56,16 +56,16 @@ export class Replica {
   readonly channel: string;
   readonly issued: LogImage;
   readonly durable: LogImage;
-  /** What the disk held each time it was rolled back or wiped: it owes that no more, but once did. */
+  /** The disk's content before each rollback or wipe. */
   forgotten: readonly LogImage[] = [];
-  /** As of the end of the process's last event; null while there is none. */
+  /** The status after the process's latest event, or null while the process is down. */
   view: ChannelView | null = null;
   life = 0;
-  /** The newest term in which this life was seen leading. */
+  /** The latest term in which the current process was seen leading. */
   ledTerm = 0;
-  /** The highest index it has acknowledged to the leader of that term. */
+  /** The highest index acknowledged in the latest term that has an acknowledgement. */
   acknowledged = { term: 0, index: 0 };
-  /** The commit index that its word as a leader was last checked for. */
+  /** The last commit index that was checked for this replica as a leader. */
   leaderCommit = 0;
 
   constructor(node: NodeName, channel: string, root: LogEntry) {
@@ -75,7 +75,7 @@ export class Replica {
     this.durable = new LogImage(root);
   }
 
-  get hasForgotten(): boolean {
+  get hasLostData(): boolean {
     return this.forgotten.length > 0;
   }
 
@@ -87,7 +87,7 @@ export class Replica {
     return this.view?.role === 'leader' && this.view.term === term;
   }
 
-  /** The entry is on its disk, or was before the disk lost its word. */
+  /** Returns whether the entry is durable, or was durable before a rollback or wipe. */
   holds(entry: LogEntry): boolean {
     const { index } = entry;
     if (this.durable.entries[index] === entry) return true;

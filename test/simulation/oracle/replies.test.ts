@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CHANNEL, entry, OracleFixture, replicated } from './fixture.ts';
 
-describe('the answers to clients and readers', () => {
+describe('replies to submissions and reads', () => {
   const committed = { status: 200, code: null, duplicate: false } as const;
 
   test.each([
@@ -9,86 +9,86 @@ describe('the answers to clients and readers', () => {
     ['another hash', { block: 1, index: 0, blockHash: 'hash of b' }],
     ['another place', { block: 1, index: 1, blockHash: 'hash of a' }],
   ])('I-16: a receipt names %s', (_, place) => {
-    const stage = OracleFixture.led();
-    const submission = stage.submit('a');
-    replicated(stage);
-    stage.commitEverywhere(3);
-    stage.observer.answered(submission, { ...committed, place });
-    expect(stage.broken).toBe('I-16');
+    const fixture = OracleFixture.led();
+    const submission = fixture.submit('a');
+    replicated(fixture);
+    fixture.commitEverywhere(3);
+    fixture.observer.answered(submission, { ...committed, place });
+    expect(fixture.violated).toBe('I-16');
   });
 
   const place = { block: 1, index: 0, blockHash: 'hash of a' };
 
-  test('a leader that dies as it commits has notified only its client', () => {
-    const stage = OracleFixture.led();
-    const submission = stage.submit('a');
-    replicated(stage);
-    stage.crash(A);
-    stage.observer.answered(submission, { ...committed, place });
-    expect(stage.broken).toBeNull();
+  test('a leader that crashes while committing may have notified only its client', () => {
+    const fixture = OracleFixture.led();
+    const submission = fixture.submit('a');
+    replicated(fixture);
+    fixture.crash(A);
+    fixture.observer.answered(submission, { ...committed, place });
+    expect(fixture.violated).toBeNull();
   });
 
-  test('I-16: a leader dies whose receipt names a block that is on its own disk only', () => {
-    const stage = OracleFixture.led();
-    const submission = stage.submit('a');
-    stage.store(A, {}, [entry(3, 2, 'a')]);
-    stage.crash(A);
-    stage.observer.answered(submission, { ...committed, place });
-    expect(stage.broken).toBe('I-16');
+  test('I-16: a leader crashes after issuing a receipt for a block that only it holds', () => {
+    const fixture = OracleFixture.led();
+    const submission = fixture.submit('a');
+    fixture.store(A, {}, [entry(3, 2, 'a')]);
+    fixture.crash(A);
+    fixture.observer.answered(submission, { ...committed, place });
+    expect(fixture.violated).toBe('I-16');
   });
 
-  test('I-16: a follower dies, and its leader names a block that is not committed', () => {
-    const stage = OracleFixture.led();
-    const submission = stage.submit('a');
-    replicated(stage);
-    stage.crash(B);
-    stage.observer.answered(submission, { ...committed, place });
-    expect(stage.broken).toBe('I-16');
+  test("I-16: a follower's crash does not excuse a receipt for an uncommitted block", () => {
+    const fixture = OracleFixture.led();
+    const submission = fixture.submit('a');
+    replicated(fixture);
+    fixture.crash(B);
+    fixture.observer.answered(submission, { ...committed, place });
+    expect(fixture.violated).toBe('I-16');
   });
 
   test('I-16: an id is committed twice', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.commitEverywhere(3);
-    for (const node of [A, B, C]) stage.store(node, {}, [entry(4, 2, 'b a')]);
-    stage.commitEverywhere(4);
-    expect(stage.broken).toBe('I-16');
+    const fixture = replicated(OracleFixture.led());
+    fixture.commitEverywhere(3);
+    for (const node of [A, B, C]) fixture.store(node, {}, [entry(4, 2, 'b a')]);
+    fixture.commitEverywhere(4);
+    expect(fixture.violated).toBe('I-16');
   });
 
-  test('I-17: a block is shown that is not committed', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of a' });
-    expect(stage.broken).toBe('I-17');
+  test('I-17: an uncommitted block is served', () => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of a' });
+    expect(fixture.violated).toBe('I-17');
   });
 
-  test('I-17: another block is shown than was committed', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.commitEverywhere(3);
-    stage.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of b' });
-    expect(stage.broken).toBe('I-17');
+  test('I-17: a block other than the committed one is served', () => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.commitEverywhere(3);
+    fixture.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of b' });
+    expect(fixture.violated).toBe('I-17');
   });
 
-  test('I-17: a block is shown before its commit index is on the disk', () => {
-    const stage = replicated(OracleFixture.led());
-    stage.view(A, { commit: 3 });
-    stage.observer.served({ node: A, channel: CHANNEL, number: 1, hash: 'hash of a' });
-    expect(stage.broken).toBe('I-17');
+  test('I-17: a block is served before its commit index is on disk', () => {
+    const fixture = replicated(OracleFixture.led());
+    fixture.view(A, { commit: 3 });
+    fixture.observer.served({ node: A, channel: CHANNEL, number: 1, hash: 'hash of a' });
+    expect(fixture.violated).toBe('I-17');
   });
 
-  test('I-24: what was refused is committed', () => {
-    const stage = OracleFixture.led();
+  test('I-24: a rejected transaction is committed', () => {
+    const fixture = OracleFixture.led();
     const refusal = { status: 503, code: 'NOT_LEADER', duplicate: false, place: null };
-    stage.observer.answered(stage.submit('a'), refusal);
-    replicated(stage);
-    stage.view(A, { commit: 3 });
-    expect(stage.broken).toBe('I-24');
+    fixture.observer.answered(fixture.submit('a'), refusal);
+    replicated(fixture);
+    fixture.view(A, { commit: 3 });
+    expect(fixture.violated).toBe('I-24');
   });
 
-  test('what has no known outcome may be committed', () => {
-    const stage = OracleFixture.led();
+  test('a transaction with an unknown outcome may be committed', () => {
+    const fixture = OracleFixture.led();
     const unknown = { status: 504, code: 'OUTCOME_UNKNOWN', duplicate: false, place: null };
-    stage.observer.answered(stage.submit('a'), unknown);
-    replicated(stage);
-    stage.view(A, { commit: 3 });
-    expect(stage.broken).toBeNull();
+    fixture.observer.answered(fixture.submit('a'), unknown);
+    replicated(fixture);
+    fixture.view(A, { commit: 3 });
+    expect(fixture.violated).toBeNull();
   });
 });

@@ -1,15 +1,15 @@
 /**
- * What clients are told, at the moment they are told it (I-16, I-24).
+ * Checks each reply to a submission at the moment it arrives.
  *
- *   I-16  a receipt names a block that is committed by now, with its hash, and the id stands in it at that place;
- *         no id is committed twice
- *   I-24  a refusal that names an id says "never": what commits under it afterwards comes from an attempt that was begun
- *         after the refused one, or was still open then
+ *   I-16  A receipt gives the correct hash and position of the id in a committed block, and no id
+ *         is committed twice.
+ *   I-24  A rejection that names an id is final. The id may commit later only through an attempt
+ *         that was still open at the time, or that started afterward.
  *
- * Whether all this still holds at the end of the run, the promises check against the final chains. An attempt that got no
- * answer, or 504, may commit until a later one is refused. A refusal without an id, or with a `cause`, ends only its own
- * attempt. A leader that dies in the very event in which it commits tells nobody but its clients:
- * what is on the disks of a majority then is as good as committed.
+ * An attempt that got 504 or no reply may commit until a later attempt is rejected. A rejection
+ * without an id, or with a `cause`, ends only its own attempt. A leader that exits during the event
+ * in which it commits notifies only its clients, so entries that a majority held at that time count
+ * as committed. `clients/guarantees.ts` checks the replies again at the end of the run.
  */
 import type { ChannelModel } from './channel-model.ts';
 import { describeEntry, type LogEntry } from './log-tree.ts';
@@ -23,17 +23,17 @@ const CONFLICT = 409;
 interface Attempt {
   readonly key: string;
   readonly begunAt: number;
-  /** When it ended without a known outcome; null: it has not. */
+  /** When the attempt ended with an unknown outcome, or null if it is still pending. */
   endedAt: number | null;
 }
 
-/** What is known of one id. */
-interface Known {
-  /** Those that may commit yet. */
+/** The submission history of one id. */
+interface IdHistory {
+  /** The attempts that may still commit. */
   open: Attempt[];
   wasTried: boolean;
   lastRefusal: string;
-  /** Where it is committed; 0: nowhere. */
+  /** The log index at which the id was committed, or 0. */
   index: number;
 }
 
@@ -44,18 +44,18 @@ export function replies(model: Model, verdict: Verdict): Checker {
 class Replies implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
-  /** By channel, then by id: ids are asked for all the time, and a joint key would be hashed anew each time. */
-  readonly #known = new Map<string, Map<string, Known>>();
+  /** Keyed by channel and then by id, which is faster than hashing a combined key each time. */
+  readonly #known = new Map<string, Map<string, IdHistory>>();
   #moments = 0;
-  /** By channel: the newest entry that a leader may have committed as it died. */
-  readonly #lastWords = new Map<string, LogEntry>();
+  /** For each channel, the latest entry that a leader may have committed as it exited. */
+  readonly #unreportedCommits = new Map<string, LogEntry>();
 
   constructor(model: Model, verdict: Verdict) {
     this.#model = model;
     this.#verdict = verdict;
   }
 
-  #of(channel: string, id: string): Known {
+  #of(channel: string, id: string): IdHistory {
     let ids = this.#known.get(channel);
     if (ids === undefined) {
       ids = new Map();
@@ -87,9 +87,10 @@ class Replies implements Checker {
       own.endedAt = ++this.#moments;
       return;
     }
-    const saysNever = isOfId && !isUnknown;
+    const isFinalRejection = isOfId && !isUnknown;
     known.open = known.open.filter(
-      (each) => each !== own && !(saysNever && each.endedAt !== null && each.endedAt < own.begunAt),
+      (each) =>
+        each !== own && !(isFinalRejection && each.endedAt !== null && each.endedAt < own.begunAt),
     );
     known.lastRefusal = `${status} ${cause ?? code ?? ''}`;
   }
@@ -97,48 +98,48 @@ class Replies implements Checker {
   life(node: NodeName, event: LifeEvent): void {
     if (event.kind !== 'crashed' && event.kind !== 'fatal' && event.kind !== 'stopped') return;
     for (const channel of this.#model.channels.values()) {
-      const words = lastWordsOf(channel, channel.replica(node));
-      if (words !== undefined) this.#lastWords.set(channel.name, words);
+      const entry = lastReplicatedEntry(channel, channel.replica(node));
+      if (entry !== undefined) this.#unreportedCommits.set(channel.name, entry);
     }
   }
 
   #blockAt(channel: ChannelModel, number: number): LogEntry | undefined {
     const committed = channel.committedBlocks[number];
     if (committed !== undefined) return committed;
-    const unheard: LogEntry[] = [];
-    let entry = this.#lastWords.get(channel.name) ?? null;
+    const unreported: LogEntry[] = [];
+    let entry = this.#unreportedCommits.get(channel.name) ?? null;
     for (; entry !== null && entry.index > channel.commit; entry = entry.parent) {
-      if (entry.block !== null) unheard.unshift(entry);
+      if (entry.block !== null) unreported.unshift(entry);
     }
     if (entry === null || channel.committed[entry.index] !== entry) return undefined;
-    return unheard[number - channel.committedBlocks.length];
+    return unreported[number - channel.committedBlocks.length];
   }
 
   #checkReceipt({ channel: name, id }: Submission, place: NonNullable<Answer['place']>): void {
-    const { watched } = this.#model;
+    const { cluster } = this.#model;
     const entry = this.#blockAt(this.#model.channel(name), place.block);
     const isTrue =
       entry !== undefined &&
-      watched.hashOf(entry.block!) === place.blockHash &&
-      watched.idsIn(entry.block!)[place.index] === id;
+      cluster.hashOf(entry.block!) === place.blockHash &&
+      cluster.idsIn(entry.block!)[place.index] === id;
     if (isTrue) return;
     const text = `${id} of ${name} was acknowledged at ${place.block}/${place.index}`;
     if (entry === undefined) {
       this.#verdict.fail('I-16', `${text}, and that block is not committed`);
-    } else if (watched.hashOf(entry.block!) !== place.blockHash) {
+    } else if (cluster.hashOf(entry.block!) !== place.blockHash) {
       this.#verdict.fail(
         'I-16',
         `${text} in ${place.blockHash}, and that is not ${describeEntry(entry)}`,
       );
-    } else if (watched.idsIn(entry.block!)[place.index] !== id) {
-      const other = watched.idsIn(entry.block!)[place.index];
+    } else if (cluster.idsIn(entry.block!)[place.index] !== id) {
+      const other = cluster.idsIn(entry.block!)[place.index];
       this.#verdict.fail('I-16', `${text}, where ${other ?? 'nothing'} stands`);
     }
   }
 
   committed: NonNullable<Checker['committed']> = ({ name }, { kind, block, index }) => {
     if (kind !== 'data') return;
-    for (const id of this.#model.watched.idsIn(block!)) {
+    for (const id of this.#model.cluster.idsIn(block!)) {
       const known = this.#of(name, id);
       const { index: before, wasTried, open, lastRefusal } = known;
       known.index = index;
@@ -154,10 +155,16 @@ class Replies implements Checker {
   };
 }
 
-const keyOf = ({ client, attempt, wish = 0 }: Submission): string => `${client}/${wish}/${attempt}`;
+const keyOf = ({ client, attempt, request = 0 }: Submission): string =>
+  `${client}/${request}/${attempt}`;
 
-/** The newest entry of the newest term it led that is on enough disks. */
-function lastWordsOf(channel: ChannelModel, { node, durable }: Replica): LogEntry | undefined {
+/**
+ * Returns the latest entry from this node's own terms that is on a quorum but not yet committed.
+ */
+function lastReplicatedEntry(
+  channel: ChannelModel,
+  { node, durable }: Replica,
+): LogEntry | undefined {
   const holds = (entry: LogEntry) => (id: number) =>
     channel.replicaOfNode(id)?.holds(entry) === true;
   return durable.entries.findLast(

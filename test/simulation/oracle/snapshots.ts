@@ -1,9 +1,10 @@
 /**
- * Snapshots (I-18): there are none yet, and this holds it to that.
+ * Checks that snapshots are never used (I-18).
  *
- * The log is the ledger and is not compacted; members that are far behind are fed from it. So nobody sends a snapshot, a log
- * begins at index 2 behind block 0, and no write moves that. On the day one is sent, this fails, and the rule belongs here:
- * index, term and configuration are those of the committed chain, above the receiver's commit, in one durable step.
+ * The log is the ledger and is never compacted, so lagging members catch up from the log. No node
+ * sends a snapshot, and every log starts at index 2, right after block 0. If snapshots are added,
+ * this file must instead check that their index, term and configuration match the committed chain,
+ * exceed the receiver's commit index, and are installed atomically.
  */
 import type { Checker, Model } from './model.ts';
 import type { Verdict } from './observer.ts';

@@ -4,30 +4,30 @@ import { A, B, C, CHANNEL, OracleFixture, replicated } from './fixture.ts';
 
 const DAY_MS = 86_400_000;
 
-/** Block 1, which the leader has just made, is committed with this time. */
+/** Commits block 1 with a timestamp that is `offMs` off, and returns the violated invariant. */
 function committedWith(offMs: number, ...wrong: readonly string[]): string | null {
-  const stage = OracleFixture.led();
+  const fixture = OracleFixture.led();
   for (const node of [B, C]) {
-    stage.exchange(node, A, { type: 'heartbeatResponse', term: 2, probe: 0 });
+    fixture.exchange(node, A, { type: 'heartbeatResponse', term: 2, probe: 0 });
   }
-  for (const node of wrong) stage.clocksAheadMs.set(node, DAY_MS);
-  stage.timestamps.set('a', EPOCH_MS + offMs);
-  stage.observer.logged(A, CHANNEL, 2, 'Created block [1], there are 0 blocks in flight');
-  replicated(stage);
-  stage.commitEverywhere(3);
-  return stage.broken;
+  for (const node of wrong) fixture.clocksAheadMs.set(node, DAY_MS);
+  fixture.timestamps.set('a', EPOCH_MS + offMs);
+  fixture.observer.logged(A, CHANNEL, 2, 'Created block [1], there are 0 blocks in flight');
+  replicated(fixture);
+  fixture.commitEverywhere(3);
+  return fixture.violated;
 }
 
-describe('the time of a block (I-25)', () => {
+describe("a block's timestamp (I-25)", () => {
   test.each([DAY_MS, -DAY_MS, 10_001])(
-    'is not %d ms off while one clock of three is wrong',
+    'must not be %d ms off when at most one of three clocks is wrong',
     (ms) => {
       expect(committedWith(ms)).toBe('I-25');
       expect(committedWith(ms, A)).toBe('I-25');
     },
   );
 
-  test('may be off if two of three clocks are wrong, and by some seconds at any time', () => {
+  test('may be far off if two of three clocks are wrong, and a few seconds off at any time', () => {
     expect(committedWith(DAY_MS, A, B)).toBeNull();
     expect(committedWith(10_000)).toBeNull();
   });

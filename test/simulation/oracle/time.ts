@@ -1,10 +1,10 @@
 /**
- * Blocks are dated right although single clocks are wrong (I-25).
+ * Checks that block timestamps tolerate a minority of wrong clocks (I-25).
  *
- * A committed block's time is at most ten seconds from that at which it was made, as long as fewer than half of the voters
- * have, or lately had, a wrong clock. A voter that the leader has not heard since it started may have any clock: with those
- * counted as wrong, too, a majority may be left that is behind, and then only a time ahead is a fault. A block may also
- * repeat the time of the one before it.
+ * A committed block's timestamp is within ten seconds of its creation, provided that fewer than
+ * half of the voters have recently had a wrong clock. For timestamps that are too early, a voter
+ * that the leader has not heard from since starting also counts as having a wrong clock. A block
+ * may always repeat the previous block's timestamp.
  */
 import { raftConfOf } from '@cairn/ledger';
 import { EPOCH_MS } from '../world/node-clock.ts';
@@ -14,13 +14,13 @@ import type { Checker, Model } from './model.ts';
 import type { LifeEvent, NodeName, SentMessage, Verdict } from './observer.ts';
 
 export const OFF_MS_MAX = 10_000;
-/** A clock further off than this is wrong. */
+/** A clock with a larger offset counts as wrong. */
 const WRONG_MS = 3_000;
-/** Corrections of a clock, and frames that were on their way, are heard of within this time. */
-const LATELY_MS = 15_000;
+/** Clock corrections and frames in flight reach the other nodes within this time. */
+const RECENT_MS = 15_000;
 
-/** A block, when its leader had just made it. */
-interface Made {
+/** The state of the clocks when a leader created a block. */
+interface BlockCreation {
   readonly atMs: number;
   readonly wrong: ReadonlySet<NodeName>;
   readonly heard: ReadonlySet<NodeName>;
@@ -33,10 +33,10 @@ export function time(model: Model, verdict: Verdict): Checker {
 class Time implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
-  readonly #made = new Map<string, Made>();
+  readonly #made = new Map<string, BlockCreation>();
   /** When each clock was last seen to be wrong. */
   readonly #wrongAtMs = new Map<NodeName, number>();
-  /** Whom a process has heard since it started. */
+  /** The nodes that each process has heard from since it started. */
   readonly #heard = new Map<NodeName, Set<NodeName>>();
   #second = 0;
 
@@ -56,22 +56,22 @@ class Time implements Checker {
     const second = Math.floor(sentAtMs / 1_000);
     if (second === this.#second) return;
     this.#second = second;
-    this.#lookAtClocks();
+    this.#sampleClocks();
   }
 
-  #lookAtClocks(): void {
-    const { watched } = this.#model;
-    const nowMs = watched.nowMs();
-    for (const [node, aheadMs] of watched.clocksAheadMs()) {
+  #sampleClocks(): void {
+    const { cluster } = this.#model;
+    const nowMs = cluster.nowMs();
+    for (const [node, aheadMs] of cluster.clocksAheadMs()) {
       if (Math.abs(aheadMs) > WRONG_MS) this.#wrongAtMs.set(node, nowMs);
     }
   }
 
   logged(node: NodeName, channel: string, term: number, text: string): void {
     if (!text.startsWith('Created block [')) return;
-    this.#lookAtClocks();
-    const atMs = this.#model.watched.nowMs();
-    const lately = [...this.#wrongAtMs].filter(([, wrongMs]) => atMs - wrongMs < LATELY_MS);
+    this.#sampleClocks();
+    const atMs = this.#model.cluster.nowMs();
+    const lately = [...this.#wrongAtMs].filter(([, wrongMs]) => atMs - wrongMs < RECENT_MS);
     const number = Number.parseInt(text.slice('Created block ['.length), 10);
     this.#made.set(`${channel}/${term}/${number}`, {
       atMs,
@@ -85,12 +85,12 @@ class Time implements Checker {
     const number = entry.blockCount - 1;
     const made = this.#made.get(`${channel.name}/${entry.term}/${number}`);
     if (made === undefined) return;
-    const { watched } = this.#model;
-    const timestampMs = watched.timestampIn(entry.block);
+    const { cluster } = this.#model;
+    const timestampMs = cluster.timestampIn(entry.block);
     const offMs = timestampMs - (EPOCH_MS + made.atMs);
     if (Math.abs(offMs) <= OFF_MS_MAX) return;
     const before = channel.committedBlocks[number - 1]?.block;
-    if (offMs > 0 && before != null && watched.timestampIn(before) === timestampMs) return;
+    if (offMs > 0 && before != null && cluster.timestampIn(before) === timestampMs) return;
     const isDoubtful = (node: NodeName) => offMs < 0 && !made.heard.has(node);
     const isWrong = (node: NodeName) => made.wrong.has(node) || isDoubtful(node);
     if (!this.#isMinority(channel, entry, isWrong)) return;
@@ -99,7 +99,7 @@ class Time implements Checker {
     this.#verdict.fail('I-25', `${text}, and ${wrong} was wrong`);
   };
 
-  /** In each set of voters in force when the block was made. */
+  /** Returns whether wrong clocks were a minority of each voter set when the block was created. */
   #isMinority(
     channel: ChannelModel,
     entry: LogEntry,

@@ -1,10 +1,12 @@
 /**
- * What is no message changes nothing (I-23).
+ * Checks that invalid frames have no effect (I-23).
  *
- * Within the event in which a damaged frame, or one that was sent to somebody else, reaches a node, the node neither changes
- * a channel's state nor writes; and it counts each frame of an attacker without a signing key as dropped. An append with one damaged block is left out: its receiver may hold that entry already, skip
- * it, and take the rest. What must not happen, that the damaged block is written, makes two logs of one term (I-5). What a
- * hostile member says may depose a leader, as any member can; what it must not do shows in all other invariants.
+ * During the event that delivers a corrupted or misrouted frame, the node neither changes a
+ * channel's state nor writes. It also drops every frame from an attacker without a signing key.
+ *
+ * An append with one corrupted block is exempt, because the receiver may already hold that entry
+ * and accept the rest. Writing the corrupted block would violate I-5. Frames from a hostile member
+ * are exempt too: any member can depose a leader, and the other invariants detect real harm.
  */
 import type { Checker, Model } from './model.ts';
 import type { NodeName, Verdict } from './observer.ts';
@@ -27,24 +29,24 @@ class Wire implements Checker {
 
   garbageDelivered: NonNullable<Checker['garbageDelivered']> = (to, what, kind) => {
     if (kind === 'accepted') {
-      return this.#verdict.fail('I-23', `${to} accepts a frame on ${what} whose code does not fit`);
+      return this.#verdict.fail('I-23', `${to} accepts a frame on ${what} with an invalid MAC`);
     }
     if (kind === 'damagedBlock' || kind === 'hostile' || kind === 'late') return;
     this.#node = to;
     this.#what = what;
-    this.#event = this.#model.watched.eventNumber();
+    this.#event = this.#model.cluster.eventNumber();
   };
 
   channelChanged(node: NodeName, channel: string): void {
-    this.#judge(node, 'changes its state of', channel);
+    this.#checkEvent(node, 'changes its state of', channel);
   }
 
   wrote: NonNullable<Checker['wrote']> = ({ replica }) => {
-    this.#judge(replica.node, 'writes for', replica.channel);
+    this.#checkEvent(replica.node, 'writes for', replica.channel);
   };
 
-  #judge(node: NodeName, what: string, channel: string): void {
-    if (node !== this.#node || this.#model.watched.eventNumber() !== this.#event) return;
+  #checkEvent(node: NodeName, what: string, channel: string): void {
+    if (node !== this.#node || this.#model.cluster.eventNumber() !== this.#event) return;
     const text = `${node} ${what} ${channel} because of garbage on ${this.#what}`;
     this.#verdict.fail('I-23', text);
   }

@@ -1,9 +1,10 @@
 /**
- * How fast the simulator is: cluster-seconds in a second of CPU, with every judge at work, for two mixes: five
- * orderers under the same faults and as many submissions, in frames and nearly each alone.
+ * Measures the simulator's speed in simulated seconds per CPU second, with all checkers enabled.
+ * Both workloads run five orderers with the same faults and submission rate. One submits mostly
+ * batches, and the other mostly single transactions.
  *
- * One process works on one seed after the other, as in any long run. The first seeds warm it up and do not count; of the
- * others all CPU time of the process does, its compiler's and its collector's threads included.
+ * One process runs the seeds in sequence, as in a long campaign. The first seeds are a warm-up. The
+ * CPU time of the others includes the compiler and garbage collector threads.
  */
 
 import type { MeasuredProfile } from '../faults/profile.ts';
@@ -16,38 +17,38 @@ interface Measurement {
   readonly seeds: number;
 }
 
-/** By then nearly all that runs often is compiled. */
-const warming: Measurement = { profile: 'standard', from: 1, seeds: 40 };
+/** After these seeds, V8 has compiled nearly all the hot code. */
+const warmUp: Measurement = { profile: 'standard', from: 1, seeds: 40 };
 const counted: readonly Measurement[] = [
   { profile: 'standard', from: 41, seeds: 20 },
   { profile: 'singles', from: 41, seeds: 10 },
 ];
 
 export async function runBench(safetyMs: number, say: (line: string) => void): Promise<number> {
-  const outcomes: (Outcome & { readonly order: SeedJob })[] = [];
+  const outcomes: (Outcome & { readonly job: SeedJob })[] = [];
   let isBroken = false;
   await runInPool({
     workers: 1,
-    orders: [warming, ...counted].flatMap((each) => ordersOf(each, safetyMs)),
-    done: (order, outcome) => {
+    jobs: [warmUp, ...counted].flatMap((each) => jobsOf(each, safetyMs)),
+    done: (job, outcome) => {
       if (outcome === 'died' || outcome.result.failure !== null) isBroken = true;
       if (outcome === 'died') return;
-      outcomes.push({ ...outcome, order });
-      say(`${order.profile} ${order.seed}: ${speedOf([outcome])} cluster-seconds a second of CPU`);
+      outcomes.push({ ...outcome, job });
+      say(`${job.profile} ${job.seed}: ${speedOf([outcome])} simulated seconds per CPU second`);
     },
   });
   for (const { profile, from } of counted) {
     say(
       report(
         profile,
-        outcomes.filter(({ order }) => order.profile === profile && order.seed >= from),
+        outcomes.filter(({ job }) => job.profile === profile && job.seed >= from),
       ),
     );
   }
   return isBroken ? 1 : 0;
 }
 
-function ordersOf({ profile, from, seeds }: Measurement, safetyMs: number): SeedJob[] {
+function jobsOf({ profile, from, seeds }: Measurement, safetyMs: number): SeedJob[] {
   return Array.from({ length: seeds }, (_, at) => ({ seed: from + at, profile, safetyMs }));
 }
 
@@ -57,7 +58,7 @@ function report(profile: MeasuredProfile, outcomes: readonly Outcome[]): string 
     Math.round(sum(outcomes, ({ result }) => result[of]) / simulatedSeconds);
   const load = `${rateOf('submitted')} submissions, ${rateOf('blocks')} blocks and ${rateOf('events')} events`;
   const middle = median(outcomes.map((each) => speedOf([each])));
-  return `${profile}: ${speedOf(outcomes)} cluster-seconds a second of CPU (median seed ${middle}); in each ${load}`;
+  return `${profile}: ${speedOf(outcomes)} simulated seconds per CPU second (median seed ${middle}); in each ${load}`;
 }
 
 function median(values: readonly number[]): number {

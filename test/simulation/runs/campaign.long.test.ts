@@ -1,6 +1,4 @@
-/**
- * A night of seeds as a command of its own: asked to end in the midst, and gone on with.
- */
+/** Runs a campaign as a separate process, interrupts it, and resumes it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -17,7 +15,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 const SEEDS = 8;
 
-/** The built command: its workers are processes of their own. */
+/** Uses the built command, because its workers are separate processes. */
 function start(out: string, workers: number): ChildProcess {
   const main = join(checkout, 'test', 'dist', 'simulation', 'main.js');
   const flags = ['--seeds', `${SEEDS}`, '--from', '501', '--seconds', '1', '--json'];
@@ -32,13 +30,13 @@ async function exitCodeOf(child: ChildProcess): Promise<number | null> {
 
 const totalsIn = (out: string): Totals => JSON.parse(readFileSync(out, 'utf8'));
 
-/** All but how fast it was. */
+/** Reads the totals, except for the timing. */
 function resultsIn(out: string) {
   const { from, seeds, failures, simulatedMs, events, committed, marks } = totalsIn(out);
   return { from, seeds, failures, simulatedMs, events, committed, marks };
 }
 
-async function endInTheMidst(out: string, signal: NodeJS.Signals): Promise<void> {
+async function interrupt(out: string, signal: NodeJS.Signals): Promise<void> {
   const child = start(out, 2);
   const exit = exitCodeOf(child);
   while (!existsSync(out) && child.exitCode === null) await pause(10);
@@ -46,11 +44,11 @@ async function endInTheMidst(out: string, signal: NodeJS.Signals): Promise<void>
   await exit;
 }
 
-describe('many seeds with a file for their totals', () => {
-  test('come to the same when they are interrupted and gone on with', async () => {
+describe('a campaign with a totals file', () => {
+  test('produces the same totals when it is interrupted and resumed', async () => {
     const [whole, parts] = [join(folder, 'whole.json'), join(folder, 'parts.json')];
     expect(await exitCodeOf(start(whole, 1))).toBe(0);
-    await endInTheMidst(parts, 'SIGINT');
+    await interrupt(parts, 'SIGINT');
     const { seeds } = totalsIn(parts);
     expect(seeds, 'what was begun is finished').toBeGreaterThan(0);
     expect(seeds).toBeLessThan(SEEDS);
@@ -59,9 +57,9 @@ describe('many seeds with a file for their totals', () => {
     expect(resultsIn(parts)).toMatchObject({ from: 501, seeds: SEEDS, failures: [] });
   }, 120_000);
 
-  test('are not added to those of another length', async () => {
+  test('refuses to add to the totals of runs with a different duration', async () => {
     const out = join(folder, 'other.json');
-    await endInTheMidst(out, 'SIGKILL');
+    await interrupt(out, 'SIGKILL');
     const main = join(checkout, 'test', 'dist', 'simulation', 'main.js');
     const flags = ['--seeds', '5', '--from', '501', '--seconds', '3', '--out', out];
     expect(await exitCodeOf(spawn(process.execPath, [main, ...flags], { stdio: 'ignore' }))).toBe(
@@ -71,7 +69,7 @@ describe('many seeds with a file for their totals', () => {
   }, 60_000);
 });
 
-test('results are counted in their order, whichever comes first', () => {
+test('results are counted in seed order, regardless of which finishes first', () => {
   const taken: [number, string][] = [];
   const ended = new InOrder<string>(7, (number, result) => taken.push([number, result]));
   ended.add(8, 'b');

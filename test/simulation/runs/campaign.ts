@@ -1,8 +1,8 @@
 /**
- * Many seeds over all cores: progress, failures as they come, and what it all came to.
+ * Runs many seeds on all cores, and reports progress, failures and a summary.
  *
- * Asked to end (SIGINT, SIGTERM), it finishes the seeds it has begun and prints how to resume. With a file for its totals it
- * resumes automatically: the same command continues where the last one ended.
+ * On SIGINT or SIGTERM, it finishes the running seeds and prints how to resume. With a totals file,
+ * running the same command again resumes automatically.
  */
 import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -13,33 +13,33 @@ import { describeFailure, noTotals, Summary, type Totals } from './summary.ts';
 import type { Outcome, SeedJob } from './worker.ts';
 import { runInPool } from './worker-pool.ts';
 
-/** How often the totals are put down, and progress is told to who is no terminal. */
+/** How often the totals are saved, and how often progress is printed without a terminal. */
 const EVERY_MS = 30_000;
 
 type Say = (line: string) => void;
 
 export async function runCampaign(options: SimulationOptions, say: Say): Promise<number> {
-  const many = new Campaign(options, say);
-  await many.run();
-  return many.tell();
+  const campaign = new Campaign(options, say);
+  await campaign.run();
+  return campaign.report();
 }
 
 class Campaign {
   readonly #options: SimulationOptions;
   readonly #say: Say;
   readonly #summary: Summary;
-  /** Seeds are counted in their order, whichever ends first. */
+  /** Results are counted in seed order, regardless of which finishes first. */
   readonly #ended: InOrder<Outcome | 'died'>;
   readonly #until: number;
   readonly #startedAtMs = Date.now();
   readonly #seedsBefore: number;
   #isEnding = false;
-  #toldAtMs = Date.now();
+  #reportedAtMs = Date.now();
 
   constructor(options: SimulationOptions, say: Say) {
     this.#options = options;
     this.#say = say;
-    const totals = totalsToGoOnFrom(options);
+    const totals = loadTotals(options);
     this.#summary = new Summary(totals);
     this.#seedsBefore = totals.seeds;
     this.#until = options.from + options.seeds;
@@ -52,15 +52,15 @@ class Campaign {
     };
     process.on('SIGINT', end).on('SIGTERM', end);
     const { workers, seeds, hashes } = this.#options;
-    // Who cannot write it learns it now, and not hours later.
-    this.#putDown();
+    // If the file is not writable, fail now instead of hours later.
+    this.#saveTotals();
     if (hashes !== null) writeFileSync(hashes, '');
-    const orders = this.#orders();
-    const done = (order: SeedJob, outcome: Outcome | 'died') => this.#done(order, outcome);
-    await runInPool({ workers: workers ?? Math.min(availableParallelism(), seeds), orders, done });
+    const jobs = this.#jobs();
+    const done = (job: SeedJob, outcome: Outcome | 'died') => this.#done(job, outcome);
+    await runInPool({ workers: workers ?? Math.min(availableParallelism(), seeds), jobs, done });
     process.off('SIGINT', end).off('SIGTERM', end);
     if (stderr.isTTY) stderr.write('\r\x1b[K');
-    this.#putDown();
+    this.#saveTotals();
   }
 
   get #next(): number {
@@ -68,17 +68,17 @@ class Campaign {
     return from + seeds;
   }
 
-  *#orders(): Generator<SeedJob> {
+  *#jobs(): Generator<SeedJob> {
     const { profile, safetyMs } = this.#options;
     for (let seed = this.#next; seed < this.#until && !this.#isEnding; seed++) {
       yield { seed, profile, safetyMs };
     }
   }
 
-  #done(order: SeedJob, outcome: Outcome | 'died'): void {
-    if (outcome === 'died') stderr.write(`the process that ran seed ${order.seed} died\n`);
-    else if (outcome.result.failure !== null) this.#tellFailure(outcome);
-    this.#ended.add(order.seed, outcome);
+  #done(job: SeedJob, outcome: Outcome | 'died'): void {
+    if (outcome === 'died') stderr.write(`the process that ran seed ${job.seed} died\n`);
+    else if (outcome.result.failure !== null) this.#reportFailure(outcome);
+    this.#ended.add(job.seed, outcome);
     this.#showProgress();
   }
 
@@ -91,17 +91,17 @@ class Campaign {
     appendFileSync(hashes, `${profile}, ${safetyMs / 1_000} s, seed ${seed}: ${hash}\n`);
   }
 
-  #tellFailure({ result }: Outcome): void {
+  #reportFailure({ result }: Outcome): void {
     const { json } = this.#options;
     this.#say(json ? JSON.stringify({ type: 'failure', ...result }) : describeFailure(result));
   }
 
   #showProgress(): void {
     if (stderr.isTTY) stderr.write(`\r\x1b[K${this.#progress}`);
-    if (Date.now() - this.#toldAtMs < EVERY_MS) return;
-    this.#toldAtMs = Date.now();
+    if (Date.now() - this.#reportedAtMs < EVERY_MS) return;
+    this.#reportedAtMs = Date.now();
     if (!stderr.isTTY) stderr.write(`${this.#progress}\n`);
-    this.#putDown();
+    this.#saveTotals();
   }
 
   get #progress(): string {
@@ -111,28 +111,29 @@ class Campaign {
     return `${seeds} of ${this.#options.seeds} seeds, ${failures.length} failed, ${minutes} min to go`;
   }
 
-  #putDown(): void {
+  #saveTotals(): void {
     const { out } = this.#options;
     if (out === null) return;
     writeFileSync(`${out}.new`, `${JSON.stringify(this.#summary.json, null, 2)}\n`);
     renameSync(`${out}.new`, out);
   }
 
-  tell(): number {
+  report(): number {
     const { json } = this.#options;
     const summary = this.#summary;
     this.#say(json ? JSON.stringify({ type: 'summary', ...summary.json }) : summary.text);
     const left = this.#until - this.#next;
-    if (left > 0) stderr.write(`go on: npm run sim -- --from ${this.#next} --seeds ${left}\n`);
+    if (left > 0) stderr.write(`To resume: npm run sim -- --from ${this.#next} --seeds ${left}\n`);
     return summary.hasFailed || left > 0 ? 1 : 0;
   }
 }
 
-/** Of another profile, length or first seed: nothing to resume from, and nothing to write over. */
-function totalsToGoOnFrom({ out, profile, safetyMs, from }: SimulationOptions): Totals {
+/** Loads the totals to resume from. Rejects a file for another profile, duration or first seed. */
+function loadTotals({ out, profile, safetyMs, from }: SimulationOptions): Totals {
   if (out === null || !existsSync(out)) return noTotals(profile, safetyMs, from);
   const totals = JSON.parse(readFileSync(out, 'utf8')) as Totals;
   const isSame = totals.profile === profile && totals.safetyMs === safetyMs && totals.from === from;
-  if (!isSame) throw new UsageError(`${out} holds what other seeds came to: take another file`);
+  if (!isSame)
+    throw new UsageError(`${out} holds the totals of a different campaign. Choose another file.`);
   return totals;
 }

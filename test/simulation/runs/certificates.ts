@@ -1,9 +1,12 @@
 /**
- * What a majority of the voters has signed (I-26): always the beginning of the final chain, all of it
- * within two seconds once everything is whole, and never more than some seconds late while all orderers run
- * under a leader. While voters are exchanged, a majority of the previous ones has signed, too.
+ * Checks certified checkpoints (I-26) and handovers (I-27).
  *
- * Every exchange ends, and has its handover (I-27). So all is provable from block 0 alone, even if the voters have changed.
+ * A certified checkpoint is a prefix of the final chain, signed by a majority of the voters. During
+ * a membership change, a majority of the outgoing voters must also sign. Certification lags by only
+ * a few seconds in a healthy cluster, and catches up within two seconds after all faults are
+ * healed.
+ *
+ * Every membership change finishes and has a handover, so every block is provable from block 0.
  */
 import {
   type Block,
@@ -31,11 +34,11 @@ function configAfter(blocks: readonly Block[], number: number): ChannelConfig {
   return orThrow(configOf(blocks[blocks[number]!.header.configNumber]!));
 }
 
-const LOOK_EVERY_MS = 250;
-/** While messages arrive and all orderers run, no block waits longer for its signatures. */
+const POLL_MS = 250;
+/** The longest time to certify a block while all orderers are running and connected. */
 const LATE_MS = 3_000;
 const REACH_MS = 2_000;
-/** Members are asked for missing handovers one after the other. */
+/** Missing handovers are requested from one member at a time, which can be slow. */
 const HANDOVERS_MS = 20_000;
 
 interface Seen {
@@ -48,7 +51,7 @@ export class Certificates {
   readonly #channel: string;
   readonly #verdict: Verdict;
   readonly #seen = new Map<string, Seen>();
-  /** What one leader has had since all orderers run. */
+  /** Samples of the current leader's height, taken since all orderers have been running. */
   #led: { readonly leader: string; readonly height: number; readonly atMs: number }[] = [];
 
   constructor(cluster: Cluster, channel: string, verdict: Verdict) {
@@ -58,23 +61,23 @@ export class Certificates {
   }
 
   /**
-   * Looks at all orderers again and again. `isForgetful`: one that has lost its word may say anything.
-   * `isConnected`: all messages arrive.
+   * Polls the orderers' checkpoints until `endMs`, except on nodes that have lost durable data. If
+   * `isConnected` is true, no messages are lost, so the certification lag is checked too.
    */
-  runUntil(endMs: number, isForgetful: (node: string) => boolean, isConnected: boolean): void {
+  runUntil(endMs: number, hasLostData: (node: string) => boolean, isConnected: boolean): void {
     const { world, nodes } = this.#cluster;
-    const look = (): void => {
-      for (const node of nodes) if (!isForgetful(node.name)) this.#look(node);
+    const poll = (): void => {
+      for (const node of nodes) if (!hasLostData(node.name)) this.#poll(node);
       if (isConnected) this.#checkPace();
-      if (world.nowMs < endMs) world.in(LOOK_EVERY_MS, look);
+      if (world.nowMs < endMs) world.in(POLL_MS, poll);
     };
-    world.in(LOOK_EVERY_MS, look);
+    world.in(POLL_MS, poll);
   }
 
-  #look(node: SimulatedNode): void {
+  #poll(node: SimulatedNode): void {
     const checkpoint = node.channel(this.#channel)?.certification.newest;
     if (checkpoint == null) return;
-    // The first time, because signatures are added later.
+    // Keep the first version of each checkpoint, because later versions gain signatures.
     const key = `${node.name} ${checkpoint.text}`;
     if (!this.#seen.has(key)) this.#seen.set(key, { node: node.name, checkpoint });
   }
@@ -98,20 +101,20 @@ export class Certificates {
     this.#verdict.fail('I-26', text);
   }
 
-  /** Everything is whole: all members of the core certify all that they have. */
-  reach(core: readonly SimulatedNode[]): void {
+  /** After all faults are healed, waits for the core members to certify all their blocks. */
+  awaitCertification(core: readonly SimulatedNode[]): void {
     const { world } = this.#cluster;
     const behind = () =>
       this.#membersOf(core).find(({ certification, height }) => certification.height < height);
     if (!world.runUntil(() => behind() === undefined, REACH_MS) && !world.stopped) {
       const { certification, height } = behind()!;
-      const text = `${REACH_MS} ms after all was whole, ${certification.height} of ${height} blocks are certified`;
+      const text = `${REACH_MS} ms after all faults were healed, ${certification.height} of ${height} blocks are certified`;
       this.#verdict.fail('I-26', text);
     }
     this.#awaitHandovers(core);
   }
 
-  /** Until then an orderer may refuse a proof that would not lead to the present voters. */
+  /** Until it has the handovers, an orderer may refuse to produce a proof. */
   #awaitHandovers(core: readonly SimulatedNode[]): void {
     const { world } = this.#cluster;
     const areThere = () =>
@@ -120,17 +123,20 @@ export class Certificates {
           !certification.handovers.isAwaiting && config.outgoing.length === 0,
       );
     if (!world.runUntil(areThere, HANDOVERS_MS) && !world.stopped) {
-      const text = `${HANDOVERS_MS} ms after all was whole, a member still awaits a handover, or an exchange its end`;
+      const text = `${HANDOVERS_MS} ms after all faults were healed, a member still awaits a handover, or a membership change is unfinished`;
       this.#verdict.fail('I-27', text);
     }
     const [lost] = this.#membersOf(core).flatMap(
       ({ certification }) => certification.handovers.lost,
     );
     if (lost === undefined) return;
-    this.#verdict.fail('I-27', `the exchange in block ${lost.number} ended without its handover`);
+    this.#verdict.fail(
+      'I-27',
+      `the membership change in block ${lost.number} ended without its handover`,
+    );
   }
 
-  /** By the newest configuration: a removed orderer may not know yet that it is one. */
+  /** Uses the latest configuration, because a removed orderer may not know of its removal. */
   #membersOf(core: readonly SimulatedNode[]) {
     const channels = core.flatMap((node) => {
       const channel = node.channel(this.#channel);
@@ -152,9 +158,9 @@ export class Certificates {
       const { size, root } = checkpoint;
       if (!roots.has(size))
         roots.set(size, merkleRoot(crypto, leaves.subarray(0, size * 32), size));
-      const isBeginning = size <= blocks.length && equalBytes(roots.get(size)!, root);
-      if (isBeginning && this.#hasMajority(checkpoint, blocks)) continue;
-      const fault = isBeginning
+      const isPrefix = size <= blocks.length && equalBytes(roots.get(size)!, root);
+      if (isPrefix && this.#hasMajority(checkpoint, blocks)) continue;
+      const fault = isPrefix
         ? 'that no majority of the voters has signed'
         : 'that is not the beginning of the final chain';
       const text = `${node} showed a certified checkpoint of ${size} blocks ${fault}`;
@@ -164,7 +170,7 @@ export class Certificates {
     this.#prove(blocks, core);
   }
 
-  /** Counted by key, by the configuration after the last block that it covers. */
+  /** Counts distinct keys, using the configuration after the checkpoint's last block. */
   #hasMajority(checkpoint: SignedCheckpoint, blocks: FinalChain['blocks']): boolean {
     const { nodes, outgoing } = configAfter(blocks, checkpoint.size - 1);
     const voters = nodes.filter(({ votes }) => votes);
@@ -183,7 +189,7 @@ export class Certificates {
     return !(found instanceof LedgerError) && (keys === 0 || 2 * found.length > keys);
   }
 
-  /** The first transaction is proved by every member, from block 0 alone. */
+  /** Checks that each member's proof of the first transaction verifies from block 0 alone. */
   #prove(blocks: FinalChain['blocks'], core: readonly SimulatedNode[]): void {
     const { crypto } = this.#cluster;
     const first = blocks.find(({ header }) => header.kind === 'data');

@@ -1,6 +1,4 @@
-/**
- * Coverage marks: what must have happened somewhere in a thousand seeds, or the seeds prove less than they seem to.
- */
+/** Coverage marks: situations that must occur at least once in a thousand seeds. */
 import type {
   Answer,
   ChannelView,
@@ -20,7 +18,7 @@ export const markNames = [
   'conflict truncated',
   'conflict of 100 entries truncated',
   'configuration entry truncated',
-  'crash kept writes nobody was told of',
+  'crash kept unacknowledged writes',
   'crash lost undurable writes',
   'leader crashed with an undurable tail',
   'candidate crashed with its own vote undurable',
@@ -36,11 +34,11 @@ export const markNames = [
   'disk error ended a process',
   'damaged record found',
   'data directory became another node',
-  'end of a leader noticed',
+  'leader exit noticed',
   'rolled back voter refused',
   'garbage delivered',
   'hostile number delivered',
-  'paused leader went on',
+  'paused leader resumed',
   'outcome unknown',
   'id conflict',
   'duplicate answered with its receipt',
@@ -49,55 +47,55 @@ export const markNames = [
   'refusal without proof ended as unknown',
   'refusal of an orderer that does not lead ended as unknown',
   'id made by an orderer refused',
-  'old blocks left a disk',
+  'blocks pruned',
   'file of an archive found damaged',
 ] as const;
 
 export type MarkName = (typeof markNames)[number];
 type Entries = DiskTransaction['channels'][number]['entries'];
 
-/** One channel on one node, as its disk and its views told it. */
-interface ClusterProbe {
+/** The state of one channel on one node, derived from its writes and status changes. */
+interface ChannelState {
   last: number;
   configs: number[];
   role: ChannelView['role'] | null;
   term: number;
-  isGone: boolean;
+  isDown: boolean;
 }
 
 export class Coverage implements Partial<Observer> {
   readonly hit = new Map<MarkName, number>();
-  readonly #watched = new Map<NodeName, Map<string, ClusterProbe>>();
+  readonly #states = new Map<NodeName, Map<string, ChannelState>>();
   readonly #pausedLeaders = new Set<NodeName>();
 
   mark(name: MarkName): void {
     this.hit.set(name, (this.hit.get(name) ?? 0) + 1);
   }
 
-  #of(node: NodeName): Map<string, ClusterProbe> {
-    let channels = this.#watched.get(node);
+  #of(node: NodeName): Map<string, ChannelState> {
+    let channels = this.#states.get(node);
     if (channels === undefined) {
       channels = new Map();
-      this.#watched.set(node, channels);
+      this.#states.set(node, channels);
     }
     return channels;
   }
 
-  #at(node: NodeName, channel: string): ClusterProbe {
+  #at(node: NodeName, channel: string): ChannelState {
     const channels = this.#of(node);
-    let watched = channels.get(channel);
-    if (watched === undefined) {
-      watched = { last: 0, configs: [], role: null, term: 0, isGone: true };
-      channels.set(channel, watched);
+    let state = channels.get(channel);
+    if (state === undefined) {
+      state = { last: 0, configs: [], role: null, term: 0, isDown: true };
+      channels.set(channel, state);
     }
-    return watched;
+    return state;
   }
 
   messageSent({ message, to, channel }: SentMessage): void {
     if (message.type === 'appendResponse' && message.reject) this.mark('append refused');
     if (message.type !== 'voteResponse' || message.pre) return;
     const candidate = this.#at(to, channel);
-    if (candidate.isGone && candidate.role === 'candidate') {
+    if (candidate.isDown && candidate.role === 'candidate') {
       this.mark('vote answered after the candidate crashed');
     }
   }
@@ -108,20 +106,20 @@ export class Coverage implements Partial<Observer> {
 
   diskIssued(node: NodeName, { channels }: DiskTransaction): void {
     for (const { channel, last, entries } of channels) {
-      const watched = this.#at(node, channel);
-      this.#noteCut(watched, entries);
-      for (const { kind, index } of entries) if (kind === 'config') watched.configs.push(index);
-      watched.last = last;
+      const state = this.#at(node, channel);
+      this.#noteTruncation(state, entries);
+      for (const { kind, index } of entries) if (kind === 'config') state.configs.push(index);
+      state.last = last;
     }
   }
 
-  #noteCut(watched: ClusterProbe, [first]: Entries): void {
-    if (first === undefined || first.index > watched.last) return;
+  #noteTruncation(state: ChannelState, [first]: Entries): void {
+    if (first === undefined || first.index > state.last) return;
     this.mark('conflict truncated');
-    if (watched.last - first.index >= 100) this.mark('conflict of 100 entries truncated');
-    const kept = watched.configs.filter((index) => index < first.index);
-    if (kept.length < watched.configs.length) this.mark('configuration entry truncated');
-    watched.configs = kept;
+    if (state.last - first.index >= 100) this.mark('conflict of 100 entries truncated');
+    const kept = state.configs.filter((index) => index < first.index);
+    if (kept.length < state.configs.length) this.mark('configuration entry truncated');
+    state.configs = kept;
   }
 
   diskCrashed(
@@ -129,16 +127,16 @@ export class Coverage implements Partial<Observer> {
     survived: readonly DiskTransaction[],
     lost: readonly DiskTransaction[],
   ): void {
-    if (survived.length > 0) this.mark('crash kept writes nobody was told of');
+    if (survived.length > 0) this.mark('crash kept unacknowledged writes');
     if (lost.length > 0) this.mark('crash lost undurable writes');
     for (const { channels } of lost) {
       for (const { channel, entries } of channels) this.#noteLoss(this.#at(node, channel), entries);
     }
-    // What its disk holds now is told anew by what it writes next.
-    for (const watched of this.#of(node).values()) watched.last = 0;
+    // The next write reveals where the log ends after the crash.
+    for (const state of this.#of(node).values()) state.last = 0;
   }
 
-  #noteLoss({ role }: ClusterProbe, entries: Entries): void {
+  #noteLoss({ role }: ChannelState, entries: Entries): void {
     if (role === 'leader' && entries.length > 0) this.mark('leader crashed with an undurable tail');
     if (role === 'candidate') this.mark('candidate crashed with its own vote undurable');
   }
@@ -146,21 +144,21 @@ export class Coverage implements Partial<Observer> {
   life(node: NodeName, event: LifeEvent): void {
     switch (event.kind) {
       case 'fatal':
-        this.#noteEnd(event.code);
-        this.#gone(node);
+        this.#noteExit(event.code);
+        this.#noteDown(node);
         break;
       case 'crashed':
       case 'stopped':
-        this.#gone(node);
+        this.#noteDown(node);
         break;
       case 'channelFailed':
-        this.#noteEnd(event.code);
+        this.#noteExit(event.code);
         break;
       case 'paused':
         if (this.#leads(node)) this.#pausedLeaders.add(node);
         break;
       case 'resumed':
-        if (this.#pausedLeaders.delete(node)) this.mark('paused leader went on');
+        if (this.#pausedLeaders.delete(node)) this.mark('paused leader resumed');
         break;
       default:
         break;
@@ -168,15 +166,15 @@ export class Coverage implements Partial<Observer> {
   }
 
   #leads(node: NodeName): boolean {
-    return [...this.#of(node).values()].some(({ role, isGone }) => role === 'leader' && !isGone);
+    return [...this.#of(node).values()].some(({ role, isDown }) => role === 'leader' && !isDown);
   }
 
-  #gone(node: NodeName): void {
-    for (const watched of this.#of(node).values()) watched.isGone = true;
+  #noteDown(node: NodeName): void {
+    for (const state of this.#of(node).values()) state.isDown = true;
     this.#pausedLeaders.delete(node);
   }
 
-  #noteEnd(code: string): void {
+  #noteExit(code: string): void {
     const name = marksOfCodes[code];
     if (name !== undefined) this.mark(name);
   }
@@ -187,22 +185,22 @@ export class Coverage implements Partial<Observer> {
     now: ChannelView,
     before: ChannelView | null,
   ): void {
-    const watched = this.#at(node, channel);
-    watched.isGone = false;
-    watched.role = now.role;
-    watched.term = now.term;
+    const state = this.#at(node, channel);
+    state.isDown = false;
+    state.role = now.role;
+    state.term = now.term;
     if (now.role !== 'leader' || before?.role === 'leader') return;
     this.mark('leader elected');
-    for (const [, channels] of this.#watched) {
+    for (const [, channels] of this.#states) {
       const other = channels.get(channel);
-      if (other?.role !== 'leader' || other.isGone || other.term === now.term) continue;
+      if (other?.role !== 'leader' || other.isDown || other.term === now.term) continue;
       this.mark('two leaders alive in different terms');
     }
   }
 
   logged(_node: NodeName, _channel: string, _term: number, text: string): void {
-    if (ofBlocks.test(text)) return;
-    for (const [words, name] of marksOfWords) if (words.test(text)) this.mark(name);
+    if (blockLogLine.test(text)) return;
+    for (const [pattern, name] of marksOfLogLines) if (pattern.test(text)) this.mark(name);
   }
 
   answered({ id }: Submission, answer: Answer): void {
@@ -222,7 +220,7 @@ export class Coverage implements Partial<Observer> {
   }
 }
 
-/** Refusals that only a leader can make, and only a majority can prove. */
+/** Rejections that only a leader can issue, after a majority has confirmed its leadership. */
 const needProof = new Set(['DEADLINE_PASSED', 'TRANSACTION_TOO_LARGE', 'FROZEN', 'OVERLOADED']);
 
 const isUuid = (id: string): boolean => /^[0-9a-f]{8}-[0-9a-f]{4}-7/.test(id);
@@ -234,12 +232,12 @@ const marksOfCodes: Readonly<Record<string, MarkName>> = {
   DATA_OLDER_THAN_ACKNOWLEDGED: 'rolled back voter refused',
 };
 
-/** Most of what is logged; none of it is a mark. */
-const ofBlocks = /^(?:Writing|Created) block /;
+/** A shortcut for the most common log lines, none of which is a mark. */
+const blockLogLine = /^(?:Writing|Created) block /;
 
-const marksOfWords: readonly (readonly [RegExp, MarkName])[] = [
+const marksOfLogLines: readonly (readonly [RegExp, MarkName])[] = [
   [/^This data directory is node/, 'data directory became another node'],
-  [/^The process of leader \d+ has exited/, 'end of a leader noticed'],
+  [/^The process of leader \d+ has exited/, 'leader exit noticed'],
   [/^Raft leader changed: \d+ -> [1-9]/, 'leader changed'],
   [/ignored MsgPreVote .*lease is not expired/, 'pre-vote refused by a lease'],
   [/received MsgPreVoteResp rejection/, 'pre-vote refused by a member'],

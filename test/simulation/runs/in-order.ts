@@ -1,8 +1,7 @@
 /**
- * Results that come in any order, handed on by number and without a gap.
+ * Accepts results in any order, and passes them on in numerical order without gaps.
  *
- * What has been handed on at any moment is all there is up to some number: a killed process can resume from there, and misses
- * and repeats nothing.
+ * A killed process can therefore resume after the last number, without skipping or repeating any.
  */
 export class InOrder<T> {
   #next: number;

@@ -1,6 +1,4 @@
-/**
- * What must hold once everything is whole again: progress within bounds, and peace (invariant I-20).
- */
+/** Checks that the cluster makes progress and stabilizes after all faults are healed (I-20). */
 import type { Clients } from '../clients/clients.ts';
 import type { Profile } from '../faults/profile.ts';
 import type { Verdict } from '../oracle/observer.ts';
@@ -11,7 +9,7 @@ import { EPOCH_MS } from '../world/node-clock.ts';
 const ELECTIONS = 10;
 const TERMS_MAX = 5;
 const SETTLE_MS = 30_000;
-/** A moved commit index is on disk, and visible, within a tick or two. */
+/** A new commit index becomes durable and visible within a tick or two. */
 const VISIBLE_MS = 500;
 
 export function checkLiveness(
@@ -50,14 +48,14 @@ function termsOf(cluster: Cluster, core: readonly SimulatedNode[]): number[] {
   );
 }
 
-/** All members in the core hold the same committed log, under one leader. */
+/** Returns whether all core members have the same committed log and the same leader. */
 function isAgreed(cluster: Cluster, core: readonly SimulatedNode[]): boolean {
   return cluster.channels.every((channel) => {
     const leading = cluster.leader(channel);
     if (leading === null) return false;
     const views = membersOf(leading.channel, core).map((node) => node.view(channel));
     const first = leading.node.view(channel)!;
-    // A write that began on a slow disk may take long after all is whole.
+    // A write that started on a slow disk may finish long after the faults are healed.
     return views.every(
       (view) =>
         view?.applied === first.commit &&
@@ -67,7 +65,7 @@ function isAgreed(cluster: Cluster, core: readonly SimulatedNode[]): boolean {
   });
 }
 
-/** Those of the core that the configuration in force names; who was removed may never learn of it. */
+/** Returns the core nodes that are still members. A removed node may never learn of its removal. */
 function membersOf({ config }: Channel, core: readonly SimulatedNode[]): SimulatedNode[] {
   return core.filter(({ name }) => config.members.some((member) => member.name === name));
 }
@@ -84,7 +82,7 @@ function checkTerms(
       verdict.fail('liveness', `the term is ${term}, which no number of elections explains`);
     }
     if (term - before[at]! <= TERMS_MAX) continue;
-    verdict.fail('liveness', `the term grew from ${before[at]} to ${term} in a whole cluster`);
+    verdict.fail('liveness', `the term grew from ${before[at]} to ${term} in a healthy cluster`);
   }
 }
 

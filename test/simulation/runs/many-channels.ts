@@ -1,9 +1,9 @@
 /**
- * One long run of very many channels on three orderers, under mild faults, judged at its end.
+ * One long run with many channels on three orderers, under mild faults.
  *
- * What other runs look at after each event would be looked at a thousandfold here, so nobody looks: whether promises were
- * kept is read from the chains, from what clients were told and from the orderers' logs, once everything is whole again.
- * What such a run is for is what few channels do not show: all of them elect at once, and each costs while it is idle.
+ * Checking every event would be too slow with a thousand channels, so the guarantees are checked
+ * only at the end, using the chains, the replies and the orderers' logs. This run exposes effects
+ * that need many channels: simultaneous elections, and the cost of idle channels.
  */
 import { configOf, orThrow, type RaftConfig } from '@cairn/ledger';
 import { Clients, standardWorkload } from '../clients/clients.ts';
@@ -17,40 +17,40 @@ import { Cluster } from '../world/cluster.ts';
 import { createRng } from '../world/random.ts';
 
 export interface ManyChannelsResult {
-  /** In words; none: everything was kept. */
+  /** The failure messages. Empty if the run passed. */
   readonly failures: readonly string[];
   readonly simulatedMs: number;
   readonly events: number;
   readonly committed: number;
   readonly blocks: number;
-  /** Leaders elected, over all channels. */
+  /** The total number of leaders elected in all channels. */
   readonly elected: number;
   readonly faults: number;
-  /** Over the newest hash of every channel and the count of events: equal for equal seeds. */
+  /** A digest of each channel's latest hash and the event count. It depends only on the seed. */
   readonly digest: string;
 }
 
 export interface ManyChannelsOptions {
   readonly channels: number;
-  /** In which things go wrong; what comes after takes some seconds more. */
+  /** The duration of the fault phase. Recovery takes a few more seconds. */
   readonly simulatedMs: number;
   readonly seed?: number;
 }
 
-/** In a second, over all channels. */
+/** Submissions per second, across all channels. */
 const SUBMISSIONS_RATE = 20;
 const START_WITHIN_MS = 200;
-/** Nobody can ask a thousand channels after each event whether the end has come. */
-const LOOK_EVERY_MS = 100;
+/** Testing a condition on a thousand channels after every event would be too slow. */
+const POLL_MS = 100;
 const ELECTION_TIMEOUTS = 10;
 const SETTLE_MS = 30_000;
-/** A moved commit index is on disk, and visible, within a tick or two. */
+/** A new commit index becomes durable and visible within a tick or two. */
 const VISIBLE_MS = 500;
-/** Votes may be split, but not again and again. */
+/** Allows for occasional split votes. */
 const TERMS_FOR_EACH_FAULT = 5;
-/** In the mean of all channels, at least: not every fault hits a channel's leader. */
+/** The minimum average per channel. It is low because many faults miss a channel's leader. */
 const ELECTIONS_FOR_EACH_FAULT = 0.1;
-const FAILURES_TOLD = 20;
+const FAILURES_MAX = 20;
 
 export function runManyChannels(options: ManyChannelsOptions): ManyChannelsResult {
   return new ManyChannelsRun(options).result();
@@ -64,7 +64,7 @@ class ManyChannelsRun {
   readonly #plan: readonly PlannedAction[];
   readonly #seed: number;
   readonly #failures: string[] = [];
-  /** Who has led a term of a channel. */
+  /** The leader of each channel and term. */
   readonly #leaders = new Map<string, string>();
   #blocks = 0;
 
@@ -79,19 +79,19 @@ class ManyChannelsRun {
       observer,
     );
     this.#nemesis = new Nemesis(this.#cluster, new FaultBudget(orderers.length, false), observer);
-    Object.assign(observer, observerOf([this.#nemesis, this.#ears()]));
+    Object.assign(observer, observerOf([this.#nemesis, this.#logObserver()]));
     this.#plan = mildFaults(createRng(seed, 'plan'), simulatedMs);
     const workload = { ...standardWorkload, rate: SUBMISSIONS_RATE / channels, clients: 1 };
     const bus = this.#cluster.connectClient('clients');
     const watch = { observer, verdict: { fail: (...words: string[]) => this.#fail(words) }, bus };
     this.#clients = names.map((channel) => {
-      const chance = createRng(seed, `workload ${channel}`);
-      return new Clients(this.#cluster, channel, chance, workload, watch);
+      const rng = createRng(seed, `workload ${channel}`);
+      return new Clients(this.#cluster, channel, rng, workload, watch);
     });
   }
 
-  /** What is told without looking: logs, and the ends of processes. */
-  #ears(): Partial<Observer> {
+  /** Observes only the inexpensive events: log lines and process exits. */
+  #logObserver(): Partial<Observer> {
     return {
       logged: (node, channel, term, text) => {
         if (text.includes(' became leader at term ')) this.#elected(node, channel, term);
@@ -111,7 +111,7 @@ class ManyChannelsRun {
   }
 
   #fail(words: readonly string[]): void {
-    if (this.#failures.length < FAILURES_TOLD) this.#failures.push(words.join(': '));
+    if (this.#failures.length < FAILURES_MAX) this.#failures.push(words.join(': '));
   }
 
   result(): ManyChannelsResult {
@@ -119,10 +119,10 @@ class ManyChannelsRun {
     this.#liveness();
     let digest = this.#cluster.world.events;
     for (const at of this.#clients.keys()) {
-      const chain = this.#judge(at);
+      const chain = this.#checkChains(at);
       digest = (Math.imul(digest, 31) + (chain?.blocks.at(-1)?.hash[0] ?? 0)) | 0;
     }
-    this.#guard();
+    this.#checkVacuity();
     const { world } = this.#cluster;
     return {
       failures: this.#failures,
@@ -138,14 +138,14 @@ class ManyChannelsRun {
 
   #safety(): void {
     const { nodes, world } = this.#cluster;
-    const chance = createRng(this.#seed, 'clocks');
-    for (const node of nodes) world.in(chance.below(START_WITHIN_MS), () => node.start());
+    const rng = createRng(this.#seed, 'clocks');
+    for (const node of nodes) world.in(rng.below(START_WITHIN_MS), () => node.start());
     this.#nemesis.follow(this.#plan);
     for (const each of this.#clients) each.runUntil(this.#simulatedMs);
     world.runFor(this.#simulatedMs);
   }
 
-  /** Every channel serves again within the time of ten elections, answers everybody, and comes to peace. */
+  /** Checks that every channel commits within ten election timeouts, and then stabilizes. */
   #liveness(): void {
     this.#nemesis.heal();
     const probes = this.#clients.map((each) => each.probe());
@@ -157,9 +157,9 @@ class ManyChannelsRun {
       this.#fail(['liveness', `no fresh submission was committed in time ${where}`]);
     }
     const isQuiet = () => this.#clients.every(({ hasOpen }) => !hasOpen);
-    const isPeaceful = () => this.#cluster.channels.every((name) => this.#isAgreed(name));
-    if (!this.#runUntil(() => isQuiet() && isPeaceful(), SETTLE_MS)) {
-      this.#fail(['liveness', 'some channels are still not at peace']);
+    const isStable = () => this.#cluster.channels.every((name) => this.#isAgreed(name));
+    if (!this.#runUntil(() => isQuiet() && isStable(), SETTLE_MS)) {
+      this.#fail(['liveness', 'some channels have not stabilized']);
     }
     this.#cluster.world.runFor(VISIBLE_MS);
   }
@@ -169,12 +169,12 @@ class ManyChannelsRun {
     const endMs = world.nowMs + limitMs;
     while (!condition()) {
       if (world.nowMs >= endMs) return false;
-      world.runFor(LOOK_EVERY_MS);
+      world.runFor(POLL_MS);
     }
     return true;
   }
 
-  /** One of them leads, and all know whom, and how far the log is committed. */
+  /** Returns whether there is one leader, and all nodes agree on it and on the commit index. */
   #isAgreed(name: string): boolean {
     const standings = this.#cluster.nodes.map((node) => node.channel(name)?.standing);
     const first = standings[0];
@@ -192,7 +192,7 @@ class ManyChannelsRun {
     );
   }
 
-  #judge(at: number): FinalChain | null {
+  #checkChains(at: number): FinalChain | null {
     const { nodes, channels } = this.#cluster;
     const name = channels[at]!;
     const verdict = { fail: (...words: string[]) => this.#fail(words) };
@@ -200,12 +200,12 @@ class ManyChannelsRun {
     this.#checkStates(name, chain?.blocks.length ?? 0);
     if (chain === null) return null;
     this.#blocks += chain.blocks.length;
-    checkRequests(this.#clients[at]!.wishes, chain, verdict);
+    checkRequests(this.#clients[at]!.requests, chain, verdict);
     return chain;
   }
 
   #checkStates(name: string, height: number): void {
-    if (!this.#isAgreed(name)) this.#fail(['liveness', `${name} has not come to peace`]);
+    if (!this.#isAgreed(name)) this.#fail(['liveness', `${name} has not stabilized`]);
     const termMax = 2 + TERMS_FOR_EACH_FAULT * (this.#plan.length + 2);
     for (const node of this.#cluster.nodes) {
       const channel = node.channel(name);
@@ -226,8 +226,8 @@ class ManyChannelsRun {
     }
   }
 
-  /** A run in which too little happened would prove nothing. */
-  #guard(): void {
+  /** Fails a run in which too little happened to prove anything. */
+  #checkVacuity(): void {
     const submitted = (this.#simulatedMs / 1_000) * SUBMISSIONS_RATE;
     if (this.#committed < submitted / 2) {
       this.#fail(['vacuity', `only ${this.#committed} submissions were committed`]);
@@ -244,8 +244,8 @@ class ManyChannelsRun {
 
   get #committed(): number {
     let committed = 0;
-    for (const { wishes } of this.#clients) {
-      for (const { outcome } of wishes) if (outcome === 'committed') committed += 1;
+    for (const { requests } of this.#clients) {
+      for (const { outcome } of requests) if (outcome === 'committed') committed += 1;
     }
     return committed;
   }

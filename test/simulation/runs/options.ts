@@ -1,10 +1,10 @@
 /**
- * What `npm run sim` is asked for.
+ * Parses the options of `npm run sim`.
  *
- *   npm run sim -- --seeds 20000 --out night.json    resume where the last such command ended
+ *   npm run sim -- --seeds 20000 --out night.json    resume an interrupted campaign
  *   npm run sim -- --seeds 1000 --from 1 --profile swarm --seconds 60 --json
- *   npm run sim -- --seed 17            one seed, as a readable trace
- *   npm run sim -- --plan FILE          a plan kept as data, as a readable trace
+ *   npm run sim -- --seed 17            print the trace of one seed
+ *   npm run sim -- --plan FILE          print the trace of a saved plan
  */
 import { parseArgs } from 'node:util';
 import { profileNames } from '../faults/profile.ts';
@@ -14,28 +14,28 @@ export class UsageError extends Error {}
 export interface SimulationOptions {
   readonly seeds: number;
   readonly from: number;
-  /** One seed to be told in words; null: many, told in numbers. */
+  /** The seed whose trace to print, or null to run a campaign. */
   readonly seed: number | null;
   readonly planFile: string | null;
-  /** A seed whose failure is to be made small. */
+  /** The failing seed to minimize. */
   readonly minimise: number | null;
-  /** CPU time that may take. */
+  /** The CPU time allowed for minimizing. */
   readonly budgetMs: number;
-  /** The known bug that is in the code now, see mutants/register.ts: told in what is kept. */
+  /** The mutant to load (see mutants/register.ts). A saved plan records its name. */
   readonly mutant: string | null;
-  /** Where totals, or a plan made small, are put down. */
+  /** The file for the totals or the minimized plan. */
   readonly out: string | null;
-  /** Where the number of each run is put down, which stays the same while the orderers behave the same. */
+  /** The file for each run's hash, which changes only if the orderers' behavior changes. */
   readonly hashes: string | null;
   readonly profile: string;
   readonly safetyMs: number;
   readonly workers: number | null;
-  /** How fast it is, instead of what it finds. */
+  /** Measures the simulator's speed. */
   readonly bench: boolean;
-  /** One long run of so many channels instead of many seeds. */
+  /** Does one long run with this many channels, instead of many seeds. */
   readonly channels: number | null;
   readonly json: boolean;
-  /** Messages and disk writes too, not only what decides. */
+  /** Includes every message and disk write in the trace. */
   readonly verbose: boolean;
 }
 
@@ -61,26 +61,26 @@ const flags = {
 
 export const usage = [
   'npm run sim -- [flags]',
-  '  --seeds N      how many seeds [100]',
-  '  --from S       the first seed [1]',
+  '  --seeds N      run this many seeds [100]',
+  '  --from S       start with this seed [1]',
   `  --profile P    ${profileNames.join(', ')} [swarm]`,
-  '  --seconds T    simulated seconds in which everything fails [60]',
-  '  --workers N    processes [one a core]',
-  '  --bench        how many cluster-seconds a second of CPU simulates, all judges: standard, then singles',
-  '  --channels N   N channels on three orderers for --seconds T, judged at the end',
-  '  --out FILE     totals as JSON; if they are there, the seeds that are missing are run',
-  '  --hashes FILE  a number for each seed, which a change that keeps the behaviour keeps, too',
-  '  --json         one JSON object a line: each failure, then the summary',
+  '  --seconds T    inject faults for this many simulated seconds [60]',
+  '  --workers N    use this many processes [one per core]',
+  '  --bench        measure simulated seconds per CPU second',
+  '  --channels N   run N channels on three orderers, and check them at the end',
+  '  --out FILE     save the totals as JSON, and resume from them if the file exists',
+  '  --hashes FILE  write a hash of each run, which a refactoring must not change',
+  '  --json         print each failure and the summary as a line of JSON',
   '  --seed S       replay one seed as a readable trace',
   '  --plan FILE    replay a plan file as a readable trace',
-  '  --minimise S   make the plan of a failing seed small, and keep it in test/simulation/plans',
-  '  --budget T     seconds of CPU for that [60]',
-  '  --mutant NAME  with a known bug put back into the code (with --minimise, --seed or --plan)',
-  '  --verbose      in a trace: every message and every write too',
-  '  --mutants      hunt known bugs put back into the code, see mutants/run-mutants.ts',
+  '  --minimise S   minimize the plan of a failing seed, and save it in test/simulation/plans',
+  '  --budget T     spend at most this many CPU seconds minimizing [60]',
+  '  --mutant NAME  load a mutant (with --minimise, --seed or --plan)',
+  '  --verbose      include every message and write in the trace',
+  '  --mutants      check that every mutant is detected (see mutants/run-mutants.ts)',
 ].join('\n');
 
-/** Null if help was asked for. Throws a `UsageError` whose message says what is wrong. */
+/** Returns null for `--help`. Throws a `UsageError` for invalid options. */
 export function readOptions(words: readonly string[]): SimulationOptions | null {
   const given = parse(words);
   if (given.help) return null;

@@ -1,6 +1,4 @@
-/**
- * Plans that are kept, in `test/simulation/plans`: each the smallest run that once showed a failure.
- */
+/** Reads and writes `test/simulation/plans`, which holds minimized plans that once failed. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../docs/checkout.ts';
@@ -10,7 +8,7 @@ export const plansDirectory = join(checkout, 'test/simulation/plans');
 
 export interface SavedPlan {
   readonly name: string;
-  /** What it showed, and in what code: a known bug put back, by its name; null: the code as it was then. */
+  /** The failure that the plan caused. `mutant` is null if the bug was in the real code. */
   readonly showed: {
     readonly invariant: string;
     readonly sentence: string;
@@ -19,7 +17,7 @@ export interface SavedPlan {
   readonly plan: Plan;
 }
 
-/** Of a kept plan, or of a bare one. */
+/** Accepts either a saved plan with its metadata, or a plain plan. */
 export function readPlan(file: string): Plan {
   const content = JSON.parse(readFileSync(file, 'utf8')) as SavedPlan | Plan;
   return 'plan' in content ? content.plan : content;
@@ -33,10 +31,10 @@ export function readSavedPlans(): SavedPlan[] {
   });
 }
 
-/** One message a line. */
-const fate = /\[\s+(\d+),\s+"(\w+)",\s+(\d+)\s+\]/g;
+/** Matches a message fault, so that each one can be written on a single line. */
+const messageFault = /\[\s+(\d+),\s+"(\w+)",\s+(\d+)\s+\]/g;
 
 export function writePlan(file: string, kept: SavedPlan): void {
   const text = JSON.stringify(kept, null, 2);
-  writeFileSync(file, `${text.replaceAll(fate, '[$1, "$2", $3]')}\n`);
+  writeFileSync(file, `${text.replaceAll(messageFault, '[$1, "$2", $3]')}\n`);
 }

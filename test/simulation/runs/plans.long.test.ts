@@ -1,6 +1,4 @@
-/**
- * Plans that once showed a failure, the smallest that did: played again, they keep every promise.
- */
+/** Replays the minimized plans of earlier failures, which must now pass. */
 import { expect, test } from 'vitest';
 import { mutants } from '../mutants/all.ts';
 import { readSavedPlans } from './plan-file.ts';
@@ -8,7 +6,7 @@ import { run } from './run.ts';
 
 const kept = readSavedPlans();
 
-test('plans are kept, each with a name of its own and what it showed', () => {
+test('each saved plan records the invariant that it violated, and any mutant that it names exists', () => {
   expect(kept.length).toBeGreaterThan(0);
   for (const { name, showed } of kept) {
     expect(showed.invariant, name).not.toBe('');
@@ -16,6 +14,6 @@ test('plans are kept, each with a name of its own and what it showed', () => {
   }
 });
 
-test.each(kept)('$name, which once broke $showed.invariant, keeps every promise', ({ plan }) => {
+test.each(kept)('$name, which once violated $showed.invariant, passes', ({ plan }) => {
   expect(run({ ...plan, plan }).failure).toBeNull();
 });

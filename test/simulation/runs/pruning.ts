@@ -1,6 +1,6 @@
 /**
- * Old blocks that leave the disks (I-28): an orderer deletes only what every archive has served to it, whole. Once
- * everything is whole again, each member serves old blocks as they were.
+ * Checks pruning (I-28). An orderer deletes only blocks that it has read back intact from every
+ * archive. After all faults are healed, every member serves the pruned blocks unchanged.
  */
 import { equalBytes, TILE_WIDTH } from '@cairn/ledger';
 import type { MemoryBus } from '@cairn/testing/memory';
@@ -11,62 +11,62 @@ import { type Cluster, subjects } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';
 import type { Rng } from '../world/random.ts';
 
-const LOOK_MS = 50;
-/** Old blocks that each member is asked for at the end. */
-const ASKED_AT_END = 5;
+const POLL_MS = 50;
+/** How many pruned blocks to fetch from each member at the end of the run. */
+const FETCHES_AT_END = 5;
 const ANSWER_MS = 5_000;
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 
 export class PruningChecker {
   readonly #cluster: Cluster;
   readonly #archives: Archives;
   readonly #channel: string;
   readonly #verdict: Verdict;
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #bus: MemoryBus;
   readonly #kept = new Map<string, number>();
-  readonly #left: () => void;
+  readonly #onPruned: () => void;
 
   constructor(
     cluster: Cluster,
     archives: Archives,
     channel: string,
-    watch: { readonly verdict: Verdict; readonly chance: Rng; readonly left: () => void },
+    watch: { readonly verdict: Verdict; readonly rng: Rng; readonly left: () => void },
   ) {
     this.#cluster = cluster;
     this.#archives = archives;
     this.#channel = channel;
     this.#verdict = watch.verdict;
-    this.#chance = watch.chance;
-    this.#left = watch.left;
+    this.#rng = watch.rng;
+    this.#onPruned = watch.left;
     this.#bus = cluster.connectClient(`${channel}-historian`);
   }
 
   watch(): void {
-    for (const node of this.#cluster.nodes) this.#look(node);
-    this.#cluster.world.in(LOOK_MS, () => this.watch());
+    for (const node of this.#cluster.nodes) this.#poll(node);
+    this.#cluster.world.in(POLL_MS, () => this.watch());
   }
 
-  #look(node: SimulatedNode): void {
+  #poll(node: SimulatedNode): void {
     const channel = node.channel(this.#channel);
     if (channel === undefined) return;
     const before = this.#kept.get(node.name) ?? 0;
-    const now = node.keptOf(this.#channel);
+    const now = node.firstKeptBlock(this.#channel);
     this.#kept.set(node.name, now);
     for (let number = before; number < now; number += TILE_WIDTH) {
-      this.#left();
+      this.#onPruned();
       if (this.#archives.hasServed(node.name, channel.channelId, number / TILE_WIDTH)) continue;
       const text = `${node.name} has deleted the blocks from ${number} on`;
       this.#verdict.fail('I-28', `${text}, and some archive has never served them to it`);
     }
   }
 
-  /** Every member can show what has left its disk. */
+  /** Checks that every member can serve the blocks that it has pruned. */
   check({ blocks }: FinalChain, core: readonly SimulatedNode[]): void {
     const { world } = this.#cluster;
     const asked = core.flatMap((node) => {
-      const kept = node.keptOf(this.#channel);
-      const numbers = Array.from({ length: ASKED_AT_END }, () => this.#chance.below(kept + 1));
+      const kept = node.firstKeptBlock(this.#channel);
+      const numbers = Array.from({ length: FETCHES_AT_END }, () => this.#rng.below(kept + 1));
       return kept === 0 ? [] : numbers.map((number) => this.#ask(node.name, number));
     });
     const isOver = () => asked.every(({ bytes }) => bytes !== null);
@@ -83,14 +83,16 @@ export class PruningChecker {
     this.#verdict.fail('I-28', `${node} does not show the old block ${number}: ${said}`);
   }
 
-  #ask(node: string, number: number): Asked {
-    const asked: Asked = { node, number, bytes: null, said: 'no answer' };
+  #ask(node: string, number: number): Fetch {
+    const asked: Fetch = { node, number, bytes: null, said: 'no answer' };
     this.#request(asked);
     return asked;
   }
 
-  /** An archive that did not answer a moment ago rests, so a refusal may pass. */
-  #request(asked: Asked): void {
+  /**
+   * Retries after an error, because an orderer briefly avoids an archive that failed to respond.
+   */
+  #request(asked: Fetch): void {
     const { node, number } = asked;
     const headers = { Accept: 'application/octet-stream' };
     const options = { timeoutMs: ANSWER_MS, headers };
@@ -101,13 +103,13 @@ export class PruningChecker {
       if (message.header('Content-Type') === headers.Accept) asked.bytes = message.payload;
       else {
         asked.said = Buffer.from(message.payload).toString();
-        this.#cluster.world.in(AGAIN_MS, () => this.#request(asked));
+        this.#cluster.world.in(RETRY_MS, () => this.#request(asked));
       }
     });
   }
 }
 
-interface Asked {
+interface Fetch {
   readonly node: string;
   readonly number: number;
   bytes: Uint8Array | null;

@@ -1,9 +1,7 @@
-/**
- * `npm run sim -- --channels N --seconds T`: one long run of very many channels, what it found, and what it cost.
- */
+/** `npm run sim -- --channels N --seconds T`: prints the result and cost of a many-channel run. */
 import { runManyChannels } from './many-channels.ts';
 
-/** Exit code 0 if nothing failed, else 1. */
+/** Returns the exit code: 0 if the run passed, and 1 otherwise. */
 export function reportManyChannels(
   channels: number,
   simulatedMs: number,

@@ -3,16 +3,19 @@ import { standardWorkload } from '../clients/clients.ts';
 import type { Profile } from '../faults/profile.ts';
 import { run } from './run.ts';
 
-test.each(['standard', 'swarm'] as const)('a seed of profile %s keeps every promise', (profile) => {
-  expect(run({ seed: 1, profile, safetyMs: 10_000 }).failure).toBeNull();
-});
+test.each(['standard', 'swarm'] as const)(
+  'a seed of profile %s keeps every guarantee',
+  (profile) => {
+    expect(run({ seed: 1, profile, safetyMs: 10_000 }).failure).toBeNull();
+  },
+);
 
-test('two releases order together, whichever one an orderer starts with', () => {
+test('two releases work in one cluster, whichever release an orderer starts with', () => {
   const profileChange = { hasNeighbours: true };
   expect(run({ seed: 3, safetyMs: 15_000, profileChange }).failure).toBeNull();
 });
 
-test('a seed is the same run each time', () => {
+test('the same seed always produces the same run', () => {
   const hashOf = () => run({ seed: 7, safetyMs: 5_000 }).hash;
   expect(hashOf()).toBe(hashOf());
 });
@@ -36,7 +39,7 @@ test('a run in which no client was served is a failure', () => {
   expect(failure?.invariant).toBe('vacuity');
 });
 
-test('a run in which one leader leads from the beginning to the end is a failure', () => {
+test('a run in which the leader never changes is a failure', () => {
   const safetyMs = 20_000;
   const harmless = { kind: 'wallClock', node: 'orderer1', aheadMs: 60_000 } as const;
   const actions = [[5_000, harmless]] as const;

@@ -1,9 +1,10 @@
 /**
- * One run: a cluster under its clients, first while everything fails, then whole again; and a verdict.
+ * One simulation run, in two phases.
  *
- * Safety phase: the plan is carried out while clients submit and readers read. Liveness phase: whatever has not lost its
- * word is whole and connected, and must commit a fresh submission within ten election time-outs, answer everybody and come
- * to one height. A run in which too little happened is a failure too: it would have proved nothing.
+ * In the safety phase, the fault plan runs while clients submit and read. In the liveness phase,
+ * all faults are healed. The nodes that have kept their data must then commit a new submission
+ * within ten election timeouts, reply to every client, and reach the same height. A run in which
+ * too little happened also fails, because it proves nothing.
  */
 import { type Orderer, thisRelease } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
@@ -32,7 +33,7 @@ import { checkLiveness } from './liveness.ts';
 import { PruningChecker } from './pruning.ts';
 
 export interface Failure {
-  /** 'I-4', 'promise 2', 'liveness', 'vacuity', 'crash' of the simulator itself. */
+  /** For example 'I-4', 'promise 2', 'liveness', 'vacuity', or 'crash' for an uncaught error. */
   readonly invariant: string;
   readonly sentence: string;
   readonly atMs: number;
@@ -47,13 +48,13 @@ export interface RunResult {
   readonly simulatedMs: number;
   readonly events: number;
   readonly blocks: number;
-  /** Transactions, each counted once however often it was tried. */
+  /** The number of transactions, not counting retries. */
   readonly submitted: number;
   readonly committed: number;
   readonly leaderChanges: number;
   readonly marks: Readonly<Partial<Record<MarkName, number>>>;
-  readonly fates: readonly MessageFault[];
-  /** The last events in words, oldest first; none for a run without a failure. */
+  readonly messageFaults: readonly MessageFault[];
+  /** The last events before a failure, oldest first. Empty if the run passed. */
   readonly last: readonly TracedEvent[];
 }
 
@@ -61,23 +62,25 @@ export interface RunOptions {
   readonly seed: number;
   readonly profile?: string;
   readonly safetyMs: number;
-  /** Instead of what the seed would draw. */
+  /** Overrides the plan that the seed would generate. */
   readonly plan?: Plan;
   readonly profileChange?: Partial<Profile>;
-  /** Tell in the result what chance did to messages. */
-  readonly writesFates?: boolean;
-  /** Default: all of them. */
+  /** Includes the random message faults in the result. */
+  readonly recordsMessageFaults?: boolean;
+  /** Ignores violations of all other invariants, which could end the run before this one fails. */
+  readonly onlyInvariant?: string | undefined;
+  /** Defaults to all checkers. */
   readonly oracles?: MakeOracles;
   readonly listener?: (event: TracedEvent) => void;
   /** See `ClusterOptions`. */
-  readonly todaysCode?: typeof Orderer | undefined;
+  readonly currentCode?: typeof Orderer | undefined;
 }
 
-/** Or a tenth of what was submitted, in a short run. */
+/** A short run needs to commit only a tenth of its submissions. */
 const COMMITTED_MIN = 50;
-/** In every run: what an attacker sends without a signing key must not matter. */
+/** Every run includes frames from an attacker without a signing key, which must have no effect. */
 const HOSTILE_RATE = 0.02;
-/** In a shorter run there may be no time for a second leader. */
+/** A shorter run may end before a second leader is elected. */
 const TWO_LEADERS_MS = 20_000;
 
 export function run(options: RunOptions): RunResult {
@@ -88,55 +91,65 @@ export function run(options: RunOptions): RunResult {
   return new Run(profile, plan, options).result();
 }
 
+/** Runs a seed twice, and fails if the two runs differ (I-22). */
+export function runTwice(options: RunOptions): RunResult {
+  const [first, second] = [run(options), run(options)];
+  if (first.hash === second.hash || first.failure !== null) return first;
+  const sentence = `two runs of this seed differ: ${first.hash} and ${second.hash}`;
+  return { ...first, failure: { invariant: 'I-22', sentence, atMs: first.simulatedMs } };
+}
+
 class Run {
   readonly #profile: Profile;
   readonly #plan: Plan;
   readonly #cluster: Cluster;
-  readonly #atlas: FaultBudget;
+  readonly #budget: FaultBudget;
   readonly #nemesis: Nemesis;
-  readonly #marks = new Coverage();
+  readonly #coverage = new Coverage();
   readonly #trace: Trace;
   readonly #clients: readonly Clients[];
   readonly #readers: readonly Readers[];
-  readonly #askers: readonly QueryClients[];
+  readonly #queryClients: readonly QueryClients[];
   readonly #followers: readonly Follower[];
   readonly #certificates: readonly Certificates[];
-  readonly #cuts: readonly PruningChecker[];
+  readonly #pruning: readonly PruningChecker[];
   readonly #verdict: Verdict;
+  readonly #onlyInvariant: string | undefined;
   #failure: Failure | null = null;
   #blocks = 0;
 
   constructor(profile: Profile, plan: Plan, options: RunOptions) {
     this.#profile = profile;
     this.#plan = plan;
-    // The cluster tells one observer, whose parts can be made only once the cluster stands.
+    this.#onlyInvariant = options.onlyInvariant;
+    // The cluster needs an observer, but the observers need the cluster, so they are added later.
     const observer = observerOf([]);
-    this.#cluster = clusterOf(profile, plan.seed, observer, options.todaysCode);
-    if (options.writesFates === true) this.#cluster.network.fates.written = [];
+    this.#cluster = clusterOf(profile, plan.seed, observer, options.currentCode);
+    if (options.recordsMessageFaults === true) this.#cluster.network.messageFaults.written = [];
     this.#verdict = { fail: (invariant, sentence) => this.#fail(invariant, sentence) };
     const doMembersChange = plan.actions.some(([, { kind }]) => kind === 'member');
-    this.#atlas = new FaultBudget(profile.orderers, doMembersChange);
+    this.#budget = new FaultBudget(profile.orderers, doMembersChange);
     const flood = (count: number) => this.#clients[0]!.flood(count);
-    this.#nemesis = new Nemesis(this.#cluster, this.#atlas, observer, flood);
+    this.#nemesis = new Nemesis(this.#cluster, this.#budget, observer, flood);
     this.#trace = new Trace(this.#cluster.world, options.listener ?? null);
-    const own = [this.#trace, this.#marks, this.#expectations(), this.#nemesis];
+    const own = [this.#trace, this.#coverage, this.#exitChecker(), this.#nemesis];
     const oracles = (options.oracles ?? allOracles)(this.#cluster, this.#verdict);
     Object.assign(observer, observerOf([...own, ...oracles]));
     const watch = { observer, verdict: this.#verdict };
     const { seed } = plan;
     this.#clients = this.#cluster.channels.map((channel) => {
-      const chance = createRng(seed, `workload ${channel}`);
+      const rng = createRng(seed, `workload ${channel}`);
       const repeats = createRng(seed, `repeats ${channel}`);
-      return new Clients(this.#cluster, channel, chance, profile.workload, { ...watch, repeats });
+      return new Clients(this.#cluster, channel, rng, profile.workload, { ...watch, repeats });
     });
     this.#readers = this.#cluster.channels.map((channel) => {
-      const isForgetful = (node: string) => this.#nemesis.forgetful.has(node);
-      const chance = createRng(seed, `readers ${channel}`);
-      return new Readers(this.#cluster, channel, chance, { ...watch, isForgetful });
+      const hasLostData = (node: string) => this.#nemesis.nodesWithLostData.has(node);
+      const rng = createRng(seed, `readers ${channel}`);
+      return new Readers(this.#cluster, channel, rng, { ...watch, hasLostData });
     });
-    this.#askers = this.#cluster.channels.map((channel, at) => {
-      const chance = createRng(seed, `askers ${channel}`);
-      const parts = { chance, clients: this.#clients[at]!, verdict: this.#verdict };
+    this.#queryClients = this.#cluster.channels.map((channel, at) => {
+      const rng = createRng(seed, `askers ${channel}`);
+      const parts = { rng, clients: this.#clients[at]!, verdict: this.#verdict };
       return new QueryClients(this.#cluster, channel, parts);
     });
     this.#certificates = this.#cluster.channels.map(
@@ -144,12 +157,12 @@ class Run {
     );
     const { archives } = this.#cluster;
     const archived = archives === null ? [] : this.#cluster.channels;
-    this.#cuts = archived.map((name) => {
-      const chance = createRng(seed, `historian ${name}`);
-      const left = () => this.#marks.mark('old blocks left a disk');
+    this.#pruning = archived.map((name) => {
+      const rng = createRng(seed, `historian ${name}`);
+      const left = () => this.#coverage.mark('blocks pruned');
       return new PruningChecker(this.#cluster, archives!, name, {
         verdict: this.#verdict,
-        chance,
+        rng,
         left,
       });
     });
@@ -157,12 +170,13 @@ class Run {
     this.#followers = followed.map((name) => new Follower(this.#cluster, name, this.#verdict));
   }
 
-  #expectations(): ExitChecker {
+  #exitChecker(): ExitChecker {
     const mayBeRemoved = (name: string) => this.#nemesis.mayBeRemovedFromAll(name);
-    return new ExitChecker(this.#atlas, this.#verdict, mayBeRemoved);
+    return new ExitChecker(this.#budget, this.#verdict, mayBeRemoved);
   }
 
   #fail(invariant: string, sentence: string): void {
+    if (this.#onlyInvariant !== undefined && invariant !== this.#onlyInvariant) return;
     this.#failure ??= { invariant, sentence, atMs: this.#cluster.world.nowMs };
     this.#cluster.world.stop();
   }
@@ -171,7 +185,7 @@ class Run {
     try {
       this.#safety();
       if (this.#failure === null) this.#liveness();
-      if (this.#failure === null) this.#judge();
+      if (this.#failure === null) this.#checkChains();
     } catch (error) {
       this.#fail('crash', error instanceof Error ? (error.stack ?? error.message) : String(error));
     }
@@ -181,25 +195,26 @@ class Run {
   #safety(): void {
     const { safetyMs, actions } = this.#plan;
     const { drift } = this.#profile;
-    const chance = createRng(this.#plan.seed, 'clocks');
+    const rng = createRng(this.#plan.seed, 'clocks');
     for (const node of this.#cluster.nodes) {
-      node.clock.rate = 1 + drift * (2 * chance.real() - 1);
-      this.#cluster.world.in(chance.below(200), () => node.start());
+      node.clock.rate = 1 + drift * (2 * rng.real() - 1);
+      this.#cluster.world.in(rng.below(200), () => node.start());
     }
     const { network } = this.#cluster;
     network.hasLateWords = this.#profile.hasLateWords;
     network.behaviour.hostileRate = HOSTILE_RATE;
-    if (this.#plan.fates !== undefined) network.fates.follow(this.#plan.fates);
-    this.#cluster.mail.payloadBytesMax = this.#profile.frameBytesMax;
+    if (this.#plan.messageFaults !== undefined)
+      network.messageFaults.follow(this.#plan.messageFaults);
+    this.#cluster.memberNetwork.payloadBytesMax = this.#profile.frameBytesMax;
     this.#nemesis.follow(actions);
     for (const each of this.#clients) each.runUntil(safetyMs);
     for (const each of this.#readers) each.runUntil(safetyMs + 5_000, this.#profile.readEveryMs);
-    for (const each of this.#askers) each.runUntil(safetyMs, this.#profile.readEveryMs);
+    for (const each of this.#queryClients) each.runUntil(safetyMs, this.#profile.readEveryMs);
     for (const each of this.#followers) each.runUntil(safetyMs + 5_000);
-    const isForgetful = (node: string) => this.#nemesis.forgetful.has(node);
+    const hasLostData = (node: string) => this.#nemesis.nodesWithLostData.has(node);
     const isConnected = this.#profile.name === 'steady';
-    for (const each of this.#certificates) each.runUntil(safetyMs, isForgetful, isConnected);
-    for (const each of this.#cuts) each.watch();
+    for (const each of this.#certificates) each.runUntil(safetyMs, hasLostData, isConnected);
+    for (const each of this.#pruning) each.watch();
     this.#cluster.world.runFor(safetyMs);
   }
 
@@ -208,26 +223,26 @@ class Run {
     const { core } = this.#nemesis;
     checkLiveness(this.#cluster, core, this.#clients, this.#profile, this.#verdict);
     for (const each of this.#certificates) {
-      if (this.#failure === null) each.reach(core);
+      if (this.#failure === null) each.awaitCertification(core);
     }
   }
 
-  #judge(): void {
+  #checkChains(): void {
     for (const [at, channel] of this.#cluster.channels.entries()) {
       const chain = finalChain(this.#cluster, this.#nemesis.core, channel, this.#verdict);
       if (chain === null) continue;
       this.#blocks += chain.blocks.length;
-      checkRequests(this.#clients[at]!.wishes, chain, this.#verdict);
+      checkRequests(this.#clients[at]!.requests, chain, this.#verdict);
       this.#readers[at]!.check(chain);
       this.#followers[at]?.check(chain);
       this.#certificates[at]!.check(chain, this.#nemesis.core);
-      this.#cuts[at]?.check(chain, this.#nemesis.core);
+      this.#pruning[at]?.check(chain, this.#nemesis.core);
     }
-    if (this.#failure === null) this.#guard();
+    if (this.#failure === null) this.#checkVacuity();
   }
 
-  /** A plan that was made small proves what it proves; any other run must have had something happen in it. */
-  #guard(): void {
+  /** Fails a run in which too little happened. Minimized plans are exempt. */
+  #checkVacuity(): void {
     if (this.#plan.change !== undefined) return;
     const submitted = (this.#plan.safetyMs / 1_000) * this.#profile.workload.rate;
     const least = Math.min(COMMITTED_MIN, submitted / 10);
@@ -241,21 +256,21 @@ class Run {
   }
 
   get #elected(): number {
-    return this.#marks.hit.get('leader elected') ?? 0;
+    return this.#coverage.hit.get('leader elected') ?? 0;
   }
 
   get #submitted(): number {
-    return this.#clients.reduce((total, { wishes }) => total + wishes.length, 0);
+    return this.#clients.reduce((total, { requests }) => total + requests.length, 0);
   }
 
   get #committed(): number {
-    const wishes = this.#clients.flatMap((each) => each.wishes);
-    return wishes.filter(({ outcome }) => outcome === 'committed').length;
+    const requests = this.#clients.flatMap((each) => each.requests);
+    return requests.filter(({ outcome }) => outcome === 'committed').length;
   }
 
   #report(): RunResult {
     const { world } = this.#cluster;
-    const marks = Object.fromEntries(this.#marks.hit);
+    const marks = Object.fromEntries(this.#coverage.hit);
     return {
       seed: this.#plan.seed,
       profile: this.#plan.profile,
@@ -269,7 +284,7 @@ class Run {
       committed: this.#committed,
       leaderChanges: this.#elected,
       marks,
-      fates: this.#cluster.network.fates.written ?? [],
+      messageFaults: this.#cluster.network.messageFaults.written ?? [],
       last: this.#failure === null ? [] : this.#trace.last,
     };
   }
@@ -279,7 +294,7 @@ function clusterOf(
   profile: Profile,
   seed: number,
   observer: Observer,
-  todaysCode: RunOptions['todaysCode'],
+  currentCode: RunOptions['currentCode'],
 ): Cluster {
   const { orderers, raft, batch, blocksInFlightMax, realSignatures } = profile;
   const { hasNeighbours, hasWriters = false, archives = 0 } = profile;
@@ -292,5 +307,5 @@ function clusterOf(
     return isNext ? nextRelease : thisRelease;
   };
   const options = { seed, orderers, channels, raft, batch, limits, crypto, releaseOf };
-  return new Cluster({ ...options, hasWriters, archives, todaysCode }, observer);
+  return new Cluster({ ...options, hasWriters, archives, currentCode }, observer);
 }

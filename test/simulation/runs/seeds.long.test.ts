@@ -1,6 +1,6 @@
 /**
- * Seeds of two simulated minutes each, the same ones in every test run: some of the swarm under little load, two of the
- * swarm as it is. `.ci/run` runs the first 100 and 12 of them, and a night of fresh ones is `npm run sim`.
+ * Runs a few fixed seeds of the `light` and `swarm` profiles for two simulated minutes each.
+ * `.ci/run` runs more of them, and `npm run sim` runs a campaign of new seeds.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -10,8 +10,8 @@ import type { Failure } from './run.ts';
 
 const SAFETY_MS = 120_000;
 
-/** The built one: its workers are processes of their own, which end with this one. */
-async function builtFleet(): Promise<typeof import('./worker-pool.ts')> {
+/** Imports the built module, because its workers are separate processes. */
+async function importWorkerPool(): Promise<typeof import('./worker-pool.ts')> {
   const path = join(checkout, 'test', 'dist', 'simulation', 'runs', 'worker-pool.js');
   return import(pathToFileURL(path).href);
 }
@@ -20,17 +20,17 @@ const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_
 
 test.each([
   { profile: 'light', seeds: firstSeeds(8) },
-  // The last one signs with Ed25519, as one in a hundred does.
+  // Seed 322 signs with real Ed25519, as one seed in a hundred does.
   { profile: 'swarm', seeds: [1, 322] },
 ])(
-  '$seeds.length seeds of $profile keep every promise for two minutes',
+  '$seeds.length seeds of $profile keep every guarantee for two minutes',
   { timeout: 600_000 },
   async ({ profile, seeds }) => {
-    const { runInPool } = await builtFleet();
+    const { runInPool } = await importWorkerPool();
     const failures = new Map<number, Failure | 'died' | null>();
     await runInPool({
       workers: 2,
-      orders: seeds.map((seed) => ({ seed, profile, safetyMs: SAFETY_MS })),
+      jobs: seeds.map((seed) => ({ seed, profile, safetyMs: SAFETY_MS })),
       done: ({ seed }, outcome) =>
         failures.set(seed, outcome === 'died' ? outcome : outcome.result.failure),
     });

@@ -16,7 +16,7 @@ const resultOf = (seed: number, failure: Failure | null = null): RunResult => ({
   committed: 10,
   leaderChanges: 1,
   marks: { 'leader elected': 3 },
-  fates: [],
+  messageFaults: [],
   last: [],
 });
 
@@ -26,8 +26,8 @@ function summaryOf(results: readonly RunResult[], totals = noTotals('swarm', 20_
   return summary;
 }
 
-describe('what many seeds came to', () => {
-  test('names each failure and the command that shows it again', () => {
+describe('the summary of a campaign', () => {
+  test('lists each failure with the command that reproduces it', () => {
     const failure = { invariant: 'I-4', sentence: 'too early', atMs: 7 };
     const summary = summaryOf([resultOf(1), resultOf(2, failure)]);
     const replay = 'npm run sim -- --profile swarm --seconds 20 --seed 2';
@@ -36,7 +36,7 @@ describe('what many seeds came to', () => {
     expect(summary.hasFailed).toBe(true);
   });
 
-  test('counts the seeds that hit a mark, and shows those that none hit', () => {
+  test('counts the seeds that hit each mark, and lists the marks that were never hit', () => {
     const summary = summaryOf([resultOf(1), resultOf(2)]);
     expect(summary.text).toMatch(/leader elected +2\n/);
     expect(summary.text).toMatch(/garbage delivered +never\n/);
@@ -44,7 +44,7 @@ describe('what many seeds came to', () => {
     expect(summary.hasFailed, 'two seeds need not hit all').toBe(false);
   });
 
-  test('is a failure if a thousand seeds of the swarm miss a mark', () => {
+  test('fails if a thousand swarm seeds miss a mark', () => {
     const results = Array.from({ length: 1_000 }, (_, at) => resultOf(at + 1));
     expect(summaryOf(results.slice(1)).hasFailed).toBe(false);
     expect(summaryOf(results).hasFailed).toBe(true);
@@ -53,7 +53,7 @@ describe('what many seeds came to', () => {
     expect(summaryOf(results, { ...noTotals('swarm', 20_000, 1), marks }).hasFailed).toBe(false);
   });
 
-  test('can be put down and gone on from', () => {
+  test('can be saved and resumed', () => {
     const first = summaryOf([resultOf(1)]);
     const again = summaryOf([resultOf(2)], JSON.parse(JSON.stringify(first.json)));
     expect(again.json).toMatchObject({ seeds: 2, from: 1, committed: 20, events: 200 });

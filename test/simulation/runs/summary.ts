@@ -1,17 +1,17 @@
 /**
- * What many seeds came to: counts, speed, coverage, and each failure with how to see it again. It can be put down as data
- * and be gone on from.
+ * Summarizes a campaign: counts, speed, coverage, and each failure with the command that reproduces
+ * it. The totals can be saved as JSON and resumed.
  */
 import { type MarkName, markNames } from './coverage.ts';
 import type { Failure, RunResult } from './run.ts';
 import type { Outcome } from './worker.ts';
 
-/** Of so many seeds of the swarm, each mark must be hit at least once, or they prove less than they seem to. */
+/** A swarm campaign with this many seeds must hit every coverage mark. */
 export const SEEDS_FOR_ALL_MARKS = 1_000;
 
 export interface FailedSeed extends Failure {
   readonly seed: number;
-  /** What shows it again. */
+  /** The command that reproduces the failure. */
   readonly replay: string;
 }
 
@@ -25,7 +25,7 @@ export interface Totals {
   readonly events: number;
   readonly cpuMs: number;
   readonly committed: number;
-  /** In how many seeds each was hit. */
+  /** The number of seeds that hit each mark. */
   readonly marks: Readonly<Partial<Record<MarkName, number>>>;
 }
 
@@ -67,7 +67,7 @@ export class Summary {
     };
   }
 
-  /** A process that died is a failed seed. */
+  /** Counts a worker's crash as a failed seed. */
   addDeath(seed: number): void {
     const { profile, safetyMs, seeds, failures } = this.#totals;
     const replay = replayOf({ seed, profile, safetyMs });
@@ -79,7 +79,7 @@ export class Summary {
     return markNames.filter((name) => this.#totals.marks[name] === undefined);
   }
 
-  /** Whether so many seeds ran that a mark without a hit is a failure. */
+  /** Whether enough seeds have run for a missing mark to be a failure. */
   get mustHitAllMarks(): boolean {
     const { profile, seeds } = this.#totals;
     return profile === 'swarm' && seeds >= SEEDS_FOR_ALL_MARKS;
@@ -111,10 +111,10 @@ export class Summary {
       'coverage mark, and in how many seeds it was hit:',
       ...marked,
       `${seeds} seeds, ${failures.length} failed; ${simulatedSeconds} simulated seconds, ${committed} committed`,
-      `${clusterSecondsPerCpuSecond} cluster-seconds a second of CPU`,
+      `${clusterSecondsPerCpuSecond} simulated seconds per CPU second`,
       ...failed,
       ...(this.mustHitAllMarks && this.missing.length > 0
-        ? [`a failure, too: of ${seeds} seeds none hit ${this.missing.join('; ')}`]
+        ? [`failed: none of ${seeds} seeds hit ${this.missing.join('; ')}`]
         : []),
     ].join('\n');
   }
@@ -136,7 +136,7 @@ export function describeFailure({ failure, last, ...result }: RunResult): string
   return [
     `seed ${result.seed} breaks ${invariant} at ${atMs} ms: ${sentence}`,
     ...last.slice(-20).map(({ atMs: at, node, text }) => `    ${at} ${node} ${text}`),
-    `    see it again: ${replayOf(result)}`,
+    `    reproduce with: ${replayOf(result)}`,
   ].join('\n');
 }
 

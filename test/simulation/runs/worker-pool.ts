@@ -1,6 +1,6 @@
 /**
- * Many seeds over several processes. Each works on one seed at a time and gets the next when it is done; a process that dies
- * is a failed seed, and another takes its place.
+ * Distributes seeds over worker processes, one seed per worker at a time. A worker that dies counts
+ * as a failed seed, and is replaced.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -8,16 +8,17 @@ import type { Outcome, SeedJob } from './worker.ts';
 
 export interface WorkerPool {
   readonly workers: number;
-  readonly orders: Iterable<SeedJob>;
-  readonly done: (order: SeedJob, outcome: Outcome | 'died') => void;
+  readonly jobs: Iterable<SeedJob>;
+  readonly done: (job: SeedJob, outcome: Outcome | 'died') => void;
 }
 
 const worker = fileURLToPath(new URL('./worker.js', import.meta.url));
 /**
- * Short-lived objects by the million: a large nursery halves what collecting them costs. As many workers as cores leave no
- * core for collecting beside them. And a run is over before the V8 of Node 20 thinks its functions worth compiling, each of
- * which runs once an event: it is told to think of it sooner, and to compile everything quickly once meanwhile. Later ones
- * have a compiler between the two, and no such budget.
+ * V8 flags for the workers. Runs allocate millions of short-lived objects, so a large young
+ * generation halves the cost of garbage collection. Collection is single-threaded because the
+ * workers already occupy every core. On Node 20, a run would end before V8 optimizes its functions,
+ * so the compiler flags make V8 compile sooner. Later versions have a mid-tier compiler and no
+ * interrupt budget.
  */
 const collector = ['--min-semi-space-size=32', '--max-semi-space-size=64', '--single-threaded-gc'];
 const compiler = [
@@ -29,8 +30,8 @@ const NODE_WITHOUT_BUDGET = 21;
 const isBudgeted = Number.parseInt(process.versions.node, 10) < NODE_WITHOUT_BUDGET;
 const engine = [...collector, ...(isBudgeted ? compiler : [])];
 
-export async function runInPool({ workers, orders, done }: WorkerPool): Promise<void> {
-  const waiting = orders[Symbol.iterator]();
+export async function runInPool({ workers, jobs, done }: WorkerPool): Promise<void> {
+  const waiting = jobs[Symbol.iterator]();
   await Promise.all(Array.from({ length: workers }, () => serve(waiting, done)));
 }
 
@@ -45,7 +46,7 @@ async function serve(waiting: Iterator<SeedJob>, done: WorkerPool['done']): Prom
   child?.disconnect();
 }
 
-function ask(child: ChildProcess, order: SeedJob): Promise<Outcome | 'died'> {
+function ask(child: ChildProcess, job: SeedJob): Promise<Outcome | 'died'> {
   return new Promise((resolve) => {
     const settle = (outcome: Outcome | 'died') => {
       child.removeAllListeners('message');
@@ -54,6 +55,6 @@ function ask(child: ChildProcess, order: SeedJob): Promise<Outcome | 'died'> {
     };
     child.once('message', (message) => settle(message as Outcome));
     child.once('exit', () => settle('died'));
-    child.send(order);
+    child.send(job);
   });
 }

@@ -1,9 +1,7 @@
-/**
- * One of the processes that run seeds: it is told a seed, and tells what came of it. It exits with its parent.
- */
-import { type RunResult, run } from './run.ts';
+/** A worker process that receives seeds and returns their results. It exits with its parent. */
+import { type RunResult, run, runTwice } from './run.ts';
 
-/** One seed in a hundred runs twice: both must leave the same trace. */
+/** One seed in a hundred runs twice, and both runs must have the same hash (I-22). */
 const TWICE_EVERY = 100;
 
 export interface SeedJob {
@@ -14,31 +12,24 @@ export interface SeedJob {
 
 export interface Outcome {
   readonly result: RunResult;
-  /** Of this seed alone, its second run included. */
+  /** The CPU time for this seed, including any second run. */
   readonly cpuMs: number;
   readonly runs: number;
 }
 
-export function runJob(order: SeedJob): Outcome {
+export function runJob(job: SeedJob): Outcome {
   const before = process.cpuUsage();
-  const first = run(order);
-  const isTwice = order.seed % TWICE_EVERY === 0;
-  const result = isTwice ? compared(first, run(order)) : first;
+  const isTwice = job.seed % TWICE_EVERY === 0;
+  const result = isTwice ? runTwice(job) : run(job);
   const { user, system } = process.cpuUsage(before);
   return { result, cpuMs: (user + system) / 1_000, runs: isTwice ? 2 : 1 };
 }
 
-function compared(first: RunResult, second: RunResult): RunResult {
-  if (first.hash === second.hash || first.failure !== null) return first;
-  const sentence = `two runs of this seed differ: ${first.hash} and ${second.hash}`;
-  return { ...first, failure: { invariant: 'I-22', sentence, atMs: first.simulatedMs } };
-}
-
 if (process.send !== undefined && process.argv[2] === 'worker') {
   process.on('disconnect', () => process.exit(0));
-  // Meant for who started this one, and lets it finish its seed.
+  // The parent handles these signals, and lets the worker finish its seed.
   process.on('SIGINT', () => {}).on('SIGTERM', () => {});
-  process.on('message', (order) => {
-    process.send!(runJob(order as SeedJob));
+  process.on('message', (job) => {
+    process.send!(runJob(job as SeedJob));
   });
 }

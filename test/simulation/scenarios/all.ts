@@ -1,6 +1,4 @@
-/**
- * Every scenario; what the catalogue of known bugs has beside them is in `not-applicable.ts`.
- */
+/** All scenarios. `not-applicable.ts` lists the known bugs that have no scenario. */
 import { catchUpScenarios } from './catch-up-scenarios.ts';
 import { certificateScenarios } from './certificate-scenarios.ts';
 import { durabilityScenarios } from './durability-scenarios.ts';

@@ -1,8 +1,6 @@
-/**
- * Terms, votes, leadership.
- */
+/** Scenarios for terms, votes and leadership. */
 import type { SentMessage } from '../oracle/observer.ts';
-import { CHANNEL, groups, type Harness, isAnyVote, isVote, losing } from './harness.ts';
+import { CHANNEL, dropping, type Harness, isAnyVote, isVote, partition } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
 const five = { orderers: 5 };
@@ -11,34 +9,37 @@ const others = ['orderer2', 'orderer3'];
 export const electionScenarios: readonly Scenario[] = [
   {
     key: 'B-20',
-    name: 'who has voted in a term has voted, also after it heard a leader of that term',
+    name: "a member's vote remains binding after it hears from a leader of that term",
     bugs: ['B-20'],
-    play(stage) {
+    play(harness) {
       const third = 'orderer3';
-      stage.post.rule = (sent) =>
+      harness.interceptor.rule = (sent) =>
         isRefusal(sent) || isPreVoteAfterFirst(sent) || (isAnyVote(sent) && sent.from === third)
           ? 'drop'
           : isVote(sent)
             ? 'hold'
             : 'pass';
-      stage.start(...stage.names);
-      const asking = () => stage.post.held.filter(({ to }) => to === third);
+      harness.start(...harness.names);
+      const asking = () => harness.interceptor.held.filter(({ to }) => to === third);
       const candidates = () => [...new Set(asking().map(({ from }) => from))];
-      stage.until('two are candidates', () => candidates().length === 2);
-      // One of them may have begun the next round already, and would not count the vote.
-      const isCandidate = (name: string) => stage.node(name).view(CHANNEL)?.role === 'candidate';
+      harness.until('two are candidates', () => candidates().length === 2);
+      // One of them may have started the next round already, and would ignore the vote.
+      const isCandidate = (name: string) => harness.node(name).view(CHANNEL)?.role === 'candidate';
       const first = candidates().find(isCandidate)!;
       const second = candidates().find((name) => name !== first)!;
-      const { term } = stage.post.held[0]!.message;
-      stage.post.release((sent) => sent.from === first && sent.to === third);
-      stage.until(`${second} follows`, () => stage.node(second).view(CHANNEL)?.leader !== 0);
-      stage.post.rule = (sent) =>
+      const { term } = harness.interceptor.held[0]!.message;
+      harness.interceptor.release((sent) => sent.from === first && sent.to === third);
+      harness.until(`${second} follows`, () => harness.node(second).view(CHANNEL)?.leader !== 0);
+      harness.interceptor.rule = (sent) =>
         isAnyVote(sent) || sent.from === first || sent.to === first ? 'drop' : 'pass';
-      stage.until(`${second} has lost it`, () => stage.node(second).view(CHANNEL)?.leader === 0);
-      const before = stage.post.sent.length;
-      stage.post.release((sent) => sent.from === first && sent.to === second);
-      stage.run(300);
-      const granted = stage.post.sent
+      harness.until(
+        `${second} has lost it`,
+        () => harness.node(second).view(CHANNEL)?.leader === 0,
+      );
+      const before = harness.interceptor.sent.length;
+      harness.interceptor.release((sent) => sent.from === first && sent.to === second);
+      harness.run(300);
+      const granted = harness.interceptor.sent
         .slice(before)
         .some(
           ({ from, message }) =>
@@ -47,47 +48,47 @@ export const electionScenarios: readonly Scenario[] = [
             message.granted &&
             message.term === term,
         );
-      stage.check(!granted, `${second} does not vote twice in term ${term}`);
-      stage.finish();
+      harness.check(!granted, `${second} does not vote twice in term ${term}`);
+      harness.finish();
     },
   },
   {
     key: 'asked early',
-    name: 'who starts asks for votes once it is heard, and not a whole time-out later',
+    name: 'a starting member requests votes right after the handshake, not a full timeout later',
     bugs: [],
-    play(stage) {
-      stage.begin();
-      stage.crash(...stage.names);
-      stage.start('orderer1');
-      stage.run(100);
-      stage.start('orderer2');
-      stage.until('one of them leads', () => stage.leader !== null, 500);
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.crash(...harness.names);
+      harness.start('orderer1');
+      harness.run(100);
+      harness.start('orderer2');
+      harness.until('one of them leads', () => harness.leader !== null, 500);
+      harness.finish();
     },
   },
   {
     key: 'B-22',
-    name: 'a longer log in a lower term and a shorter one in a higher term find a leader',
+    name: 'a longer log in a lower term and a shorter log in a higher term still elect a leader',
     bugs: ['B-22'],
-    play(stage) {
-      const [leader, follower] = inflateTerm(stage);
-      stage.crash(leader);
-      stage.post.rule = () => 'pass';
-      stage.until(`${follower} leads`, () => stage.leader === follower, 12_000);
-      stage.finish();
+    play(harness) {
+      const [leader, follower] = inflateTerm(harness);
+      harness.crash(leader);
+      harness.interceptor.rule = () => 'pass';
+      harness.until(`${follower} leads`, () => harness.leader === follower, 12_000);
+      harness.finish();
     },
   },
   {
     key: 'B-23',
-    name: 'a member stuck in a higher term is freed, and no log is cut for it',
+    name: 'a member stuck in a higher term rejoins without any log being truncated',
     bugs: ['B-23', 'B-38'],
-    play(stage) {
-      const [leader] = inflateTerm(stage);
-      const { last } = stage.channel(leader).status;
-      stage.post.rule = () => 'pass';
-      stage.untilAgreed();
-      stage.check(stage.channel(leader).status.commit >= last, 'nothing was cut');
-      stage.finish();
+    play(harness) {
+      const [leader] = inflateTerm(harness);
+      const { last } = harness.channel(leader).status;
+      harness.interceptor.rule = () => 'pass';
+      harness.untilAgreed();
+      harness.check(harness.channel(leader).status.commit >= last, 'nothing was cut');
+      harness.finish();
     },
   },
   {
@@ -95,158 +96,171 @@ export const electionScenarios: readonly Scenario[] = [
     name: 'an acknowledgement of an older term proves nothing in a newer one',
     bugs: ['B-24', 'B-36'],
     options: five,
-    play(stage) {
-      stage.begin();
+    play(harness) {
+      harness.begin();
       const side = ['orderer3', 'orderer4', 'orderer5'];
-      stage.post.rule = ({ from, to, message }) => {
+      harness.interceptor.rule = ({ from, to, message }) => {
         if (side.includes(from) !== side.includes(to)) return 'drop';
         return message.type === 'appendResponse' && from === 'orderer2' ? 'hold' : 'pass';
       };
       for (let each = 0; each < 4; each++) {
-        stage.submit(`cut-${each}`, 'orderer1', 9_000);
-        stage.run(120);
+        harness.submit(`cut-${each}`, 'orderer1', 9_000);
+        harness.run(120);
       }
-      const { last } = stage.channel('orderer2').status;
-      stage.untilLeader(side);
-      stage.post.rule = ({ from, message }) =>
+      const { last } = harness.channel('orderer2').status;
+      harness.untilLeader(side);
+      harness.interceptor.rule = ({ from, message }) =>
         message.type === 'appendResponse' && from === 'orderer2' && message.term < 3
           ? 'hold'
           : 'pass';
-      stage.run(1_500);
-      stage.lead('orderer1');
-      stage.post.rule = losing(({ from, to }) => from === 'orderer1' && to !== 'orderer3');
+      harness.run(1_500);
+      harness.lead('orderer1');
+      harness.interceptor.rule = dropping(
+        ({ from, to }) => from === 'orderer1' && to !== 'orderer3',
+      );
       for (let each = 0; each < 3; each++) {
-        stage.submit(`two-disks-${each}`, 'orderer1');
-        stage.run(120);
+        harness.submit(`two-disks-${each}`, 'orderer1');
+        harness.run(120);
       }
-      const before = stage.commit('orderer1');
-      stage.post.release((sent) => sent.message.type === 'appendResponse');
-      stage.run(100);
-      stage.check(
-        stage.commit('orderer1') === before,
+      const before = harness.commit('orderer1');
+      harness.interceptor.release((sent) => sent.message.type === 'appendResponse');
+      harness.run(100);
+      harness.check(
+        harness.commit('orderer1') === before,
         `commit stays at ${before}, where ${last} was acknowledged once`,
       );
-      stage.finish();
+      harness.finish();
     },
   },
   {
     key: 'B-25',
     name: 'a member that is behind does not starve one that is not',
     bugs: ['B-25', 'B-41'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ to }) => to === 'orderer3');
-      for (let each = 0; each < 5; each++) stage.committed(`more-${each}`, 'orderer1');
-      stage.until('orderer2 has it', () => stage.commit('orderer2') === stage.commit('orderer1'));
-      stage.crash('orderer1');
-      stage.post.rule = () => 'pass';
-      stage.until('orderer2 leads', () => stage.leader === 'orderer2', 10_000);
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ to }) => to === 'orderer3');
+      for (let each = 0; each < 5; each++) harness.committed(`more-${each}`, 'orderer1');
+      harness.until(
+        'orderer2 has it',
+        () => harness.commit('orderer2') === harness.commit('orderer1'),
+      );
+      harness.crash('orderer1');
+      harness.interceptor.rule = () => 'pass';
+      harness.until('orderer2 leads', () => harness.leader === 'orderer2', 10_000);
+      harness.finish();
     },
   },
   {
     key: 'B-26',
-    name: 'a member that cannot hear the leader raises nothing and deposes nobody',
+    name: 'a member that cannot reach the leader neither raises the term nor deposes the leader',
     bugs: ['B-26', 'B-27'],
-    play(stage) {
-      stage.begin();
-      const term = stage.term('orderer1');
-      stage.cluster.network.setCut('orderer1', 'orderer3', true);
-      stage.run(6_000);
-      stage.check(stage.leader === 'orderer1', 'orderer1 still leads');
-      stage.cluster.network.setCut('orderer3', 'orderer1', true);
-      stage.cluster.network.setCut('orderer2', 'orderer3', true);
-      stage.run(4_000);
-      const terms = stage.names.map((name) => stage.term(name));
-      stage.check(
+    play(harness) {
+      harness.begin();
+      const term = harness.term('orderer1');
+      harness.cluster.network.setCut('orderer1', 'orderer3', true);
+      harness.run(6_000);
+      harness.check(harness.leader === 'orderer1', 'orderer1 still leads');
+      harness.cluster.network.setCut('orderer3', 'orderer1', true);
+      harness.cluster.network.setCut('orderer2', 'orderer3', true);
+      harness.run(4_000);
+      const terms = harness.names.map((name) => harness.term(name));
+      harness.check(
         terms.every((each) => each === term),
         `all stay in term ${term}: ${terms}`,
       );
-      stage.finish();
+      harness.finish();
     },
   },
   {
     key: 'B-27',
-    name: 'where everybody reaches only one, terms grow slowly and nothing is lost',
+    name: 'in a star partition, terms grow slowly and nothing is lost',
     bugs: ['B-27'],
     options: five,
-    play(stage) {
-      stage.begin();
-      const term = stage.term('orderer1');
-      stage.post.rule = losing(({ from, to }) => from !== 'orderer5' && to !== 'orderer5');
-      stage.submit('half-way', 'orderer1', 3_000);
-      stage.run(15_000);
-      const terms = Math.max(...stage.names.map((name) => stage.term(name)));
-      stage.check(terms <= term + 15, `terms grew from ${term} to ${terms} in 15 s`);
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      const term = harness.term('orderer1');
+      harness.interceptor.rule = dropping(
+        ({ from, to }) => from !== 'orderer5' && to !== 'orderer5',
+      );
+      harness.submit('half-way', 'orderer1', 3_000);
+      harness.run(15_000);
+      const terms = Math.max(...harness.names.map((name) => harness.term(name)));
+      harness.check(terms <= term + 15, `terms grew from ${term} to ${terms} in 15 s`);
+      harness.finish();
     },
   },
   {
     key: 'B-28',
-    name: 'a channel of one elects itself',
+    name: 'a single voter elects itself',
     bugs: ['B-28'],
     options: { orderers: 1 },
-    play(stage) {
-      stage.begin();
-      stage.committed('alone', 'orderer1');
-      stage.crash('orderer1');
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.committed('alone', 'orderer1');
+      harness.crash('orderer1');
+      harness.finish();
     },
   },
   {
     key: 'B-29',
-    name: 'a pre-vote that arrives once its candidate leads starts nothing',
+    name: 'a pre-vote that arrives after its candidate has won starts no election',
     bugs: ['B-29'],
     options: five,
-    play(stage) {
-      stage.begin();
-      stage.crash('orderer1');
-      stage.post.rule = ({ from, message }) =>
+    play(harness) {
+      harness.begin();
+      harness.crash('orderer1');
+      harness.interceptor.rule = ({ from, message }) =>
         from === 'orderer5' && message.type === 'voteResponse' && message.pre ? 'hold' : 'pass';
       const rest = ['orderer2', 'orderer3', 'orderer4', 'orderer5'];
-      const leader = stage.untilLeader(rest);
-      // Another candidate may still need the vote, and win.
+      const leader = harness.untilLeader(rest);
+      // Until then, another candidate could still use the held vote to win.
       const others = rest.filter((name) => name !== leader);
-      stage.until('the others follow', () =>
-        others.every((name) => stage.node(name).view(CHANNEL)?.role === 'follower'),
+      harness.until('the others follow', () =>
+        others.every((name) => harness.node(name).view(CHANNEL)?.role === 'follower'),
       );
-      const term = stage.term(leader);
-      stage.post.release();
-      stage.run(3_000);
-      stage.check(stage.leader === leader && stage.term(leader) === term, `${leader} still leads`);
-      stage.finish();
+      const term = harness.term(leader);
+      harness.interceptor.release();
+      harness.run(3_000);
+      harness.check(
+        harness.leader === leader && harness.term(leader) === term,
+        `${leader} still leads`,
+      );
+      harness.finish();
     },
   },
   {
     key: 'B-30',
-    name: 'what a candidate had still to say is not believed once it follows',
+    name: "a former candidate's delayed messages have no effect after it becomes a follower",
     bugs: ['B-30'],
-    play(stage) {
-      stage.begin();
-      stage.crash('orderer1');
-      stage.stall('orderer2', 9_000);
-      stage.post.rule = losing(
+    play(harness) {
+      harness.begin();
+      harness.crash('orderer1');
+      harness.stall('orderer2', 9_000);
+      harness.interceptor.rule = dropping(
         ({ from, message }) => from === 'orderer3' && message.type === 'vote',
       );
-      const isCandidate = () => stage.node('orderer2').view(CHANNEL)?.role === 'candidate';
-      stage.until('orderer2 is a candidate', isCandidate);
-      stage.post.rule = losing((sent) => isAnyVote(sent) && sent.from === 'orderer2');
-      stage.start('orderer1');
-      const leader = stage.untilLeader(['orderer1', 'orderer3']);
-      stage.post.rule = () => 'pass';
-      stage.until(
+      const isCandidate = () => harness.node('orderer2').view(CHANNEL)?.role === 'candidate';
+      harness.until('orderer2 is a candidate', isCandidate);
+      harness.interceptor.rule = dropping((sent) => isAnyVote(sent) && sent.from === 'orderer2');
+      harness.start('orderer1');
+      const leader = harness.untilLeader(['orderer1', 'orderer3']);
+      harness.interceptor.rule = () => 'pass';
+      harness.until(
         'orderer2 follows',
-        () => stage.node('orderer2').view(CHANNEL)?.role === 'follower',
+        () => harness.node('orderer2').view(CHANNEL)?.role === 'follower',
       );
-      const term = stage.term(leader);
-      stage.until(
+      const term = harness.term(leader);
+      harness.until(
         'its disk resumes',
-        () => stage.cluster.world.nowMs > 30_000 || !isStalled(stage),
+        () => harness.cluster.world.nowMs > 30_000 || !isStalled(harness),
         12_000,
       );
-      stage.run(2_000);
-      stage.check(stage.term(leader) === term && stage.leader === leader, `${leader} still leads`);
-      stage.finish();
+      harness.run(2_000);
+      harness.check(
+        harness.term(leader) === term && harness.leader === leader,
+        `${leader} still leads`,
+      );
+      harness.finish();
     },
   },
   {
@@ -254,171 +268,187 @@ export const electionScenarios: readonly Scenario[] = [
     name: 'an entry of an older term is not committed by counting (Figure 8)',
     bugs: ['B-34', 'B-35', 'B-39'],
     options: five,
-    play(stage) {
-      stage.begin();
+    play(harness) {
+      harness.begin();
       const large = Buffer.alloc(250 * 1024, 'x');
-      const first = stage.channel('orderer1').status.last + 1;
-      stage.post.rule = groups(['orderer1', 'orderer2'], ['orderer3', 'orderer4', 'orderer5']);
+      const first = harness.channel('orderer1').status.last + 1;
+      harness.interceptor.rule = partition(
+        ['orderer1', 'orderer2'],
+        ['orderer3', 'orderer4', 'orderer5'],
+      );
       for (let each = 0; each < 4; each++) {
-        stage.submit(`large-${each}`, 'orderer1', 900, Buffer.concat([large, Buffer.from([each])]));
-        stage.run(105);
+        harness.submit(
+          `large-${each}`,
+          'orderer1',
+          900,
+          Buffer.concat([large, Buffer.from([each])]),
+        );
+        harness.run(105);
       }
-      stage.until('orderer2 has some', () => stage.channel('orderer2').status.last >= first + 2);
-      stage.crash('orderer1', 'orderer2');
-      // Another leader, whose own entry nobody gets.
-      stage.post.rule = losing(({ from, message }) => {
+      harness.until(
+        'orderer2 has some',
+        () => harness.channel('orderer2').status.last >= first + 2,
+      );
+      harness.crash('orderer1', 'orderer2');
+      // Elect another leader, whose own entry reaches no other node.
+      harness.interceptor.rule = dropping(({ from, message }) => {
         return (
           message.type === 'append' || (isAnyVote({ message } as never) && from !== 'orderer5')
         );
       });
-      stage.untilLeader(['orderer5']);
-      stage.run(100);
-      stage.crash('orderer5');
-      // The first leader again: the old entries reach a majority, the one of its own term does not.
-      stage.start('orderer1', 'orderer2');
-      stage.post.rule = losing(({ from, to, message }) => {
+      harness.untilLeader(['orderer5']);
+      harness.run(100);
+      harness.crash('orderer5');
+      // Re-elect the first leader. Its old entries reach a majority, but its new entry does not.
+      harness.start('orderer1', 'orderer2');
+      harness.interceptor.rule = dropping(({ from, to, message }) => {
         if (message.type === 'vote') return from !== 'orderer1';
         if (message.type !== 'append') return false;
         const isOwn = message.entries.some(({ term }) => term === message.term);
-        return isOwn && stage.channel(to).status.last >= message.prevIndex;
+        return isOwn && harness.channel(to).status.last >= message.prevIndex;
       });
-      stage.untilLeader(['orderer1']);
-      stage.until(
+      harness.untilLeader(['orderer1']);
+      harness.until(
         'a majority has the old entry',
-        () => stage.channel('orderer3').status.last >= first,
+        () => harness.channel('orderer3').status.last >= first,
         900,
       );
-      stage.run(50);
-      stage.check(
-        stage.commit('orderer1') < first,
+      harness.run(50);
+      harness.check(
+        harness.commit('orderer1') < first,
         'the old entries are not committed by counting',
       );
-      stage.crash('orderer1');
-      stage.start('orderer5');
-      stage.post.rule = losing(
+      harness.crash('orderer1');
+      harness.start('orderer5');
+      harness.interceptor.rule = dropping(
         ({ from, message }) => message.type === 'vote' && from !== 'orderer5',
       );
-      stage.untilLeader(['orderer5']);
-      stage.finish();
+      harness.untilLeader(['orderer5']);
+      harness.finish();
     },
   },
   {
     key: 'B-41',
     name: 'a shorter log with a newer entry wins over a longer one',
     bugs: ['B-41', 'B-49'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = groups(['orderer1'], others);
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = partition(['orderer1'], others);
       for (let each = 0; each < 6; each++) {
-        stage.submit(`long-${each}`, 'orderer1', 900);
-        stage.run(105);
+        harness.submit(`long-${each}`, 'orderer1', 900);
+        harness.run(105);
       }
-      const next = stage.untilLeader(others);
-      stage.committed('newer', next);
-      stage.crash(next);
-      stage.post.rule = () => 'pass';
+      const next = harness.untilLeader(others);
+      harness.committed('newer', next);
+      harness.crash(next);
+      harness.interceptor.rule = () => 'pass';
       const last = others.find((name) => name !== next)!;
-      stage.until(`${last} leads`, () => stage.leader === last);
-      stage.finish();
+      harness.until(`${last} leads`, () => harness.leader === last);
+      harness.finish();
     },
   },
   {
     key: 'B-57',
-    name: 'a hand-over that comes late has no effect',
+    name: 'a delayed leadership transfer has no effect',
     bugs: ['B-57'],
-    play(stage) {
-      stage.begin();
-      const term = stage.term('orderer1');
-      stage.post.rule = ({ message }) => (message.type === 'timeoutNow' ? 'hold' : 'pass');
-      const channel = stage.channel('orderer1');
+    play(harness) {
+      harness.begin();
+      const term = harness.term('orderer1');
+      harness.interceptor.rule = ({ message }) => (message.type === 'timeoutNow' ? 'hold' : 'pass');
+      const channel = harness.channel('orderer1');
       channel.leadership.transferTo(channel.membership.nodeNamed('orderer3')!);
-      stage.until('it is on the way', () => stage.post.held.length > 0);
-      stage.until('it is given up', () => channel.status.transferee === 0);
-      stage.committed('meanwhile', 'orderer1');
-      stage.untilAgreed();
-      stage.post.release();
-      stage.run(1_500);
-      stage.check(
-        stage.leader === 'orderer1' && stage.term('orderer1') === term,
+      harness.until('it is on the way', () => harness.interceptor.held.length > 0);
+      harness.until('it is given up', () => channel.status.transferee === 0);
+      harness.committed('meanwhile', 'orderer1');
+      harness.untilAgreed();
+      harness.interceptor.release();
+      harness.run(1_500);
+      harness.check(
+        harness.leader === 'orderer1' && harness.term('orderer1') === term,
         'orderer1 still leads',
       );
-      stage.finish();
+      harness.finish();
     },
   },
   {
     key: 'B-57 behind',
     name: 'leadership is handed to a member that is behind once it has caught up',
     bugs: ['B-57'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ to }) => to === 'orderer3');
-      for (let each = 0; each < 5; each++) stage.committed(`more-${each}`, 'orderer1');
-      stage.post.rule = () => 'pass';
-      const channel = stage.channel('orderer1');
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ to }) => to === 'orderer3');
+      for (let each = 0; each < 5; each++) harness.committed(`more-${each}`, 'orderer1');
+      harness.interceptor.rule = () => 'pass';
+      const channel = harness.channel('orderer1');
       channel.leadership.transferTo(channel.membership.nodeNamed('orderer3')!);
-      stage.until('orderer3 leads', () => stage.leader === 'orderer3', 3_000);
-      stage.finish();
+      harness.until('orderer3 leads', () => harness.leader === 'orderer3', 3_000);
+      harness.finish();
     },
   },
   {
     key: 'B-57 dead',
-    name: 'a hand-over to a member that is gone is given up',
+    name: 'a leadership transfer to a crashed member is aborted',
     bugs: ['B-57'],
-    play(stage) {
-      stage.begin();
-      const channel = stage.channel('orderer1');
-      stage.crash('orderer3');
+    play(harness) {
+      harness.begin();
+      const channel = harness.channel('orderer1');
+      harness.crash('orderer3');
       channel.leadership.transferTo(channel.membership.nodeNamed('orderer3')!);
-      const asked = stage.submit('after', 'orderer1', 6_000);
-      stage.until('it is answered', () => asked.reply !== null);
-      stage.check(asked.reply?.status === 200, 'proposals are taken again');
-      stage.finish();
+      const submission = harness.submit('after', 'orderer1', 6_000);
+      harness.until('it is answered', () => submission.reply !== null);
+      harness.check(submission.reply?.status === 200, 'proposals are taken again');
+      harness.finish();
     },
   },
   {
     key: 'B-65',
     name: 'a leader that was paused for long does no harm when it resumes',
     bugs: ['B-65', 'B-30'],
-    play(stage) {
-      stage.begin();
-      stage.submit('before', 'orderer1', 2_000);
-      stage.node('orderer1').pause();
-      const next = stage.untilLeader(others);
-      for (let each = 0; each < 10; each++) stage.committed(`meanwhile-${each}`, next);
-      stage.run(8_000);
-      const late = stage.submit('late', 'orderer1', 4_000);
-      stage.node('orderer1').resume();
-      stage.until('it is answered', () => late.reply !== null);
-      stage.check(late.reply?.status !== 200, 'who leads no more says so');
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.submit('before', 'orderer1', 2_000);
+      harness.node('orderer1').pause();
+      const next = harness.untilLeader(others);
+      for (let each = 0; each < 10; each++) harness.committed(`meanwhile-${each}`, next);
+      harness.run(8_000);
+      const late = harness.submit('late', 'orderer1', 4_000);
+      harness.node('orderer1').resume();
+      harness.until('it is answered', () => late.reply !== null);
+      harness.check(late.reply?.status !== 200, 'who leads no more says so');
+      harness.finish();
     },
   },
 ];
 
-/** Of a candidate that would leave the first term in which there are candidates. */
+/** Matches pre-votes for any election after the first. */
 const isPreVoteAfterFirst = ({ message }: SentMessage): boolean =>
   message.type === 'vote' && message.pre && message.term > 2;
 
 const isRefusal = ({ message }: SentMessage): boolean =>
   message.type === 'voteResponse' && !message.granted;
 
-const isStalled = (stage: Harness): boolean =>
-  stage.node('orderer2').disk.behaviour.stalledUntilMs > stage.cluster.world.nowMs;
+const isStalled = (harness: Harness): boolean =>
+  harness.node('orderer2').disk.behaviour.stalledUntilMs > harness.cluster.world.nowMs;
 
 /**
- * orderer2 raises its term five times in elections that nobody hears of; then it hears nobody, while the others elect a
- * leader in a lower term, and commit. Who leads, and who follows.
+ * Makes orderer2 raise its term five times in failed elections. It is then partitioned while the
+ * others elect a leader in a lower term and commit. Returns that leader and its follower.
  */
-function inflateTerm(stage: Harness): [leader: string, follower: string] {
-  stage.begin();
-  const term = stage.term('orderer1');
-  stage.crash('orderer1');
-  stage.post.rule = losing((sent) => isVote(sent) || (isAnyVote(sent) && sent.from === 'orderer3'));
-  stage.until('orderer2 has raised its term', () => stage.term('orderer2') >= term + 5, 60_000);
-  stage.post.rule = groups(['orderer1', 'orderer3'], ['orderer2']);
-  stage.start('orderer1');
-  const leader = stage.untilLeader(['orderer1', 'orderer3']);
-  stage.committed('lower-term', leader);
-  stage.check(stage.term(leader) < stage.term('orderer2') - 1, 'orderer2 is in a higher term');
+function inflateTerm(harness: Harness): [leader: string, follower: string] {
+  harness.begin();
+  const term = harness.term('orderer1');
+  harness.crash('orderer1');
+  harness.interceptor.rule = dropping(
+    (sent) => isVote(sent) || (isAnyVote(sent) && sent.from === 'orderer3'),
+  );
+  harness.until('orderer2 has raised its term', () => harness.term('orderer2') >= term + 5, 60_000);
+  harness.interceptor.rule = partition(['orderer1', 'orderer3'], ['orderer2']);
+  harness.start('orderer1');
+  const leader = harness.untilLeader(['orderer1', 'orderer3']);
+  harness.committed('lower-term', leader);
+  harness.check(
+    harness.term(leader) < harness.term('orderer2') - 1,
+    'orderer2 is in a higher term',
+  );
   return [leader, leader === 'orderer1' ? 'orderer3' : 'orderer1'];
 }

@@ -1,7 +1,7 @@
 /**
- * Where a script is played: a cluster, judged by every oracle, with the words that scripts are made of.
+ * The harness for scenarios: a cluster with all checkers, and helpers to script it.
  *
- * Whatever is found wrong, by the script or by an oracle, ends the script at its next word.
+ * A failure in the script or in a checker aborts the scenario at its next step.
  */
 
 import {
@@ -26,7 +26,7 @@ import type { Channel, SimulatedNode } from '../world/node.ts';
 import { type Disposition, Interceptor } from './interceptor.ts';
 
 export const CHANNEL = 'mychannel';
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 
 export interface Reply {
   readonly status: number;
@@ -42,40 +42,43 @@ export interface Submitted {
   reply: Reply | null;
 }
 
-/** Thrown to leave a script whose verdict is spoken. */
+/** Thrown to abort a scenario that has already failed. */
 export class ScenarioAborted extends Error {}
 
 export class Harness {
   readonly cluster: Cluster;
-  readonly post: Interceptor;
-  readonly asked: Submitted[] = [];
+  readonly interceptor: Interceptor;
+  readonly submissions: Submitted[] = [];
   readonly logged: { readonly node: string; readonly text: string }[] = [];
-  /** Who became leader, in order. */
+  /** Each node that became leader, in order. */
   readonly leaders: { readonly node: string; readonly term: number }[] = [];
-  /** Called whenever a write is on a disk, before its node knows. */
+  /** Called when a write becomes durable, before its node is notified. */
   whenDurable: (node: string) => void = () => {};
-  /** Codes with which processes and channels may end here. */
-  readonly ends = new Set<string>();
+  /** The error codes with which processes and channels may stop in this scenario. */
+  readonly allowedErrors = new Set<string>();
   failure: Failure | null = null;
   readonly #client: MemoryBus;
-  readonly #authors: Signers;
+  readonly #signers: Signers;
+  /** If set, violations of all other invariants are ignored. */
+  readonly #onlyInvariant: string | undefined;
 
-  constructor(seed: number, options: Partial<ClusterOptions>) {
+  constructor(seed: number, options: Partial<ClusterOptions>, onlyInvariant?: string) {
+    this.#onlyInvariant = onlyInvariant;
     const observer = observerOf([]);
     const pipeline = { ...standardLimits.pipeline, blocksInFlightMax: 10 };
     const limits = { ...standardLimits, pipeline };
     this.cluster = new Cluster({ seed, orderers: 3, limits, ...options }, observer);
-    this.post = new Interceptor(this.cluster.world, this.cluster.network);
+    this.interceptor = new Interceptor(this.cluster.world, this.cluster.network);
     const verdict = { fail: (by: string, sentence: string) => this.#fail(by, sentence) };
     const oracles = allOracles(this.cluster, verdict);
-    Object.assign(observer, observerOf([this.post, this.#memory(), ...oracles]));
+    Object.assign(observer, observerOf([this.interceptor, this.#recorder(), ...oracles]));
     this.#client = this.cluster.connectClient('client');
-    this.#authors = new Signers(this.cluster, CHANNEL);
+    this.#signers = new Signers(this.cluster, CHANNEL);
   }
 
-  #memory(): Partial<Observer> {
+  #recorder(): Partial<Observer> {
     return {
-      life: (node, event) => this.#lived(node, event),
+      life: (node, event) => this.#checkExit(node, event),
       logged: (node, _channel, _term, text) => this.logged.push({ node, text }),
       diskDurable: (node) => this.whenDurable(node),
       channelChanged: (node, _channel, now, before) => {
@@ -88,12 +91,14 @@ export class Harness {
     };
   }
 
-  #lived(node: string, event: LifeEvent): void {
+  #checkExit(node: string, event: LifeEvent): void {
     if (event.kind !== 'fatal' && event.kind !== 'channelFailed') return;
-    if (!this.ends.has(event.code)) this.#fail('I-21', `${node}: ${event.code}: ${event.message}`);
+    if (!this.allowedErrors.has(event.code))
+      this.#fail('I-21', `${node}: ${event.code}: ${event.message}`);
   }
 
   #fail(invariant: string, sentence: string): void {
+    if (this.#onlyInvariant !== undefined && invariant !== this.#onlyInvariant) return;
     this.failure ??= { invariant, sentence, atMs: this.cluster.world.nowMs };
     this.cluster.world.stop();
   }
@@ -107,20 +112,16 @@ export class Harness {
     if (!condition) this.fail(sentence);
   }
 
-  // Time.
-
   run(durationMs: number): void {
     this.cluster.world.runFor(durationMs);
     if (this.failure !== null) throw new ScenarioAborted();
   }
 
-  until(what: string, condition: () => boolean, limitMs = PATIENCE_MS): void {
+  until(what: string, condition: () => boolean, limitMs = TIMEOUT_MS): void {
     const came = this.cluster.world.runUntil(condition, limitMs);
     if (this.failure !== null) throw new ScenarioAborted();
     this.check(came, `${what}: not within ${limitMs} ms`);
   }
-
-  // Machines.
 
   get names(): string[] {
     return this.cluster.nodes.map(({ name }) => name);
@@ -142,17 +143,17 @@ export class Harness {
     for (const name of names) this.node(name).crash();
   }
 
-  /** Nothing becomes durable there for so long. */
+  /** Stalls the node's disk for this long. */
   stall(name: string, forMs: number): void {
     this.node(name).disk.behaviour.stalledUntilMs = this.cluster.world.nowMs + forMs;
   }
 
-  /** Its file system has so much room left. */
+  /** Sets the free space on the node's disk. */
   fill(name: string, freeBytes: number): void {
     this.node(name).disk.behaviour.freeBytes = freeBytes;
   }
 
-  /** Changes one stored value: the last one of a table, or the `back`th from the end. */
+  /** Corrupts the last value in a table, or the value `back` positions before it. */
   damage(name: string, table: string, change: (value: Uint8Array) => void, back = 0): void {
     const { content } = this.node(name).disk;
     const keys = content.keys().filter((key) => key.charCodeAt(0) === 0x10 && key[5] === table);
@@ -161,8 +162,6 @@ export class Harness {
     change(value);
     content.set(key, value);
   }
-
-  // Roles.
 
   get leader(): string | null {
     return this.cluster.leader(CHANNEL)?.node.name ?? null;
@@ -183,7 +182,7 @@ export class Harness {
     return leads()!;
   }
 
-  /** Everybody runs, and this one leads. */
+  /** Starts all nodes, makes `leader` the leader, and commits one transaction. */
   begin(leader = 'orderer1'): void {
     this.start(...this.names);
     this.lead(leader);
@@ -203,9 +202,7 @@ export class Harness {
     });
   }
 
-  // Members.
-
-  /** The configuration in which these orderers are as said; null: gone. */
+  /** Returns the configuration with these roles applied. A null role removes the member. */
   changed(from: string, roles: Readonly<Record<string, MemberRole | null>>): ChannelConfig {
     const { config } = this.channel(from);
     const others = config.members.filter(({ name }) => roles[name] === undefined);
@@ -215,18 +212,18 @@ export class Harness {
     return changeSettings(config, { members: sortedByName([...others, ...changed]) });
   }
 
-  /** Begins a change and does not wait. */
+  /** Proposes a membership change without waiting for it. */
   change(leader: string, roles: Parameters<Harness['changed']>[1]): void {
     const channel = this.channel(leader);
     this.check(propose(channel, this.changed(leader, roles)), `${leader} takes the configuration`);
   }
 
-  /** The nodes are those that the members want. */
+  /** Returns whether the Raft nodes match the configured members. */
   isSettled(name: string): boolean {
     return nextNodes(this.channel(name).config, () => true) === null;
   }
 
-  /** A change, until the nodes have followed it. */
+  /** Proposes a membership change, and waits for it to finish. */
   changeMembers(leader: string, roles: Parameters<Harness['changed']>[1]): void {
     const before = this.channel(leader).configAt.number;
     this.change(leader, roles);
@@ -241,43 +238,45 @@ export class Harness {
     return encodeKey(this.node(name).signer.publicKey);
   }
 
-  // Clients.
-
   submit(
     id: string,
     to: string,
     timeoutMs = 5_000,
     payload: Uint8Array = Buffer.from(id),
-    falseAuthor: InvalidSigner | null = null,
+    invalidSigner: InvalidSigner | null = null,
   ): Submitted {
-    const asked: Submitted = { id, reply: null };
-    this.asked.push(asked);
-    const wish = { id, payload, falseAuthor, isIllegal: false };
+    const submission: Submitted = { id, reply: null };
+    this.submissions.push(submission);
+    const request = { id, payload, invalidSigner, isInvalid: false };
     const headers = {
-      ...{ 'Cairn-Timeout-Ms': String(timeoutMs), 'Nats-Msg-Id': id },
-      ...headersOf(this.#authors.transactionOf(wish)),
+      'Cairn-Timeout-Ms': String(timeoutMs),
+      'Nats-Msg-Id': id,
+      ...headersOf(this.#signers.transactionOf(request)),
     };
     const subject = subjects.submitTo(CHANNEL, to);
     this.#client.request(subject, payload, { timeoutMs: timeoutMs + 1_000, headers }, (outcome) => {
-      asked.reply =
+      submission.reply =
         outcome.kind === 'reply'
           ? (JSON.parse(utf8Decode(outcome.message.payload) ?? '') as Reply)
           : { status: outcome.kind === 'noResponders' ? 503 : 504 };
     });
-    return asked;
+    return submission;
   }
 
   committed(id: string, to: string): Submitted {
-    const asked = this.submit(id, to);
-    this.until(`${id} is committed`, () => asked.reply !== null);
-    this.check(asked.reply?.status === 200, `${id} is committed: ${JSON.stringify(asked.reply)}`);
-    return asked;
+    const submission = this.submit(id, to);
+    this.until(`${id} is committed`, () => submission.reply !== null);
+    this.check(
+      submission.reply?.status === 200,
+      `${id} is committed: ${JSON.stringify(submission.reply)}`,
+    );
+    return submission;
   }
 
-  // Ends.
+  // Removes the message rule and heals the network.
 
   pass(): void {
-    this.post.rule = () => 'pass';
+    this.interceptor.rule = () => 'pass';
     this.cluster.network.heal();
     this.cluster.network.behaviour.corruptRate = 0;
     this.cluster.network.behaviour.repeatRate = 0;
@@ -301,42 +300,45 @@ export class Harness {
     });
   }
 
-  /** Everything is whole again: what was promised must stand, and a fresh submission must commit. */
+  /** Heals all faults, commits a new submission, and checks all replies against the final chain. */
   finish(among: readonly string[] = this.names): void {
     this.pass();
-    this.post.release();
+    this.interceptor.release();
     for (const name of among) this.node(name).resume();
     this.start(...among);
     this.untilLeader(among);
     for (let tries = 0; ; tries++) {
-      const asked = this.submit(`last ${tries}`.replace(' ', '-'), this.untilLeader(among));
-      this.until('the last submission is answered', () => asked.reply !== null);
-      if (asked.reply?.status === 200) break;
-      this.check(tries < 5, `the last submission is committed: ${JSON.stringify(asked.reply)}`);
+      const submission = this.submit(`last ${tries}`.replace(' ', '-'), this.untilLeader(among));
+      this.until('the last submission is answered', () => submission.reply !== null);
+      if (submission.reply?.status === 200) break;
+      this.check(
+        tries < 5,
+        `the last submission is committed: ${JSON.stringify(submission.reply)}`,
+      );
     }
     this.untilAgreed(among);
-    this.#judge(among);
+    this.#checkChain(among);
   }
 
-  #judge(among: readonly string[]): void {
+  #checkChain(among: readonly string[]): void {
     const verdict = { fail: (by: string, sentence: string) => this.#fail(by, sentence) };
     const nodes = among.map((name) => this.node(name));
     const chain = finalChain(this.cluster, nodes, CHANNEL, verdict);
-    for (const { id, reply } of this.asked) {
-      const standing = chain?.standings.get(id);
+    for (const { id, reply } of this.submissions) {
+      const position = chain?.positions.get(id);
       if (
         reply?.status === 200 &&
-        (standing?.block !== reply.block || standing?.index !== reply.index)
+        (position?.block !== reply.block || position?.index !== reply.index)
       ) {
         this.#fail(
           'promise 1',
-          `${id} was acknowledged at ${reply.block}/${reply.index}: ${standing?.block}`,
+          `${id} was acknowledged at ${reply.block}/${reply.index}: ${position?.block}`,
         );
       }
       const isRefused = reply?.status === 504 && reply.error?.proposed === false;
-      const others = this.asked.filter((each) => each.id === id).length;
-      if (isRefused && standing !== undefined && others === 1) {
-        this.#fail('promise 4', `${id} was never ordered and stands at ${standing.block}`);
+      const others = this.submissions.filter((each) => each.id === id).length;
+      if (isRefused && position !== undefined && others === 1) {
+        this.#fail('promise 4', `${id} was never ordered and stands at ${position.block}`);
       }
     }
     if (this.failure !== null) throw new ScenarioAborted();
@@ -345,15 +347,15 @@ export class Harness {
 
 export type Rule = (sent: SentMessage) => Disposition;
 
-/** Drops what `isLost` says. */
-export const losing =
+/** Returns a rule that drops the messages matched by `isLost`. */
+export const dropping =
   (isLost: (sent: SentMessage) => boolean): Rule =>
   (sent) =>
     isLost(sent) ? 'drop' : 'pass';
 
-/** Only messages within one of the groups pass. */
-export const groups = (...parts: readonly (readonly string[])[]): Rule =>
-  losing(({ from, to }) => !parts.some((part) => part.includes(from) && part.includes(to)));
+/** Returns a rule that partitions the nodes into these groups. */
+export const partition = (...parts: readonly (readonly string[])[]): Rule =>
+  dropping(({ from, to }) => !parts.some((part) => part.includes(from) && part.includes(to)));
 
 export const isVote = ({ message }: SentMessage): boolean =>
   message.type === 'vote' && !message.pre;

@@ -1,6 +1,4 @@
-/**
- * Decides over each single Raft message on its way: it passes, it is dropped, or it is held until it is let go.
- */
+/** Lets a scenario pass, drop or hold each individual Raft message. */
 
 import type { Observer, SentMessage } from '../oracle/observer.ts';
 import type { Network } from '../world/network.ts';
@@ -14,9 +12,12 @@ interface Held {
 }
 
 export class Interceptor implements Partial<Observer> {
-  /** Asked for each message when it leaves. What travels together shares the worst fate. */
+  /**
+   * Called for each message sent. Within one frame, `drop` overrides `hold`, and `hold` overrides
+   * `pass`.
+   */
   rule: (sent: SentMessage) => Disposition = () => 'pass';
-  /** Everything that was sent, also what did not get far. */
+  /** All messages sent, including dropped and held ones. */
   readonly sent: SentMessage[] = [];
   readonly #world: World;
   #announced: SentMessage[] = [];
@@ -28,9 +29,9 @@ export class Interceptor implements Partial<Observer> {
     const carry = network.transmit.bind(network);
     network.transmit = (from, to, isOrderly, arrive) => {
       const sent = isOrderly ? [] : this.#take(from, to);
-      const fates = new Set(sent.map((each) => this.rule(each)));
-      if (fates.has('drop')) return;
-      if (fates.has('hold')) {
+      const dispositions = new Set(sent.map((each) => this.rule(each)));
+      if (dispositions.has('drop')) return;
+      if (dispositions.has('hold')) {
         this.#held.push({ sent, carry: () => carry(from, to, isOrderly, arrive) });
       } else carry(from, to, isOrderly, arrive);
     };
@@ -53,10 +54,10 @@ export class Interceptor implements Partial<Observer> {
     return this.#held.flatMap(({ sent }) => sent);
   }
 
-  /** They leave now, whatever the rule says by now. */
+  /** Sends the chosen held messages, regardless of the current rule. */
   release(chosen: (sent: SentMessage) => boolean = () => true): void {
-    const going = this.#held.filter(({ sent }) => sent.some(chosen));
-    this.#held = this.#held.filter((each) => !going.includes(each));
-    for (const { carry } of going) carry();
+    const released = this.#held.filter(({ sent }) => sent.some(chosen));
+    this.#held = this.#held.filter((each) => !released.includes(each));
+    for (const { carry } of released) carry();
   }
 }

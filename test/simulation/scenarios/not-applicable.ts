@@ -1,6 +1,4 @@
-/**
- * Bugs of the catalogue that no script can provoke here, because what they live in does not exist; and why.
- */
+/** The known bugs that cannot occur in Cairn, each with the reason. */
 export const notApplicable: Readonly<Record<string, string>> = {
   'B-11': 'no orderer sends or installs snapshots: blocks are the log, and nothing is compacted',
   'B-13': 'the port of the disk completes writes in order, and one write is under way at a time',

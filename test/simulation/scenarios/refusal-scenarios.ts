@@ -1,101 +1,102 @@
 /**
- * A submission ends as unknown and is repeated under its id. Whatever refuses the repeated one must not be contradicted when
- * the first one commits: one script for each row of `submissions/outcomes.ts` that can be wrong.
+ * Scenarios in which a submission with an unknown outcome is retried under the same id. The reply
+ * to the retry must remain true when the first attempt commits. There is one scenario for each row
+ * of `submissions/outcomes.ts` that could get this wrong.
  */
 import { changeSettings } from '@cairn/ledger';
 import { propose } from '../faults/admin.ts';
 import { standardLimits } from '../world/cluster.ts';
-import { groups, type Harness, losing, type Submitted } from './harness.ts';
+import { dropping, type Harness, partition, type Submitted } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
 const ID = 'pay-1';
 const oneBlock = { ...standardLimits.pipeline, blocksInFlightMax: 1 };
 
-function freeze(stage: Harness, leader: string, frozen: boolean): void {
-  const channel = stage.channel(leader);
-  // A new leader takes no settings before it has committed an entry of its own.
-  stage.until('the settings are taken', () =>
+function freeze(harness: Harness, leader: string, frozen: boolean): void {
+  const channel = harness.channel(leader);
+  // A new leader rejects settings until it has committed an entry of its own term.
+  harness.until('the settings are taken', () =>
     propose(channel, changeSettings(channel.config, { frozen })),
   );
-  stage.until('they are in force', () => channel.config.frozen === frozen);
+  harness.until('they are in force', () => channel.config.frozen === frozen);
 }
 
-/** The first submission: in the log of this leader, and on no other disk. */
-function strand(stage: Harness, leader: string): void {
-  const first = stage.submit(ID, leader, 300);
-  stage.run(600);
-  stage.check(first.reply?.error?.code === 'OUTCOME_UNKNOWN', 'its outcome is unknown');
+/** Leaves the first attempt in this leader's log, and on no other disk. */
+function strand(harness: Harness, leader: string): void {
+  const first = harness.submit(ID, leader, 300);
+  harness.run(600);
+  harness.check(first.reply?.error?.code === 'OUTCOME_UNKNOWN', 'its outcome is unknown');
 }
 
-function judge(stage: Harness, repeated: Submitted, among?: readonly string[]): void {
-  stage.until('the repeated one is answered', () => repeated.reply !== null);
-  stage.finish(among);
+function checkRetry(harness: Harness, repeated: Submitted, among?: readonly string[]): void {
+  harness.until('the repeated one is answered', () => repeated.reply !== null);
+  harness.finish(among);
   const { reply } = repeated;
   const isUnknown = reply?.error === undefined || reply.error.code === 'OUTCOME_UNKNOWN';
-  const after = stage.committed(ID, stage.untilLeader(among));
-  stage.check(after.reply?.duplicate === true, 'the first one was ordered after all');
-  stage.check(isUnknown, `and the repeated one was told ${reply?.error?.code}`);
+  const after = harness.committed(ID, harness.untilLeader(among));
+  harness.check(after.reply?.duplicate === true, 'the first one was ordered after all');
+  harness.check(isUnknown, `and the repeated one was told ${reply?.error?.code}`);
 }
 
 export const refusalScenarios: readonly Scenario[] = [
   {
     key: 'stale refusal',
-    name: 'a leader that another one has replaced refuses no id for good',
+    name: 'a deposed leader issues no final rejection',
     bugs: ['promise 4'],
-    play(stage) {
-      stage.begin();
-      freeze(stage, 'orderer1', true);
-      stage.untilAgreed();
+    play(harness) {
+      harness.begin();
+      freeze(harness, 'orderer1', true);
+      harness.untilAgreed();
       const others = ['orderer2', 'orderer3'];
-      stage.post.rule = groups(['orderer1'], others);
-      stage.node('orderer1').pause();
-      const next = stage.untilLeader(others);
-      freeze(stage, next, false);
-      stage.post.rule = losing(() => true);
-      strand(stage, next);
-      stage.node('orderer1').resume();
-      stage.check(stage.channel('orderer1').isLeader, 'orderer1 knows of no other leader');
-      const repeated = stage.submit(ID, 'orderer1', 2_000);
-      stage.run(50);
-      // Without the third, only the log with the first submission can win.
+      harness.interceptor.rule = partition(['orderer1'], others);
+      harness.node('orderer1').pause();
+      const next = harness.untilLeader(others);
+      freeze(harness, next, false);
+      harness.interceptor.rule = dropping(() => true);
+      strand(harness, next);
+      harness.node('orderer1').resume();
+      harness.check(harness.channel('orderer1').isLeader, 'orderer1 knows of no other leader');
+      const repeated = harness.submit(ID, 'orderer1', 2_000);
+      harness.run(50);
+      // With the third node down, only the log that holds the first attempt can win.
       const among = ['orderer1', next];
-      stage.crash(...stage.names.filter((name) => !among.includes(name)));
-      judge(stage, repeated, among);
+      harness.crash(...harness.names.filter((name) => !among.includes(name)));
+      checkRetry(harness, repeated, among);
     },
   },
   {
     key: 'young refusal',
-    name: 'a leader that has committed nothing yet refuses no id for good',
+    name: 'a leader that has not committed an entry yet issues no final rejection',
     bugs: ['promise 4'],
     options: { limits: { ...standardLimits, pipeline: oneBlock } },
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ message }) => message.type === 'append');
-      strand(stage, 'orderer1');
-      stage.node('orderer1').pause();
-      const next = stage.untilLeader(['orderer2', 'orderer3']);
-      // It fills the pipeline, so that the next one waits in the queue until its deadline.
-      stage.submit('before', next);
-      stage.run(100);
-      const repeated = stage.submit(ID, next, 150);
-      stage.run(400);
-      stage.crash(next);
-      judge(
-        stage,
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ message }) => message.type === 'append');
+      strand(harness, 'orderer1');
+      harness.node('orderer1').pause();
+      const next = harness.untilLeader(['orderer2', 'orderer3']);
+      // Fill the pipeline, so that the retry waits in the queue until its deadline.
+      harness.submit('before', next);
+      harness.run(100);
+      const repeated = harness.submit(ID, next, 150);
+      harness.run(400);
+      harness.crash(next);
+      checkRetry(
+        harness,
         repeated,
-        stage.names.filter((name) => name !== next),
+        harness.names.filter((name) => name !== next),
       );
     },
   },
   {
     key: 'refusal of a follower',
-    name: 'an orderer that does not lead refuses no id for good',
+    name: 'a follower issues no final rejection',
     bugs: ['promise 4'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ message }) => message.type === 'append');
-      strand(stage, 'orderer1');
-      judge(stage, stage.submit(ID, 'orderer2'));
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ message }) => message.type === 'append');
+      strand(harness, 'orderer1');
+      checkRetry(harness, harness.submit(ID, 'orderer2'));
     },
   },
 ];

@@ -1,6 +1,4 @@
-/**
- * Two releases in one cluster, and leaders of both in turn. The next one is stricter if the run gives it a new rule.
- */
+/** A cluster in which two releases lead in turn. A mutant can make the next release stricter. */
 import { thisRelease } from '@cairn/orderer';
 import { NEW_BYTES_MAX, nextRelease } from '../../support/next-release.ts';
 import type { Scenario } from './scenario.ts';
@@ -11,28 +9,28 @@ const large = new Uint8Array(2 * NEW_BYTES_MAX).fill(7);
 export const releaseScenarios: readonly Scenario[] = [
   {
     key: 'two releases',
-    name: 'what a leader of one release orders is valid for the other one',
+    name: 'blocks ordered by a leader of one release are valid for the other release',
     bugs: ['releases'],
     options: { releaseOf: (name) => (name === older ? thisRelease : nextRelease) },
-    play(stage) {
-      stage.begin(older);
+    play(harness) {
+      harness.begin(older);
       for (const round of [1, 2]) {
         const submit = (to: string, id: string) => {
-          const asked = stage.submit(`${id}-${round}`, to, 5_000, large);
-          stage.until(`${asked.id} is answered`, () => asked.reply !== null);
-          return asked.reply?.status;
+          const submission = harness.submit(`${id}-${round}`, to, 5_000, large);
+          harness.until(`${submission.id} is answered`, () => submission.reply !== null);
+          return submission.reply?.status;
         };
-        stage.check(submit(older, 'large') === 200, 'today takes it');
-        stage.untilAgreed();
-        stage.lead(newer);
-        stage.check(submit(newer, 'large') === 200, 'the next release knows its receipt');
-        const expected = stage.cluster.hasNewRule ? 413 : 200;
-        stage.check(submit(newer, 'new') === expected, `the next release answers ${expected}`);
-        stage.committed(`small-${round}`, newer);
-        stage.untilAgreed();
-        stage.lead(older);
+        harness.check(submit(older, 'large') === 200, 'today takes it');
+        harness.untilAgreed();
+        harness.lead(newer);
+        harness.check(submit(newer, 'large') === 200, 'the next release knows its receipt');
+        const expected = harness.cluster.hasNewRule ? 413 : 200;
+        harness.check(submit(newer, 'new') === expected, `the next release answers ${expected}`);
+        harness.committed(`small-${round}`, newer);
+        harness.untilAgreed();
+        harness.lead(older);
       }
-      stage.finish();
+      harness.finish();
     },
   },
 ];

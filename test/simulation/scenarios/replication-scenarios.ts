@@ -1,8 +1,6 @@
-/**
- * Copies of the log: lost, late, twice, in another order, too many.
- */
+/** Scenarios for replication with lost, delayed, duplicated and reordered messages. */
 import type { SentMessage } from '../oracle/observer.ts';
-import { CHANNEL, groups, losing } from './harness.ts';
+import { CHANNEL, dropping, partition } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
 const five = { orderers: 5 };
@@ -10,98 +8,103 @@ const five = { orderers: 5 };
 export const replicationScenarios: readonly Scenario[] = [
   {
     key: 'B-36',
-    name: 'whatever comes twice, late and in another order changes nothing',
+    name: 'duplicated, delayed and reordered messages have no effect',
     bugs: ['B-36', 'B-39'],
-    play(stage) {
-      stage.begin();
-      const { behaviour } = stage.cluster.network;
+    play(harness) {
+      harness.begin();
+      const { behaviour } = harness.cluster.network;
       Object.assign(behaviour, { repeatRate: 0.5, repeatWithinMs: 3_000, reorderRate: 0.9 });
       for (let each = 0; each < 30; each++) {
-        stage.submit(`often-${each}`, stage.leader ?? 'orderer1', 4_000);
-        stage.run(150);
-        if (each === 15 && stage.leader !== null) stage.node(stage.leader).pause();
-        if (each === 25) for (const name of stage.names) stage.node(name).resume();
+        harness.submit(`often-${each}`, harness.leader ?? 'orderer1', 4_000);
+        harness.run(150);
+        if (each === 15 && harness.leader !== null) harness.node(harness.leader).pause();
+        if (each === 25) for (const name of harness.names) harness.node(name).resume();
       }
-      stage.finish();
+      harness.finish();
     },
   },
   {
     key: 'B-38',
-    name: 'an append that comes again cuts nothing behind it',
+    name: 'a duplicate append does not truncate later entries',
     bugs: ['B-38', 'B-36'],
-    play(stage) {
-      stage.begin();
-      // Codes keep repeated frames from Raft, so it gets these without them.
-      stage.post.rule = ({ to, message }) => {
-        const repeat = () => stage.node(to).channel(CHANNEL)?.receive(message);
+    play(harness) {
+      harness.begin();
+      // Replay protection drops duplicate frames, so deliver the duplicates directly to Raft.
+      harness.interceptor.rule = ({ to, message }) => {
+        const repeat = () => harness.node(to).channel(CHANNEL)?.receive(message);
         const isAppend = message.type === 'append' && message.entries.length > 0;
-        if (isAppend) for (const ms of [90, 190, 290, 390]) stage.cluster.world.in(ms, repeat);
+        if (isAppend) for (const ms of [90, 190, 290, 390]) harness.cluster.world.in(ms, repeat);
         return message.type === 'appendResponse' ? 'drop' : 'pass';
       };
       for (let each = 0; each < 4; each++) {
-        stage.submit(`again-${each}`, 'orderer1');
-        stage.run(105);
+        harness.submit(`again-${each}`, 'orderer1');
+        harness.run(105);
       }
-      stage.run(200);
-      stage.finish();
+      harness.run(200);
+      harness.finish();
     },
   },
   {
     key: 'B-35',
     name: 'a heartbeat commits nothing that the follower does not share',
     bugs: ['B-35', 'B-39'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = groups(['orderer1'], ['orderer2', 'orderer3']);
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
       for (let each = 0; each < 8; each++) {
-        stage.submit(`differs-${each}`, 'orderer1', 800);
-        stage.run(102);
+        harness.submit(`differs-${each}`, 'orderer1', 800);
+        harness.run(102);
       }
-      const before = stage.commit('orderer1');
-      const next = stage.untilLeader(['orderer2', 'orderer3']);
-      for (let each = 0; each < 3; each++) stage.committed(`agreed-${each}`, next);
-      stage.post.rule = losing(({ to, message }) => to === 'orderer1' && message.type === 'append');
-      stage.run(700);
-      stage.check(stage.commit('orderer1') === before, 'heartbeats commit nothing of another log');
-      stage.finish();
+      const before = harness.commit('orderer1');
+      const next = harness.untilLeader(['orderer2', 'orderer3']);
+      for (let each = 0; each < 3; each++) harness.committed(`agreed-${each}`, next);
+      harness.interceptor.rule = dropping(
+        ({ to, message }) => to === 'orderer1' && message.type === 'append',
+      );
+      harness.run(700);
+      harness.check(
+        harness.commit('orderer1') === before,
+        'heartbeats commit nothing of another log',
+      );
+      harness.finish();
     },
   },
   {
     key: 'late answers',
-    name: 'what was said in an older term is answered late, and no log is taken to be empty for it',
+    name: 'a late reply to an append from an older term is not mistaken for an empty log',
     bugs: ['B-36'],
-    play(stage) {
-      stage.begin();
+    play(harness) {
+      harness.begin();
       const late = ({ from, to, message }: SentMessage) =>
         from === 'orderer1' && to === 'orderer2' && message.type === 'append';
-      stage.post.rule = (sent) => (late(sent) ? 'hold' : 'pass');
-      for (let each = 0; each < 5; each++) stage.committed(`held-${each}`, 'orderer1');
-      stage.post.rule = (sent) => (late(sent) ? 'hold' : 'drop');
-      stage.until('it leads no more', () => !stage.channel('orderer1').isLeader, 4_000);
-      stage.post.rule = losing(late);
-      stage.lead('orderer1');
-      const term = stage.term('orderer1');
-      stage.check(stage.term('orderer2') === term, 'orderer2 knows the term');
-      stage.post.release(({ message }) => message.term < term);
-      stage.run(100);
-      stage.finish();
+      harness.interceptor.rule = (sent) => (late(sent) ? 'hold' : 'pass');
+      for (let each = 0; each < 5; each++) harness.committed(`held-${each}`, 'orderer1');
+      harness.interceptor.rule = (sent) => (late(sent) ? 'hold' : 'drop');
+      harness.until('it leads no more', () => !harness.channel('orderer1').isLeader, 4_000);
+      harness.interceptor.rule = dropping(late);
+      harness.lead('orderer1');
+      const term = harness.term('orderer1');
+      harness.check(harness.term('orderer2') === term, 'orderer2 knows the term');
+      harness.interceptor.release(({ message }) => message.term < term);
+      harness.run(100);
+      harness.finish();
     },
   },
   {
     key: 'B-37',
     name: 'a follower that catches up acknowledges only what it has',
     bugs: ['B-37'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ to }) => to === 'orderer3');
-      for (let each = 0; each < 15; each++) stage.committed(`missed-${each}`, 'orderer1');
-      stage.post.rule = () => 'pass';
-      Object.assign(stage.cluster.network.behaviour, { reorderRate: 0.5 });
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ to }) => to === 'orderer3');
+      for (let each = 0; each < 15; each++) harness.committed(`missed-${each}`, 'orderer1');
+      harness.interceptor.rule = () => 'pass';
+      Object.assign(harness.cluster.network.behaviour, { reorderRate: 0.5 });
       for (let each = 0; each < 15; each++) {
-        stage.submit(`live-${each}`, 'orderer1');
-        stage.run(20);
+        harness.submit(`live-${each}`, 'orderer1');
+        harness.run(20);
       }
-      stage.finish();
+      harness.finish();
     },
   },
   {
@@ -109,227 +112,243 @@ export const replicationScenarios: readonly Scenario[] = [
     name: 'two disks of five commit nothing',
     bugs: ['B-40'],
     options: five,
-    play(stage) {
-      stage.begin();
-      const before = stage.commit('orderer1');
-      stage.post.rule = groups(['orderer1', 'orderer2'], ['orderer3', 'orderer4', 'orderer5']);
-      const asked = stage.submit('two', 'orderer1', 8_000);
-      stage.run(800);
-      stage.check(stage.commit('orderer1') === before, 'nothing is committed by two of five');
-      stage.check(asked.reply === null, 'nobody is told of it');
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      const before = harness.commit('orderer1');
+      harness.interceptor.rule = partition(
+        ['orderer1', 'orderer2'],
+        ['orderer3', 'orderer4', 'orderer5'],
+      );
+      const submission = harness.submit('two', 'orderer1', 8_000);
+      harness.run(800);
+      harness.check(harness.commit('orderer1') === before, 'nothing is committed by two of five');
+      harness.check(submission.reply === null, 'nobody is told of it');
+      harness.finish();
     },
   },
   {
     key: 'B-42',
-    name: 'a leader without a majority stops leading and answers everybody',
+    name: 'a leader without a majority steps down and replies to all clients',
     bugs: ['B-42'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = groups(['orderer1'], ['orderer2', 'orderer3']);
-      const { last } = stage.channel('orderer1').status;
-      const asked = Array.from({ length: 200 }, (_, at) =>
-        stage.submit(`far-${at}`, 'orderer1', 3_000),
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
+      const { last } = harness.channel('orderer1').status;
+      const submission = Array.from({ length: 200 }, (_, at) =>
+        harness.submit(`far-${at}`, 'orderer1', 3_000),
       );
-      stage.until('it leads no more', () => !stage.channel('orderer1').isLeader, 4_000);
-      stage.check(stage.channel('orderer1').status.last <= last + 12, 'its log is bounded');
-      stage.until('all are answered', () => asked.every(({ reply }) => reply !== null), 6_000);
-      stage.run(300);
-      stage.check(stage.channel('orderer1').submissions.openRequests === 0, 'nothing is left open');
-      stage.finish();
+      harness.until('it leads no more', () => !harness.channel('orderer1').isLeader, 4_000);
+      harness.check(harness.channel('orderer1').status.last <= last + 12, 'its log is bounded');
+      harness.until(
+        'all are answered',
+        () => submission.every(({ reply }) => reply !== null),
+        6_000,
+      );
+      harness.run(300);
+      harness.check(
+        harness.channel('orderer1').submissions.openRequests === 0,
+        'nothing is left open',
+      );
+      harness.finish();
     },
   },
   {
     key: 'B-43',
-    name: 'a follower from which all appends were kept is fed again immediately',
+    name: 'a follower that missed all appends catches up immediately',
     bugs: ['B-43'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ to, message }) => to === 'orderer3' && message.type === 'append');
-      for (let each = 0; each < 80; each++) stage.committed(`kept-${each}`, 'orderer1');
-      stage.post.rule = () => 'pass';
-      stage.until(
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(
+        ({ to, message }) => to === 'orderer3' && message.type === 'append',
+      );
+      for (let each = 0; each < 80; each++) harness.committed(`kept-${each}`, 'orderer1');
+      harness.interceptor.rule = () => 'pass';
+      harness.until(
         'it has caught up',
-        () => stage.commit('orderer3') === stage.commit('orderer1'),
+        () => harness.commit('orderer3') === harness.commit('orderer1'),
         2_000,
       );
-      stage.finish();
+      harness.finish();
     },
   },
   {
     key: 'B-44',
-    name: 'logs that differ meet after a few messages, however long the difference',
+    name: 'diverged logs converge in a few messages, however long the difference',
     bugs: ['B-44', 'B-35'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = groups(['orderer1'], ['orderer2', 'orderer3']);
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
       for (let each = 0; each < 9; each++) {
-        stage.submit(`differs-${each}`, 'orderer1', 800);
-        stage.run(102);
+        harness.submit(`differs-${each}`, 'orderer1', 800);
+        harness.run(102);
       }
-      const next = stage.untilLeader(['orderer2', 'orderer3']);
-      for (let each = 0; each < 12; each++) stage.committed(`agreed-${each}`, next);
-      const before = stage.post.sent.length;
-      stage.post.rule = () => 'pass';
-      stage.untilAgreed();
-      const refused = stage.post.sent
+      const next = harness.untilLeader(['orderer2', 'orderer3']);
+      for (let each = 0; each < 12; each++) harness.committed(`agreed-${each}`, next);
+      const before = harness.interceptor.sent.length;
+      harness.interceptor.rule = () => 'pass';
+      harness.untilAgreed();
+      const refused = harness.interceptor.sent
         .slice(before)
         .filter(
           ({ from, message }) =>
             from === 'orderer1' && message.type === 'appendResponse' && message.reject,
         );
-      stage.check(refused.length <= 4, `the logs met after ${refused.length} refusals`);
-      stage.finish();
+      harness.check(refused.length <= 4, `the logs met after ${refused.length} refusals`);
+      harness.finish();
     },
   },
   {
     key: 'B-45',
-    name: 'nobody is told that his transaction is committed when another took its place',
+    name: 'no receipt is issued for a transaction whose entry was overwritten',
     bugs: ['B-45'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = groups(['orderer1'], ['orderer2', 'orderer3']);
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
       const ids = ['one', 'two', 'three'];
-      const asked = ids.map((id) => stage.submit(id, 'orderer1', 8_000));
-      const next = stage.untilLeader(['orderer2', 'orderer3']);
-      for (let each = 0; each < 3; each++) stage.committed(`other-${each}`, next);
-      stage.post.rule = () => 'pass';
-      stage.until('they are answered', () => asked.every(({ reply }) => reply !== null), 10_000);
-      stage.check(
-        asked.every(({ reply }) => reply?.status !== 200),
+      const submission = ids.map((id) => harness.submit(id, 'orderer1', 8_000));
+      const next = harness.untilLeader(['orderer2', 'orderer3']);
+      for (let each = 0; each < 3; each++) harness.committed(`other-${each}`, next);
+      harness.interceptor.rule = () => 'pass';
+      harness.until(
+        'they are answered',
+        () => submission.every(({ reply }) => reply !== null),
+        10_000,
+      );
+      harness.check(
+        submission.every(({ reply }) => reply?.status !== 200),
         'no receipt for what is not there',
       );
-      stage.lead('orderer1');
-      for (const id of ids) stage.committed(id, 'orderer1');
-      stage.finish();
+      harness.lead('orderer1');
+      for (const id of ids) harness.committed(id, 'orderer1');
+      harness.finish();
     },
   },
   {
     key: 'B-64',
-    name: 'wall clocks that jump by an hour disturb nobody, and blocks never go back in time',
+    name: 'wall clock jumps of an hour cause no election, and timestamps never decrease',
     bugs: ['B-64'],
-    play(stage) {
-      stage.begin();
-      const term = stage.term('orderer1');
+    play(harness) {
+      harness.begin();
+      const term = harness.term('orderer1');
       for (const aheadMs of [3_600_000, -3_600_000, 0]) {
-        stage.node('orderer1').clock.wallAheadMs = aheadMs;
-        stage.committed(`at-${aheadMs}`, 'orderer1');
-        stage.run(2_000);
+        harness.node('orderer1').clock.wallAheadMs = aheadMs;
+        harness.committed(`at-${aheadMs}`, 'orderer1');
+        harness.run(2_000);
       }
-      stage.check(
-        stage.leader === 'orderer1' && stage.term('orderer1') === term,
+      harness.check(
+        harness.leader === 'orderer1' && harness.term('orderer1') === term,
         'orderer1 still leads',
       );
-      stage.node('orderer2').clock.wallAheadMs = -3_600_000;
-      stage.lead('orderer2');
-      stage.committed('behind', 'orderer2');
-      stage.finish();
+      harness.node('orderer2').clock.wallAheadMs = -3_600_000;
+      harness.lead('orderer2');
+      harness.committed('behind', 'orderer2');
+      harness.finish();
     },
   },
   {
     key: 'B-67',
     name: 'broken frames are dropped, and change nothing',
     bugs: ['B-67'],
-    play(stage) {
-      stage.begin();
-      stage.cluster.network.behaviour.corruptRate = 0.5;
-      stage.run(3_000);
-      stage.crash('orderer1');
-      stage.run(6_000);
-      stage.start('orderer1');
-      stage.run(3_000);
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.cluster.network.behaviour.corruptRate = 0.5;
+      harness.run(3_000);
+      harness.crash('orderer1');
+      harness.run(6_000);
+      harness.start('orderer1');
+      harness.run(3_000);
+      harness.finish();
     },
   },
   {
     key: 'duplicate',
-    name: 'an id is ordered once, wherever the first one stands',
+    name: 'an id is ordered once, whether the original is pending, recent or indexed',
     bugs: ['promise 2'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ from }) => from !== 'orderer1');
-      const first = stage.submit('same', 'orderer1');
-      const inTail = stage.submit('same', 'orderer1');
-      stage.run(50);
-      stage.pass();
-      stage.until('both are answered', () => first.reply !== null && inTail.reply !== null);
-      const recent = stage.committed('same', 'orderer1');
-      stage.run(3_000);
-      const indexed = stage.committed('same', 'orderer1');
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ from }) => from !== 'orderer1');
+      const first = harness.submit('same', 'orderer1');
+      const inTail = harness.submit('same', 'orderer1');
+      harness.run(50);
+      harness.pass();
+      harness.until('both are answered', () => first.reply !== null && inTail.reply !== null);
+      const recent = harness.committed('same', 'orderer1');
+      harness.run(3_000);
+      const indexed = harness.committed('same', 'orderer1');
       for (const { reply } of [inTail, recent, indexed]) {
-        stage.check(
+        harness.check(
           reply?.block === first.reply?.block && reply?.index === first.reply?.index,
           'all receipts name one place',
         );
       }
-      stage.finish();
+      harness.finish();
     },
   },
   {
     key: 'duplicate after restart',
     name: 'an id is known to a leader that has just restarted, before the index has it',
     bugs: ['promise 2', 'B-15'],
-    play(stage) {
-      stage.begin();
-      const first = stage.committed('same', 'orderer1');
-      stage.run(300);
-      stage.crash('orderer2');
-      stage.start('orderer2');
-      // Within the second in which the ids of committed blocks are only in memory.
-      stage.lead('orderer2');
-      const again = stage.committed('same', 'orderer2');
-      stage.check(again.reply?.block === first.reply?.block, 'both receipts name one place');
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      const first = harness.committed('same', 'orderer1');
+      harness.run(300);
+      harness.crash('orderer2');
+      harness.start('orderer2');
+      // Do this within the second during which the committed ids are only in memory.
+      harness.lead('orderer2');
+      const again = harness.committed('same', 'orderer2');
+      harness.check(again.reply?.block === first.reply?.block, 'both receipts name one place');
+      harness.finish();
     },
   },
   {
     key: 'late',
-    name: 'who waited too long for what is in flight is not told "never ordered"',
+    name: 'a submission that times out while in flight is not reported as never ordered',
     bugs: ['promise 4'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ from }) => from !== 'orderer1');
-      const hasty = stage.submit('in-flight', 'orderer1', 300);
-      stage.run(600);
-      stage.check(hasty.reply?.status === 504, 'the hasty one is answered');
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ from }) => from !== 'orderer1');
+      const impatient = harness.submit('in-flight', 'orderer1', 300);
+      harness.run(600);
+      harness.check(impatient.reply?.status === 504, 'the hasty one is answered');
+      harness.finish();
     },
   },
   {
     key: 'cut ids',
-    name: 'an id whose block was cut away is ordered when it comes again',
+    name: 'an id whose block was truncated is ordered when it is resubmitted',
     bugs: ['promise 2', 'promise 4'],
-    play(stage) {
-      stage.begin();
-      stage.post.rule = groups(['orderer1'], ['orderer2', 'orderer3']);
-      const asked = stage.submit('again', 'orderer1', 4_000);
-      stage.untilLeader(['orderer2', 'orderer3']);
-      stage.post.rule = () => 'pass';
-      stage.untilAgreed();
-      stage.until('it is answered', () => asked.reply !== null);
-      stage.lead('orderer1');
-      stage.committed('again', 'orderer1');
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = partition(['orderer1'], ['orderer2', 'orderer3']);
+      const submission = harness.submit('again', 'orderer1', 4_000);
+      harness.untilLeader(['orderer2', 'orderer3']);
+      harness.interceptor.rule = () => 'pass';
+      harness.untilAgreed();
+      harness.until('it is answered', () => submission.reply !== null);
+      harness.lead('orderer1');
+      harness.committed('again', 'orderer1');
+      harness.finish();
     },
   },
   {
     key: 'late duplicate',
-    name: 'who gives up is not told "never ordered" while another waits under the same id',
+    name: 'a timed-out duplicate is not reported as never ordered while the original still waits',
     bugs: ['promise 4'],
     options: { limits: pipelineOfOne() },
-    play(stage) {
-      stage.begin();
-      stage.post.rule = losing(({ from }) => from !== 'orderer1');
-      stage.submit('in-flight', 'orderer1');
-      stage.run(20);
-      const patient = stage.submit('same', 'orderer1');
-      const hasty = stage.submit('same', 'orderer1', 300);
-      stage.run(600);
-      stage.check(hasty.reply?.status === 504, 'the hasty one is answered');
-      stage.check(hasty.reply?.error?.proposed !== false, 'it may still be ordered');
-      stage.pass();
-      stage.until('the patient one is answered', () => patient.reply !== null);
-      stage.finish();
+    play(harness) {
+      harness.begin();
+      harness.interceptor.rule = dropping(({ from }) => from !== 'orderer1');
+      harness.submit('in-flight', 'orderer1');
+      harness.run(20);
+      const patient = harness.submit('same', 'orderer1');
+      const impatient = harness.submit('same', 'orderer1', 300);
+      harness.run(600);
+      harness.check(impatient.reply?.status === 504, 'the hasty one is answered');
+      harness.check(impatient.reply?.error?.proposed !== false, 'it may still be ordered');
+      harness.pass();
+      harness.until('the patient one is answered', () => patient.reply !== null);
+      harness.finish();
     },
   },
 ];

@@ -1,29 +1,28 @@
 /**
- * Plays one scenario with one seed: the script is fixed, latencies and election time-outs are not.
+ * Runs one scenario. The script is fixed, and the seed determines latencies and election timeouts.
  */
-import type { Failure } from '../runs/run.ts';
-import type { ClusterOptions } from '../world/cluster.ts';
+import type { Failure, RunOptions } from '../runs/run.ts';
 import { Harness, ScenarioAborted } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
 export interface ScenarioResult {
   readonly failure: Failure | null;
-  readonly stage: Harness;
+  readonly harness: Harness;
 }
 
 export function play(
   scenario: Scenario,
   seed: number,
-  todaysCode?: ClusterOptions['todaysCode'],
+  { currentCode, onlyInvariant }: Pick<RunOptions, 'currentCode' | 'onlyInvariant'> = {},
 ): ScenarioResult {
-  const stage = new Harness(seed, { ...scenario.options, todaysCode });
+  const harness = new Harness(seed, { ...scenario.options, currentCode }, onlyInvariant);
   let thrown: Failure | null = null;
   try {
-    scenario.play(stage);
+    scenario.play(harness);
   } catch (error) {
-    if (!(error instanceof ScenarioAborted)) thrown = crashOf(error, stage);
+    if (!(error instanceof ScenarioAborted)) thrown = crashOf(error, harness);
   }
-  return { failure: stage.failure ?? thrown, stage };
+  return { failure: harness.failure ?? thrown, harness };
 }
 
 function crashOf(error: unknown, { cluster }: Harness): Failure {

@@ -1,15 +1,13 @@
-/**
- * A known bug as a script: a fixed beginning, and what must happen.
- */
+/** A script that sets up the conditions for a known bug, and checks the outcome. */
 import type { ClusterOptions } from '../world/cluster.ts';
 import type { Harness } from './harness.ts';
 
 export interface Scenario {
-  /** Its bug, and a word more where one bug has several scripts. */
+  /** The bug's number, with a suffix if the bug has several scenarios. */
   readonly key: string;
-  /** What holds, in a sentence. */
+  /** The expected behavior, as a sentence. */
   readonly name: string;
   readonly bugs: readonly string[];
   readonly options?: Partial<ClusterOptions>;
-  readonly play: (stage: Harness) => void;
+  readonly play: (harness: Harness) => void;
 }

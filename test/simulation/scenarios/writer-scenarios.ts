@@ -1,25 +1,23 @@
-/**
- * A channel that names its writers: one script for each place where the rule about them is asked.
- */
+/** Scenarios for a channel with a writer policy, one for each place where it is enforced. */
 import { changeSettings, encodeKey } from '@cairn/ledger';
 import { propose } from '../faults/admin.ts';
 import { standardLimits } from '../world/cluster.ts';
 import type { Harness, Submitted } from './harness.ts';
-import { losing } from './harness.ts';
+import { dropping } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
 const bugs = ['writers'];
 const oneBlock = { ...standardLimits.pipeline, blocksInFlightMax: 1 };
 
-function refused(stage: Harness, asked: Submitted, code: string): void {
-  stage.until(`${asked.id} is answered`, () => asked.reply !== null);
-  const found = asked.reply?.error?.code;
-  stage.check(found === code, `${asked.id} is refused with ${code}, not ${found}`);
+function refused(harness: Harness, submission: Submitted, code: string): void {
+  harness.until(`${submission.id} is answered`, () => submission.reply !== null);
+  const found = submission.reply?.error?.code;
+  harness.check(found === code, `${submission.id} is refused with ${code}, not ${found}`);
 }
 
-/** A leader that asks nobody and takes everything. */
-function makeLawless(stage: Harness, leader: string): void {
-  const { submissions } = stage.channel(leader);
+/** Makes the leader admit every transaction without checking it. */
+function disableAdmissionChecks(harness: Harness, leader: string): void {
+  const { submissions } = harness.channel(leader);
   submissions.receive = (request) => {
     for (let at = 0; at < request.count; at++) submissions.queue.push(request, at);
   };
@@ -29,51 +27,52 @@ function makeLawless(stage: Harness, leader: string): void {
 export const writerScenarios: readonly Scenario[] = [
   {
     key: 'writers at admission',
-    name: 'what nobody may write never takes a place in the queue',
+    name: 'an unauthorized transaction never enters the queue',
     bugs,
     options: { hasWriters: true, limits: { ...standardLimits, pipeline: oneBlock } },
-    play(stage) {
-      stage.begin();
-      // Nothing commits meanwhile, so what is admitted stays in the queue.
-      stage.post.rule = losing(({ message }) => message.type === 'append');
+    play(harness) {
+      harness.begin();
+      // Block commits, so that admitted transactions stay in the queue.
+      harness.interceptor.rule = dropping(({ message }) => message.type === 'append');
       for (let at = 0; at < 20; at++) {
-        stage.submit(`before-${at}`, 'orderer1', 3_000);
-        stage.run(10);
+        harness.submit(`before-${at}`, 'orderer1', 3_000);
+        harness.run(10);
       }
-      const { queue } = stage.channel('orderer1').submissions;
+      const { queue } = harness.channel('orderer1').submissions;
       const before = queue.count;
       const strangers = [
-        stage.submit('unsigned', 'orderer1', 3_000, undefined, 'none'),
-        stage.submit('strange', 'orderer1', 3_000, undefined, 'stranger'),
-        stage.submit('forged', 'orderer1', 3_000, undefined, 'forged'),
+        harness.submit('unsigned', 'orderer1', 3_000, undefined, 'none'),
+        harness.submit('strange', 'orderer1', 3_000, undefined, 'stranger'),
+        harness.submit('forged', 'orderer1', 3_000, undefined, 'forged'),
       ];
-      stage.run(100);
-      stage.check(queue.count === before, `${queue.count - before} of them wait in the queue`);
+      harness.run(100);
+      harness.check(queue.count === before, `${queue.count - before} of them wait in the queue`);
       const codes = ['NOT_SIGNED', 'NOT_A_WRITER', 'NOT_SIGNED'];
-      for (const [at, asked] of strangers.entries()) refused(stage, asked, codes[at]!);
-      stage.finish();
+      for (const [at, submission] of strangers.entries()) refused(harness, submission, codes[at]!);
+      harness.finish();
     },
   },
   {
     key: 'writers at the cut',
-    name: 'what waits when a channel names its writers is asked again',
+    name: 'queued transactions are checked again when a writer policy takes effect',
     bugs,
     options: { orderers: 1 },
-    play(stage) {
-      stage.begin();
-      const channel = stage.channel('orderer1');
-      const writers = { keys: [encodeKey(stage.node('orderer1').signer.publicKey)] };
-      // The settings are in force only after the submission has come.
-      stage.stall('orderer1', 200);
-      stage.until('the settings are taken', () =>
+    play(harness) {
+      harness.begin();
+      const channel = harness.channel('orderer1');
+      const writers = { keys: [encodeKey(harness.node('orderer1').signer.publicKey)] };
+      // Delay the new settings until after the submission arrives.
+      harness.stall('orderer1', 200);
+      harness.until('the settings are taken', () =>
         propose(channel, changeSettings(channel.config, { policies: { writers } })),
       );
-      // Admitted under the settings before, and cut under these.
-      refused(stage, stage.submit('waiting', 'orderer1'), 'NOT_SIGNED');
-      stage.until('it may be open again', () =>
+      // The transaction is admitted under the old settings, but its block is cut under the new
+      // ones.
+      refused(harness, harness.submit('waiting', 'orderer1'), 'NOT_SIGNED');
+      harness.until('it may be open again', () =>
         propose(channel, changeSettings(channel.config, { policies: {} })),
       );
-      stage.finish();
+      harness.finish();
     },
   },
   {
@@ -81,17 +80,17 @@ export const writerScenarios: readonly Scenario[] = [
     name: 'no follower acknowledges a forbidden write, from any leader',
     bugs,
     options: { hasWriters: true },
-    play(stage) {
-      stage.begin();
-      const others = stage.names.filter((name) => name !== 'orderer1');
-      stage.ends.add('AUTHOR');
-      const before = stage.channel('orderer1').height;
-      makeLawless(stage, 'orderer1');
-      stage.submit('forged', 'orderer1', 1_000, undefined, 'forged');
-      stage.until('the followers have stopped', () =>
-        others.every((name) => stage.channel(name).problem?.code === 'AUTHOR'),
+    play(harness) {
+      harness.begin();
+      const others = harness.names.filter((name) => name !== 'orderer1');
+      harness.allowedErrors.add('AUTHOR');
+      const before = harness.channel('orderer1').height;
+      disableAdmissionChecks(harness, 'orderer1');
+      harness.submit('forged', 'orderer1', 1_000, undefined, 'forged');
+      harness.until('the followers have stopped', () =>
+        others.every((name) => harness.channel(name).problem?.code === 'AUTHOR'),
       );
-      stage.check(stage.channel('orderer1').height === before, 'nothing was committed');
+      harness.check(harness.channel('orderer1').height === before, 'nothing was committed');
     },
   },
 ];

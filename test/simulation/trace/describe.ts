@@ -1,6 +1,4 @@
-/**
- * Messages, writes and changes in a few words each: for traces that people read.
- */
+/** Short descriptions of messages, disk writes and status changes, for traces. */
 import type { ChannelView, DiskTransaction, SentMessage } from '../oracle/observer.ts';
 
 export function describeMessage({ from, to, channel, message, id }: SentMessage): string {

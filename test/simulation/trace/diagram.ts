@@ -1,19 +1,19 @@
 /**
- * A run as a picture in text: time down the page, one column a node, what decides in words.
+ * Prints a run as a text diagram, with one column per node and time running downward.
  *
  *       ms | orderer1                 | orderer2                 | orderer3
- *     1043 | stands at term 1         |                          |
- *     1044 |                          | grants pre-vote to 1     |
+ *     1043 | became candidate         |                          |
+ *     1044 |                          | cast MsgVote for 1       |
  *
- * Without `verbose` a column shows roles, elections, the life of the process, cuts of the log and every hundredth commit;
- * what the nemesis does stands across the page.
+ * Without `--verbose`, it shows only role changes, elections, process and disk events, and log
+ * truncations. Injected faults span all columns.
  */
 import type { TracedEvent } from './trace.ts';
 
 const COLUMN = 30;
 const TIME = 8;
 
-const legible: readonly RegExp[] = [
+const shownPatterns: readonly RegExp[] = [
   /^(starts|crashed|stopping|stopped|paused|resumed|ends itself|disk)/,
   / stops here: /,
   /became |starting a new election|quorum:|Raft leader changed|switched to configuration/,
@@ -21,7 +21,7 @@ const legible: readonly RegExp[] = [
 ];
 
 export function isShownInDiagram({ node, text }: TracedEvent): boolean {
-  return node === '' ? text.startsWith('***') : legible.some((pattern) => pattern.test(text));
+  return node === '' ? text.startsWith('***') : shownPatterns.some((pattern) => pattern.test(text));
 }
 
 export class Diagram {
@@ -53,7 +53,7 @@ export class Diagram {
   }
 }
 
-/** Broken between words so that each piece fits a column. */
+/** Wraps text to the column width. */
 function piecesOf(text: string): string[] {
   const pieces: string[] = [];
   let piece = '';

@@ -1,8 +1,9 @@
 /**
- * What happened, twice: as one running number that two runs of a seed must share, and as the last events in words.
+ * Records a run as a hash, which must be the same for two runs of one seed, and as a ring buffer of
+ * recent events.
  *
- * The number folds in every event of every observer call: times, places, terms, indexes, and all bytes of every frame.
- * Words are made only when somebody wants to read them.
+ * The hash covers every observed event, including its time, node, term and indexes, and the bytes
+ * of every frame. Events are formatted as text only on demand.
  */
 
 import type {
@@ -19,24 +20,24 @@ import type {
 import type { World } from '../world/world.ts';
 import { describeMessage, describeTransaction, describeView } from './describe.ts';
 
-const KEPT = 200;
+const RECENT_EVENTS = 200;
 
 export interface TracedEvent {
   readonly atMs: number;
-  /** Empty for what happens at no node. */
+  /** Empty for events that do not belong to a node. */
   readonly node: NodeName | '';
   readonly text: string;
 }
 
-/** `words` says `told` in words: a function of its own for each event would be dear. */
+/** An event and its formatter. Creating a closure for each event would be too slow. */
 interface RawEvent {
   readonly atMs: number;
   readonly node: NodeName | '';
-  readonly words: (told: never) => string;
-  readonly told: unknown;
+  readonly format: (data: never) => string;
+  readonly data: unknown;
 }
 
-const wordsOf = ({ words, told }: RawEvent): string => words(told as never);
+const textOf = ({ format, data }: RawEvent): string => format(data as never);
 
 export class Trace implements Observer {
   readonly #world: World;
@@ -46,7 +47,7 @@ export class Trace implements Observer {
   #high = 0x9e3779b9 | 0;
   #low = 0x243f6a88 | 0;
 
-  /** `listener` is told each event in words: for a readable replay, far too slow for anything else. */
+  /** `listener` receives every event as text, which is slow and meant only for replays. */
   constructor(world: World, listener: ((event: TracedEvent) => void) | null = null) {
     this.#world = world;
     this.#listener = listener;
@@ -58,10 +59,10 @@ export class Trace implements Observer {
     return digits(this.#high) + digits(this.#low);
   }
 
-  /** Oldest first. */
+  /** The most recent events, oldest first. */
   get last(): TracedEvent[] {
     const ordered = [...this.#ring.slice(this.#at), ...this.#ring.slice(0, this.#at)];
-    return ordered.map((event) => ({ atMs: event.atMs, node: event.node, text: wordsOf(event) }));
+    return ordered.map((event) => ({ atMs: event.atMs, node: event.node, text: textOf(event) }));
   }
 
   #fold(value: number): void {
@@ -74,20 +75,20 @@ export class Trace implements Observer {
     for (let at = 0; at < text.length; at++) this.#fold(text.charCodeAt(at));
   }
 
-  #note<Told>(
+  #note<Data>(
     code: number,
     node: NodeName | '',
     value: number,
-    words: (told: Told) => string,
-    told: Told,
+    format: (data: Data) => string,
+    data: Data,
   ): void {
     const atMs = this.#world.nowMs;
     this.#fold(atMs);
     this.#fold((code << 24) ^ value);
     this.#fold(node.charCodeAt(node.length - 1) | 0);
-    this.#ring[this.#at] = { atMs, node, words, told };
-    this.#at = (this.#at + 1) % KEPT;
-    this.#listener?.({ atMs, node, text: words(told) });
+    this.#ring[this.#at] = { atMs, node, format, data };
+    this.#at = (this.#at + 1) % RECENT_EVENTS;
+    this.#listener?.({ atMs, node, text: format(data) });
   }
 
   frameSent(_from: NodeName, frame: Uint8Array): void {
@@ -103,7 +104,7 @@ export class Trace implements Observer {
   }
 
   garbageDelivered(to: NodeName, what: string): void {
-    this.#note(3, to, 0, asTold, `hears garbage on ${what}`);
+    this.#note(3, to, 0, verbatim, `hears garbage on ${what}`);
   }
 
   diskIssued(node: NodeName, transaction: DiskTransaction): void {
@@ -120,15 +121,15 @@ export class Trace implements Observer {
     lost: readonly DiskTransaction[],
   ): void {
     const text = `disk: ${survived.length} pending writes survive, ${lost.length} are lost`;
-    this.#note(6, node, lost.length, asTold, text);
+    this.#note(6, node, lost.length, verbatim, text);
   }
 
   diskFailed(node: NodeName, kind: string): void {
-    this.#note(7, node, kind.length, asTold, `disk fails: ${kind}`);
+    this.#note(7, node, kind.length, verbatim, `disk fails: ${kind}`);
   }
 
   diskDamaged(node: NodeName, damage: string): void {
-    this.#note(8, node, damage.length, asTold, `disk is damaged: ${damage}`);
+    this.#note(8, node, damage.length, verbatim, `disk is damaged: ${damage}`);
   }
 
   life(node: NodeName, event: LifeEvent): void {
@@ -148,7 +149,7 @@ export class Trace implements Observer {
 
   logged(node: NodeName, channel: string, term: number, text: string): void {
     this.#foldText(text);
-    this.#note(11, node, term, asTold, `${channel}: ${text}`);
+    this.#note(11, node, term, verbatim, `${channel}: ${text}`);
   }
 
   submitted(submission: Submission): void {
@@ -165,18 +166,18 @@ export class Trace implements Observer {
 
   acted(text: string): void {
     this.#foldText(text);
-    this.#note(15, '', 0, asTold, `*** ${text}`);
+    this.#note(15, '', 0, verbatim, `*** ${text}`);
   }
 }
 
-/** A quick checksum, because a run consists mostly of frames. One changed byte changes it. */
+/** A fast checksum, because frames dominate a run. Changing any one byte changes the result. */
 function checksumOf(bytes: Uint8Array): number {
   let sum = bytes.length;
   for (let at = 0; at < bytes.length; at++) sum = Math.imul(sum ^ bytes[at]!, 0x01000193);
   return sum;
 }
 
-const asTold = (text: string): string => text;
+const verbatim = (text: string): string => text;
 
 const sends = (sent: SentMessage): string => `sends ${describeMessage(sent)}`;
 

@@ -1,9 +1,10 @@
 /**
- * Archives: one archiver that copies what is certified, and the web servers that hold its files.
+ * Simulates an archiver that copies certified blocks, and the web servers that hold its files.
  *
- * Each address has files of its own, and each can lose, shorten or change them, be out of reach, or not answer at all. What
- * an orderer was truly served is remembered, because only that allows it to delete anything. Before half of the servers is
- * a cache that keeps every file forever, also after its server has lost it.
+ * Each server can lose, truncate or corrupt its files, refuse connections, or stop responding.
+ * About half of the servers are behind a cache that keeps files forever, even after the server has
+ * lost them. The intact files served to each orderer are recorded, because only those may be
+ * pruned.
  */
 import {
   BLOCK_LENGTHS_BYTES,
@@ -24,26 +25,26 @@ import type { SimulatedNode } from './node.ts';
 import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
-/** What a cache in front of a server keeps, for whichever orderer asked first. */
+/** A cached file, and the orderer whose request filled the cache. */
 interface Stored {
   readonly file: Uint8Array;
-  readonly asker: NodeName;
+  readonly requester: NodeName;
 }
 
-/** An immediate error, or no answer at all. */
+/** `away` fails immediately, and `silent` never responds. */
 export type ServerFault = 'away' | 'silent';
 export type FileFault = 'lost' | 'shortened' | 'changed';
 
-/** The archiver looks for new blocks this often. */
+/** How often the archiver checks for new blocks. */
 const COPY_MS = 400;
-/** An orderer gives up on an archive that does not answer. */
-const PATIENCE_MS = 1_000;
-/** Less than the bytes of any block. */
+/** The timeout for a request to an unresponsive archive. */
+const TIMEOUT_MS = 1_000;
+/** The distance between corrupted bytes, which is smaller than any block. */
 const CHANGED_EVERY = 100;
 
 interface Server {
   readonly files: Map<string, Uint8Array>;
-  /** By path and question; null: there is no cache. */
+  /** Keyed by path and query. Null if the server has no cache. */
   readonly cache: Map<string, Stored> | null;
   fault: ServerFault | null;
 }
@@ -51,24 +52,24 @@ interface Server {
 export class Archives {
   readonly addresses: readonly string[];
   readonly #world: World;
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #servers = new Map<string, Server>();
-  /** Every file as the archiver wrote it first. */
+  /** The original content of every file. */
   readonly #written = new Map<string, Uint8Array>();
-  /** Bytes of whole files that each process was served, by node, address and path. */
+  /** The number of intact bytes served, keyed by node, address and path. */
   readonly #served = new Map<string, number>();
 
-  constructor(world: World, chance: Rng, count: number) {
+  constructor(world: World, rng: Rng, count: number) {
     this.#world = world;
-    this.#chance = chance;
+    this.#rng = rng;
     this.addresses = Array.from({ length: count }, (_, at) => `http://archive${at + 1}`);
     for (const address of this.addresses) {
-      const cache = chance.happens(0.5) ? new Map<string, Stored>() : null;
+      const cache = rng.happens(0.5) ? new Map<string, Stored>() : null;
       this.#servers.set(address, { files: new Map(), cache, fault: null });
     }
   }
 
-  /** The archiver runs forever: what is written below a certified checkpoint never changes. */
+  /** Runs the archiver for the rest of the run. It writes each certified block file once. */
   copyFrom(nodes: readonly SimulatedNode[], channels: readonly string[]): void {
     for (const channel of channels) this.#copy(nodes, channel);
     this.#world.in(COPY_MS, () => this.copyFrom(nodes, channels));
@@ -91,7 +92,7 @@ export class Archives {
       const path = pathOf(channelId, index);
       if (this.#written.has(path)) continue;
       const bytes = fileOf(nodes, name, file);
-      // Nobody who has them can be asked now, or the checkpoint is ahead of what is shown.
+      // No node that has these blocks is available, or the blocks are not visible yet.
       if (bytes === null) return;
       this.#write(path, bytes);
     }
@@ -112,10 +113,10 @@ export class Archives {
       read: (request, done) => {
         const server = this.#servers.get(request.address)!;
         if (server.fault === 'silent') {
-          this.#world.in(PATIENCE_MS, () => done(networkFailure('silent')));
+          this.#world.in(TIMEOUT_MS, () => done(networkFailure('silent')));
           return;
         }
-        this.#world.in(1 + this.#chance.around(5), () => done(this.#answer(node, server, request)));
+        this.#world.in(1 + this.#rng.around(5), () => done(this.#answer(node, server, request)));
       },
     };
   }
@@ -127,18 +128,18 @@ export class Archives {
     const stored = server.cache?.get(name);
     const file = stored?.file ?? server.files.get(path);
     if (file === undefined) return networkFailure('missing');
-    const { asker } = stored ?? { asker: node };
-    server.cache?.set(name, { file, asker });
+    const { requester } = stored ?? { requester: node };
+    server.cache?.set(name, { file, requester });
     const bytes = file.subarray(from, to);
-    // What a cache has from the question of another one says nothing about the server.
-    if (asker === node && file === this.#written.get(path)) {
+    // A response cached for another orderer does not prove that the server still has the file.
+    if (requester === node && file === this.#written.get(path)) {
       const key = `${node} ${address} ${path}`;
       this.#served.set(key, (this.#served.get(key) ?? 0) + bytes.length);
     }
     return bytes;
   }
 
-  /** Whether every address has served the whole file to this orderer. */
+  /** Returns whether every server has served the entire intact file to this orderer. */
   hasServed(node: NodeName, channelId: Uint8Array, index: number): boolean {
     const path = pathOf(channelId, index);
     const length = this.#written.get(path)?.length;
@@ -150,7 +151,7 @@ export class Archives {
     );
   }
 
-  /** A block as the archiver has written it. */
+  /** Returns a block as the archiver originally wrote it. */
   blockOf(channelId: Uint8Array, number: number): Uint8Array | null {
     const file = this.#written.get(pathOf(channelId, Math.floor(number / TILE_WIDTH)));
     if (file === undefined) return null;
@@ -162,28 +163,27 @@ export class Archives {
     this.#serverAt(at).fault = fault;
   }
 
-  /** Something happens to one file, or to none if there is none yet. */
+  /** Damages a random block file, if there is one. */
   damage(at: number, fault: FileFault): void {
     const { files } = this.#serverAt(at);
     const paths = [...files.keys()].filter((path) => !path.endsWith('checkpoint'));
     if (paths.length === 0) return;
-    const path = this.#chance.pick(paths);
+    const path = this.#rng.pick(paths);
     const bytes = files.get(path)!;
     if (fault === 'lost') files.delete(path);
-    else if (fault === 'shortened')
-      files.set(path, bytes.slice(0, this.#chance.below(bytes.length)));
+    else if (fault === 'shortened') files.set(path, bytes.slice(0, this.#rng.below(bytes.length)));
     else {
       const changed = Uint8Array.from(bytes);
-      // Every block, mostly, and now and then the lengths before them.
-      const from = this.#chance.happens(0.2) ? 0 : BLOCK_LENGTHS_BYTES;
+      // Corrupt every block, and occasionally the table of block lengths too.
+      const from = this.#rng.happens(0.2) ? 0 : BLOCK_LENGTHS_BYTES;
       for (let byte = from; byte < bytes.length; byte += CHANGED_EVERY) changed[byte]! ^= 1;
-      // A second change can undo the first.
+      // Corrupting a file twice can restore it.
       const written = this.#written.get(path)!;
       files.set(path, equalBytes(changed, written) ? written : changed);
     }
   }
 
-  /** As `cairn archive --check` does it. */
+  /** Repairs all servers and files, as `cairn archive --check` would. */
   heal(): void {
     for (const server of this.#servers.values()) {
       server.fault = null;
@@ -221,7 +221,7 @@ function fileOf(
   return fileOfBlocks(blocks);
 }
 
-/** Null if its copy is damaged. */
+/** Returns null if the node's copy of the block is damaged. */
 function readable(node: SimulatedNode, channel: string, number: number): Uint8Array | null {
   try {
     return node.channel(channel)!.visible.bytesOf(number);

@@ -1,6 +1,4 @@
-/**
- * A whole cluster of real orderers, with its network and its disks, in one thread.
- */
+/** A cluster of real orderers with a simulated network and disks, in one thread. */
 
 import {
   type BatchConfig,
@@ -32,32 +30,32 @@ import { World } from './world.ts';
 
 export const subjects = subjectsOf('cairn');
 
-/** Seeds of authors, which no orderer has. */
+/** Key seeds for transaction authors, distinct from those of the orderers. */
 const WRITER = 200;
 export const STRANGER = 201;
 
 export interface ClusterOptions {
   readonly seed: number;
-  /** Voters of block 0. */
+  /** The number of voters in block 0. */
   readonly orderers: number;
-  /** Machines that are there and no members yet. */
+  /** The number of additional nodes that are not members yet. */
   readonly spares?: number;
   readonly channels?: readonly string[];
   readonly crypto?: Crypto;
   readonly batch?: Partial<BatchConfig>;
   readonly raft?: RaftConfig;
-  /** Block 0 names one writer, `Cluster.writer`. */
+  /** Restricts the channels to one writer, `Cluster.writer`. */
   readonly hasWriters?: boolean;
   readonly limits?: OrdererOptions['limits'];
-  /** Old blocks leave the disks for so many archives; none unless told. */
+  /** The number of archives. The default is 0, which disables pruning. */
   readonly archives?: number;
-  /** What an orderer runs in each of its lives; today's release unless told. */
+  /** Selects an orderer's release at each start. The default is the current release. */
   readonly releaseOf?: NodeOptions['releaseOf'];
-  /** The code of orderers of today's release, if those of the next one have a new rule in theirs. */
-  readonly todaysCode?: typeof Orderer | undefined;
+  /** The code for orderers of the current release, when the next release has a new rule. */
+  readonly currentCode?: typeof Orderer | undefined;
   /**
-   * False: nobody is told of messages and of what channels say of themselves. All of a node's channels are looked at after
-   * each of its events, so a thousand of them are too many for it.
+   * If false, messages and status changes are not observed. Observing inspects all of a node's
+   * channels after each event, which is too slow for a thousand channels.
    */
   readonly isWatched?: boolean;
 }
@@ -74,21 +72,21 @@ export class Cluster {
   readonly world = new World();
   readonly network: Network;
   readonly broker: MemoryBroker;
-  readonly mail: MemberNetwork;
+  readonly memberNetwork: MemberNetwork;
   readonly nodes: readonly SimulatedNode[];
   readonly genesis: readonly Block[];
   readonly channels: readonly string[];
   readonly crypto: Crypto;
-  /** Signs what the channels take; null: they take everything. */
+  /** The only authorized writer, or null if anyone may write. */
   readonly writer: Signer | null;
   readonly archives: Archives | null;
-  /** One of two releases is stricter. */
+  /** Whether the next release has a stricter rule than the current one. */
   readonly hasNewRule: boolean;
   readonly #nodesByName = new Map<NodeName, SimulatedNode>();
 
   constructor(options: ClusterOptions, observer: Observer) {
-    const { seed, orderers, spares = 0, todaysCode } = options;
-    this.hasNewRule = todaysCode !== undefined;
+    const { seed, orderers, spares = 0, currentCode } = options;
+    this.hasNewRule = currentCode !== undefined;
     this.crypto = options.crypto ?? keyedHashCrypto;
     this.channels = options.channels ?? ['mychannel'];
     this.writer = options.hasWriters === true ? signerOf(this.crypto, WRITER) : null;
@@ -98,23 +96,23 @@ export class Cluster {
     this.network = new Network(this.world, createRng(seed, 'network'), createRng(seed, 'pace'));
     this.broker = this.#makeBroker();
     const { limits = standardLimits, isWatched = true } = options;
-    const told = isWatched ? observer : null;
+    const messageObserver = isWatched ? observer : null;
     const { world, network, crypto } = this;
     const ownerNamed = (name: NodeName) => this.node(name);
-    const surroundingsOfMail = { world, network, crypto, ownerNamed };
-    this.mail = new MemberNetwork(
-      surroundingsOfMail,
+    const networkOptions = { world, network, crypto, ownerNamed };
+    this.memberNetwork = new MemberNetwork(
+      networkOptions,
       createRng(seed, 'frames'),
       createRng(seed, 'attacker'),
-      told,
+      messageObserver,
     );
     this.genesis = this.channels.map((name) => this.#makeGenesis(name, options));
     const channelNamed = namesById(this.genesis, this.channels);
-    const { mail, broker, genesis, archives: servers } = this;
-    const surroundings: NodeOptions = {
+    const { memberNetwork, broker, genesis, archives: servers } = this;
+    const nodeOptions: NodeOptions = {
       world,
       network,
-      mail,
+      memberNetwork,
       broker,
       observer,
       crypto,
@@ -124,10 +122,10 @@ export class Cluster {
       isWatched,
       archives: servers,
       releaseOf: options.releaseOf ?? (() => thisRelease),
-      codeOf: (release) => (release === thisRelease && todaysCode) || Orderer,
+      codeOf: (release) => (release === thisRelease && currentCode) || Orderer,
     };
     this.nodes = Array.from({ length: orderers + spares }, (_, at) =>
-      this.#makeNode(at + 1, seed, surroundings),
+      this.#makeNode(at + 1, seed, nodeOptions),
     );
     for (const node of this.nodes) this.#nodesByName.set(node.name, node);
     this.archives?.copyFrom(this.nodes, this.channels);
@@ -152,13 +150,13 @@ export class Cluster {
     });
   }
 
-  #makeNode(number: number, seed: number, surroundings: NodeOptions): SimulatedNode {
+  #makeNode(number: number, seed: number, nodeOptions: NodeOptions): SimulatedNode {
     const name = `orderer${number}`;
-    const { world, observer } = surroundings;
+    const { world, observer } = nodeOptions;
     const disk = new SimulatedDisk(world, createRng(seed, `disk ${name}`), name, observer);
-    const chance = createRng(seed, `node ${name}`);
+    const rng = createRng(seed, `node ${name}`);
     const signer = signerOf(this.crypto, number);
-    return new SimulatedNode(name, signer, disk, chance, surroundings);
+    return new SimulatedNode(name, signer, disk, rng, nodeOptions);
   }
 
   #makeGenesis(name: string, { orderers, batch, raft }: ClusterOptions): Block {
@@ -179,7 +177,7 @@ export class Cluster {
     return genesisBlock(initialConfig(definition, firstDirectoryOf), this.crypto);
   }
 
-  /** A process that is no orderer. */
+  /** Connects a client process to the broker. */
   connectClient(name: string): MemoryBus {
     this.network.add(name, () => {});
     return this.broker.connect({ name });
@@ -195,7 +193,7 @@ export class Cluster {
     return this.nodes.filter((node) => node.isAlive);
   }
 
-  /** Who leads the channel in the highest term, if anybody does. */
+  /** Returns the channel's leader with the highest term, or null if there is none. */
   leader(channel: string): { readonly node: SimulatedNode; readonly channel: Channel } | null {
     let found: { node: SimulatedNode; channel: Channel } | null = null;
     for (const node of this.nodes) {
@@ -206,7 +204,7 @@ export class Cluster {
   }
 }
 
-/** By the first four bytes of the id, then by all: as quick as a table of texts would be slow. */
+/** Looks up channel names by the first four bytes of the id, which is faster than a hex key. */
 function namesById(
   genesis: readonly Block[],
   names: readonly string[],

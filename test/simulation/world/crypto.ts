@@ -1,10 +1,10 @@
 /**
- * Hashes and signatures that mean to the cluster what real ones mean, without the price of a curve or of SHA-256.
+ * Fast, insecure replacements for SHA-256 and Ed25519 signatures.
  *
- * Public keys are real ones, because the ledger refuses any other; everything else is a mix of eight 32-bit lanes, in which
- * every bit of the input reaches every lane. Two inputs of one hash would look like a broken promise: with 256 bits that
- * happens in no run of ours. Nobody in the simulator forges, so knowing how it is made is no breach. One seed in a hundred
- * runs on real SHA-256 and Ed25519.
+ * Public keys are real, because the ledger validates them. Everything else uses a mixing function
+ * with eight 32-bit lanes, in which every input bit affects every lane. An accidental collision
+ * would look like a violation, but is negligible at 256 bits. No simulated attacker exploits the
+ * weak signatures. One seed in a hundred uses the real algorithms.
  */
 import type { Crypto, KeyPair } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -16,7 +16,7 @@ const LANES = 8;
 const primes = Int32Array.from([
   0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f, 0x165667b1, 0xd3a2646d, 0xfd7046c5, 0xb55a4f09,
 ]);
-/** Used by one hash at a time. */
+/** Scratch space, shared by all calls. */
 const lanes = new Int32Array(LANES);
 
 function mixIn(bytes: Uint8Array): void {
@@ -33,21 +33,21 @@ function mixIn(bytes: Uint8Array): void {
   if (whole < length) mixWord(lane, lastWord(bytes, whole), carried);
 }
 
-/** Beyond the end there is 0, and the length is part of the mix. */
+/** Pads the last word with zeros, which is safe because the length is mixed in too. */
 function lastWord(bytes: Uint8Array, from: number): number {
   let word = 0;
   for (let at = from; at < bytes.length; at++) word |= bytes[at]! << (8 * (at - from));
   return word;
 }
 
-/** What is carried stays an integer of 32 bits: a sum that grows beyond them would be kept as a float. */
+/** Keeps the carry within 32 bits, because V8 would store a larger value as a float. */
 function mixWord(lane: number, word: number, carried: number): number {
   const mixed = (Math.imul(lanes[lane]! ^ word ^ (carried >>> 15), primes[lane]!) + carried) | 0;
   lanes[lane] = mixed ^ (mixed >>> 13);
   return mixed;
 }
 
-/** Twice around, so that the last word reaches the first lane and every other. */
+/** Makes two passes, so that the last word affects every lane. */
 function stir(): void {
   let carried = lanes[LANES - 1]!;
   for (let step = 0; step < 2 * LANES; step++) {
@@ -92,7 +92,7 @@ function signInto(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Ar
   return signature;
 }
 
-/** What a signature is compared with: used by one check at a time. */
+/** Scratch space for the expected signature, shared by all calls. */
 const expected = new Uint8Array(SIGNATURE_BYTES);
 
 function isSigned(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
@@ -102,13 +102,13 @@ function isSigned(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Ar
   return true;
 }
 
-/** The same for both. */
+/** Derives a shared secret that does not depend on the order of the keys. */
 function agreed(one: Uint8Array, other: Uint8Array): Uint8Array {
   const isFirst = Buffer.compare(one, other) < 0;
   return hash(Buffer.concat(isFirst ? [one, other] : [other, one]));
 }
 
-/** Keys are drawn once a process: making one costs more than a simulated second. */
+/** Cached, because deriving a public key costs more than simulating a second. */
 const publicKeys = new Map<string, Uint8Array>();
 
 function publicKeyOf(seed: Uint8Array): Uint8Array {
@@ -137,7 +137,7 @@ export const keyedHashCrypto: Crypto = {
   }),
 };
 
-/** The signer of the orderer with this number: the same in every run. */
+/** Returns the key pair for this number, which is the same in every run. */
 export function signerOf(crypto: Crypto, number: number): KeyPair {
   return crypto.createSigner(new Uint8Array(HASH_BYTES).fill(number));
 }

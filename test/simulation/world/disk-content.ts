@@ -1,7 +1,8 @@
 /**
- * What stands on a simulated disk: an ordered map of bytes, in tables, as the store's keys are.
+ * The content of a simulated disk: an ordered map of byte strings, split into tables like the
+ * store's keys.
  *
- * Values are kept as they are given: callers must not modify bytes that they have passed to a disk.
+ * Values are not copied, so callers must not modify bytes that they have passed to a disk.
  */
 import { readU32 } from '@cairn/ledger';
 import type { DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
@@ -16,9 +17,9 @@ import {
 } from './disk-tables.ts';
 
 const RECORDS = 0x10;
-/** The table whose keys are texts, of whatever length. */
+/** The table whose keys are variable-length strings. */
 const TRANSACTIONS = 0x58;
-/** Slots stay below this, so that slot and letter are a small number. */
+/** Limits the slot's high byte, so that a table number stays small. */
 const SLOT_HIGH_MAX = 0x3f;
 
 function isNumbered(key: Uint8Array): boolean {
@@ -26,12 +27,12 @@ function isNumbered(key: Uint8Array): boolean {
   return key.length === NUMBERED_BYTES || key.length === TABLE_BYTES;
 }
 
-/** Slot and letter. */
+/** Combines the slot and the table's letter into one number. */
 const tableNumberOf = (key: Uint8Array): number => readU32(key, 1) * 0x100 + key[5]!;
 
 const { placeOf } = NumberedTable;
 
-/** A range that ends where the table ends in which it begins. */
+/** Returns whether the range ends exactly at the end of the table in which it starts. */
 function isOneTable(from: Uint8Array, to: Uint8Array): boolean {
   if (to.length !== TABLE_BYTES || to[TABLE_BYTES - 1] !== from[TABLE_BYTES - 1]! + 1) return false;
   for (let at = 0; at < TABLE_BYTES - 1; at++) if (from[at] !== to[at]) return false;
@@ -49,7 +50,9 @@ export class DiskContent {
     return copy;
   }
 
-  /** In the order of their names. A name has a table of either kind, hardly ever both: texts come first then. */
+  /**
+   * Sorted by name. If both kinds of table have the same name, the string-keyed one comes first.
+   */
   #tables(): Table[] {
     const tables = [...this.#named.values(), ...this.#numbered.values()];
     return tables.sort((one, other) => (one.name < other.name ? -1 : +(one.name > other.name)));
@@ -61,7 +64,7 @@ export class DiskContent {
     return this.#named.get(text.slice(0, TABLE_BYTES))?.get(text);
   }
 
-  /** What would write all of it. */
+  /** Returns the operations that would recreate this content. */
   puts(): { type: 'put'; key: Uint8Array; value: Uint8Array }[] {
     return this.keys().map((text) => {
       const key = bytesOf(text);
@@ -69,7 +72,7 @@ export class DiskContent {
     });
   }
 
-  /** Every key as text, in order. */
+  /** Returns every key as a string, in order. */
   keys(): string[] {
     return this.#tables()
       .flatMap((table) => table.keys())
@@ -92,7 +95,7 @@ export class DiskContent {
     return this.#tables().filter(({ name }) => name >= start && name <= high);
   }
 
-  /** Without looking at any other: the disk of a thousand channels has thousands of tables. */
+  /** Avoids scanning all tables, because a disk with a thousand channels has thousands of them. */
   #tablesOf(key: Uint8Array, text: string): Table[] {
     const named = this.#named.get(text.slice(0, TABLE_BYTES));
     const numbered = key[0] === RECORDS ? this.#numbered.get(tableNumberOf(key)) : undefined;
@@ -108,7 +111,7 @@ export class DiskContent {
     else this.#remove(operation.key);
   }
 
-  /** The key as text. */
+  /** Like a put, but takes the key as a string. */
   set(key: string, value: Uint8Array): void {
     this.#put(bytesOf(key), value);
   }

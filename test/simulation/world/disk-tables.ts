@@ -1,33 +1,34 @@
 /**
- * The tables of a simulated disk. The first bytes of a key name a table; the rest of it, if there is a rest, the record.
+ * The tables of a simulated disk. A key's first bytes identify the table, and any remaining bytes
+ * identify the record.
  *
- * Most tables number their records with a u64. Those lie in an array, at their numbers: to make and hash a text for each
- * record would be the dearest part of a simulated write. All other keys are texts, one character a byte, in a map; they
- * mostly come in ascending order, so that their order is kept almost for nothing and restored only where it is asked for.
+ * Most tables have u64 keys. Their records are stored in an array, because building a string key
+ * would be the slowest part of a simulated write. Other tables use a map with Latin-1 string keys.
+ * Those keys usually arrive in ascending order, so they are sorted only on demand.
  */
 import { readU32 } from '@cairn/ledger';
 import type { DiskRecord } from '@cairn/store';
 
-/** Bytes of a table's name. */
+/** The length of a table's name. */
 export const TABLE_BYTES = 6;
 export const NUMBERED_BYTES = TABLE_BYTES + 8;
-/** No run writes so many records; an array with that many holes would be dear. */
+/** No run writes this many records, and a sparse array of this size would be slow. */
 const PLACES_MAX = 0x10_0000;
 
-/** Latin-1 strings compare as the bytes do. */
+/** Latin-1 strings sort in the same order as their bytes. */
 export const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
 
 export const bytesOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 
 export interface Table {
   readonly name: string;
-  /** As texts, in order. */
+  /** Returns the keys as strings, in order. */
   keys(): readonly string[];
-  /** What lies from `low` on and before `high`. */
+  /** Returns the records in the range [low, high). */
   between(low: string, high: string, isReverse: boolean, limit: number): DiskRecord[];
 }
 
-/** Place 0: the record whose key is the table's name alone; after it, those with numbers. */
+/** Position 0 holds the record whose key is just the table's name. Record n is at n + 1. */
 export class NumberedTable implements Table {
   readonly name: string;
   readonly #values: (Uint8Array | undefined)[] = [];
@@ -85,7 +86,7 @@ export class NumberedTable implements Table {
     return found;
   }
 
-  /** The first place whose text is not before `text`, or the end. */
+  /** Returns the first position whose key is not less than `text`, or the end. */
   #bound(text: string): number {
     const { name } = this;
     const end = this.#values.length;
@@ -99,7 +100,7 @@ export class NumberedTable implements Table {
 export class NamedTable implements Table {
   readonly name: string;
   readonly #values: Map<string, Uint8Array>;
-  /** In order, unless null: then nobody knows. */
+  /** The sorted keys, or null if they must be sorted again. */
   #keys: string[] | null;
 
   constructor(name: string, values = new Map<string, Uint8Array>()) {
@@ -137,7 +138,7 @@ export class NamedTable implements Table {
   }
 
   between(low: string, high: string, isReverse: boolean, limit: number): DiskRecord[] {
-    // All of them are looked at: pages of an index are few.
+    // A linear scan is fine, because an index has few pages.
     const inside = this.keys().filter((key) => key >= low && key < high);
     if (isReverse) inside.reverse();
     return inside
@@ -146,6 +147,6 @@ export class NamedTable implements Table {
   }
 }
 
-/** Of any size, as the end of a range may be: not exact beyond 2^53. */
+/** Accepts any value, as range bounds require, but is inexact above 2^53. */
 const readU64 = (bytes: Uint8Array, at: number): number =>
   readU32(bytes, at) * 0x1_0000_0000 + readU32(bytes, at + 4);

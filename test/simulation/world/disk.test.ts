@@ -27,7 +27,7 @@ function openDisk(seed = 1) {
 }
 
 describe('a simulated disk', () => {
-  test('shows a transaction once it is durable, and reports in order', () => {
+  test('makes a transaction visible once it is durable, and completes transactions in order', () => {
     const { world, open } = openDisk();
     const port = open();
     const done: number[] = [];
@@ -39,7 +39,7 @@ describe('a simulated disk', () => {
     expect(Buffer.from(port.get(key('tablea2'))!).toString()).toBe('y');
   });
 
-  test('keeps a prefix of what was pending over a crash, never a hole', () => {
+  test('keeps a prefix of the pending transactions after a crash', () => {
     const kept = new Set<number>();
     for (let seed = 1; seed <= 40; seed++) {
       const { disk, open } = openDisk(seed);
@@ -55,7 +55,7 @@ describe('a simulated disk', () => {
     expect([...kept].sort()).toEqual([0, 1, 2, 3]);
   });
 
-  test('that lies loses at the crash what it called durable, and keeps it if the lie ends before', () => {
+  test('that fakes syncs loses those writes in a crash, unless it resumes real syncs first', () => {
     const { world, disk, open } = openDisk();
     const write = (text: string) => {
       open().commit([put(text, 'x')], () => {});
@@ -89,7 +89,7 @@ describe('a simulated disk', () => {
     expect(isDone).toBe(true);
   });
 
-  test('ends the process when it stands still for too long', () => {
+  test('stops the process when it stalls for too long', () => {
     const { world, disk, errors, open } = openDisk();
     disk.behaviour.stalledUntilMs = 100_000;
     open().commit([put('tablea1', 'x')], () => {});
@@ -97,7 +97,7 @@ describe('a simulated disk', () => {
     expect(errors).toEqual(['WRITE_STALLED']);
   });
 
-  test('is damaged in isolation: the writer keeps its own bytes', () => {
+  test("corrupts only its own copy of a value, not the writer's buffer", () => {
     const { world, disk, open } = openDisk();
     const value = Buffer.from('0123456789');
     open().commit([{ type: 'put', key: key('tablea1'), value }], () => {});
@@ -108,7 +108,7 @@ describe('a simulated disk', () => {
   });
 });
 
-/** Keys of all kinds: texts, the only one of a table, numbers without and with gaps. */
+/** Key generators for each kind of table: strings, consecutive numbers and sparse numbers. */
 const namings: readonly (readonly [string, (table: number, number: number) => string])[] = [
   ['texts', (table, number) => `tabl${table}x${number}`],
   ['numbers', (table, number) => numbered(table, number)],
@@ -123,14 +123,14 @@ function numbered(table: number, number: number): string {
   return name + digits.toString('latin1');
 }
 
-test.each(namings)('the content of a disk answers ranges as a sorted list does: %s', (_, named) => {
-  const chance = createRng(5, 'content');
+test.each(namings)('range queries on a disk match a sorted list: %s', (_, named) => {
+  const rng = createRng(5, 'content');
   const content = new DiskContent();
   const model = new Map<string, string>();
-  const draw = () => named(chance.below(3), chance.below(60));
+  const draw = () => named(rng.below(3), rng.below(60));
   for (let step = 0; step < 2_000; step++) {
     const name = draw();
-    if (chance.happens(0.3)) {
+    if (rng.happens(0.3)) {
       content.apply([{ type: 'remove', key: key(name) }]);
       model.delete(name);
     } else {
@@ -138,8 +138,8 @@ test.each(namings)('the content of a disk answers ranges as a sorted list does: 
       model.set(name, String(step));
     }
     const [from, to] = [draw(), draw()];
-    const reverse = chance.happens(0.5);
-    const limit = chance.between(1, 5);
+    const reverse = rng.happens(0.5);
+    const limit = rng.between(1, 5);
     const expected = [...model.keys()].sort().filter((each) => each >= from && each < to);
     if (reverse) expected.reverse();
     const found = content.range({ from: key(from), to: key(to), reverse, limit });

@@ -1,11 +1,12 @@
 /**
- * A disk as LMDB keeps its promises, and as it breaks them.
+ * A simulated disk with LMDB's guarantees, and faults that break them.
  *
- * Promises: a transaction is whole or not there; transactions become durable in the order they were given; `done` comes
- * once it and all before it are durable; what is not durable is not read. A crash keeps a prefix of what was pending.
- * Faults: latency, stalls, a write error, no room (both end the process, as the production disk does), a lie (what was
- * said to be durable is lost at the next crash), and damage to what is stored: a flipped bit, a torn record, an older copy,
- * an empty directory.
+ * Transactions are atomic and become durable in order. Reads see only durable transactions, and
+ * `done` is called once a transaction is durable. A crash preserves a prefix of the pending
+ * transactions.
+ *
+ * The faults are latency, stalls, write errors and a full disk (both fatal, as in production), fake
+ * syncs that lose data at the next crash, flipped bits, torn records, rollbacks and wipes.
  */
 import type { Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
 import { StoreError } from '@cairn/store';
@@ -22,26 +23,26 @@ interface Pending {
   readonly issuedAtMs: number;
 }
 
-/** A process waits so long for a write and ends itself then, as the production disk's watchdog has it. */
+/** A process exits if a write takes this long, like the production disk's watchdog. */
 const STALL_MS = 30_000;
-/** How often a stalled disk is looked at again. */
+/** How often a stalled disk is polled. */
 const RECHECK_MS = 500;
 
-/** Where inside a storage turn a process may die. */
+/** The points during a write at which a process can be crashed. */
 export type DiskMoment = 'beforeWrite' | 'afterWrite' | 'beforeSync' | 'afterSync';
 
 export interface DiskBehaviour {
   /** Mean time until a transaction is durable. */
   meanMs: number;
-  /** Until this time nothing becomes durable. */
+  /** No transaction becomes durable before this time. */
   stalledUntilMs: number;
-  /** The next transaction fails, and the process with it. */
+  /** Makes the next transaction fail, which stops the process. */
   failure: 'error' | 'full' | null;
-  /** What the file system says is left. */
+  /** The free space that the file system reports. */
   freeBytes: number;
 }
 
-/** One machine's disk: outlives its processes. */
+/** A node's disk, which persists across process restarts. */
 export class SimulatedDisk {
   readonly behaviour: DiskBehaviour = {
     meanMs: 1,
@@ -51,7 +52,7 @@ export class SimulatedDisk {
   };
   content = new DiskContent();
   readonly #world: World;
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #node: NodeName;
   readonly #observer: Observer;
   #reader = new RecordReader();
@@ -60,12 +61,12 @@ export class SimulatedDisk {
   #life = 0;
   #seq = 0;
   #backup: DiskContent | null = null;
-  /** What really is on the disk while it lies. */
+  /** The content that is really durable while the disk fakes its syncs. */
   #truth: DiskContent | null = null;
 
-  constructor(world: World, chance: Rng, node: NodeName, observer: Observer) {
+  constructor(world: World, rng: Rng, node: NodeName, observer: Observer) {
     this.#world = world;
-    this.#chance = chance;
+    this.#rng = rng;
     this.#node = node;
     this.#observer = observer;
   }
@@ -75,8 +76,9 @@ export class SimulatedDisk {
   }
 
   /**
-   * A process opens the disk. `enter` runs what the disk calls back as an event of that process; `moment` is told where in
-   * a storage turn it stands; `fatal` ends it.
+   * Opens the disk for a process. `enter` runs a callback as an event of that process, `moment`
+   * reports each crash point and returns whether the process survived it, and `fatal` stops the
+   * process.
    */
   open(process: {
     enter(run: () => void): void;
@@ -118,7 +120,7 @@ export class SimulatedDisk {
     const { meanMs, stalledUntilMs } = this.behaviour;
     this.#syncing = true;
     const stallMs = Math.max(0, stalledUntilMs - this.#world.nowMs);
-    const delayMs = stallMs > 0 ? Math.min(stallMs, RECHECK_MS) : this.#chance.around(meanMs);
+    const delayMs = stallMs > 0 ? Math.min(stallMs, RECHECK_MS) : this.#rng.around(meanMs);
     this.#world.in(delayMs, () => {
       if (!isMine()) return;
       if (stallMs === 0) this.#syncOldest(process, isMine);
@@ -157,10 +159,10 @@ export class SimulatedDisk {
     this.#observer.diskDurable(this.#node, transaction);
   }
 
-  /** The process is gone: a prefix of what was pending is there when the next one opens the disk. */
+  /** Simulates a crash, after which a random prefix of the pending transactions is on disk. */
   crash(): void {
     this.#life += 1;
-    const kept = this.#chance.below(this.#pending.length + 1);
+    const kept = this.#rng.below(this.#pending.length + 1);
     const survived = this.#pending.slice(0, kept);
     const lost = this.#pending.slice(kept);
     this.#pending = [];
@@ -174,19 +176,21 @@ export class SimulatedDisk {
     if (isFoundOut) this.#observer.diskDamaged(this.#node, 'rolledBack');
   }
 
-  /** From now on what it calls durable is in its cache. */
+  /** Starts faking syncs, so that later writes reach only a volatile cache. */
   lie(): void {
     this.#truth ??= this.content.copy();
   }
 
-  /** What is in its cache is written. False: it was lost before, or there was no lie. */
+  /**
+   * Flushes the cache. Returns false if the disk was not faking syncs, or a crash lost the cache.
+   */
   stopLying(): boolean {
     const wasLying = this.#truth !== null;
     this.#truth = null;
     return wasLying;
   }
 
-  /** A copy to go back to. Only while no process has it open. */
+  /** Takes a backup for a later `rollBack`. */
   backUp(): void {
     this.#backup = this.content.copy();
   }
@@ -201,7 +205,7 @@ export class SimulatedDisk {
     this.#observer.diskDamaged(this.#node, 'rolledBack');
   }
 
-  /** Other content is read with what it says of itself: a wiped disk in between has forgotten all names. */
+  /** Replaces the content, and rereads the channel names because they may differ. */
   #become(content: DiskContent): void {
     this.content = content;
     this.#reader = new RecordReader();
@@ -213,11 +217,11 @@ export class SimulatedDisk {
     this.#observer.diskDamaged(this.#node, 'wiped');
   }
 
-  /** Changes one stored value behind the store's back; which one is drawn. */
+  /** Corrupts one random stored value. */
   damage(kind: 'bitFlip' | 'tornRecord'): void {
     const keys = this.content.keys();
     if (keys.length === 0) return;
-    const key = this.#chance.pick(keys);
+    const key = this.#rng.pick(keys);
     const value = this.content.get(Uint8Array.from(Buffer.from(key, 'latin1')))!;
     this.content.set(key, kind === 'bitFlip' ? this.#flipped(value) : this.#torn(value));
     this.#observer.diskDamaged(this.#node, kind);
@@ -225,12 +229,12 @@ export class SimulatedDisk {
 
   #flipped(value: Uint8Array): Uint8Array {
     const flipped = new Uint8Array(value);
-    const at = this.#chance.below(flipped.length);
-    flipped[at] = flipped[at]! ^ (1 << this.#chance.below(8));
+    const at = this.#rng.below(flipped.length);
+    flipped[at] = flipped[at]! ^ (1 << this.#rng.below(8));
     return flipped;
   }
 
   #torn(value: Uint8Array): Uint8Array {
-    return new Uint8Array(value.subarray(0, this.#chance.below(value.length)));
+    return new Uint8Array(value.subarray(0, this.#rng.below(value.length)));
   }
 }

@@ -1,24 +1,23 @@
 /**
- * What is to happen: a list for each millisecond, in the order it was asked for.
+ * A timing wheel with one FIFO list of events per millisecond. An event that is more than one
+ * revolution away stays in its slot until it is due.
  *
- * The lists are the slots of a wheel: what is due a whole turn later, which is little, is in the same list and waits.
- *
- * Invariant: of two events of one instant the one that was added first is taken first, so that nothing but the code under
- * test and the seed decides an order.
+ * Events at the same instant run in the order in which they were added, so that only the seed and
+ * the code under test determine the order.
  */
 export class TimedEvent {
   readonly atMs: number;
   /** Null once cancelled. */
-  run: ((given: unknown) => void) | null;
-  /** What `run` is called with: one function serves many events. */
-  readonly given: unknown;
-  /** Behind it in its list. */
+  run: ((argument: unknown) => void) | null;
+  /** The argument for `run`, so that many events can share one function. */
+  readonly argument: unknown;
+  /** The next event in the same slot. */
   next: TimedEvent | null = null;
 
-  constructor(atMs: number, run: (given: unknown) => void, given: unknown) {
+  constructor(atMs: number, run: (argument: unknown) => void, argument: unknown) {
     this.atMs = atMs;
     this.run = run;
-    this.given = given;
+    this.argument = argument;
   }
 
   cancel(): void {
@@ -32,9 +31,9 @@ export class EventWheel {
   readonly #first = Array<TimedEvent | null>(SLOTS).fill(null);
   readonly #last = Array<TimedEvent | null>(SLOTS).fill(null);
 
-  /** Whole milliseconds. */
-  add(atMs: number, run: (given: unknown) => void, given?: unknown): TimedEvent {
-    const event = new TimedEvent(atMs, run, given);
+  /** `atMs` must be an integer. */
+  add(atMs: number, run: (argument: unknown) => void, argument?: unknown): TimedEvent {
+    const event = new TimedEvent(atMs, run, argument);
     const slot = atMs % SLOTS;
     const last = this.#last[slot] ?? null;
     if (last === null) this.#first[slot] = event;
@@ -43,7 +42,7 @@ export class EventWheel {
     return event;
   }
 
-  /** The first of those that are due at this time and were not taken yet; null: there are none. */
+  /** Removes and returns the first event that is due at this time, or null if there is none. */
   take(atMs: number): TimedEvent | null {
     const slot = atMs % SLOTS;
     let before: TimedEvent | null = null;

@@ -1,9 +1,10 @@
 /**
- * The bus between members: the two kinds of subjects that Raft travels on, and nothing else.
+ * A simulated bus for the Raft and heartbeat subjects between members.
  *
- * The sender in the subject is pinned to the connection, as the broker's permissions do; the receiver is who subscribed.
- * Frames are told to the observer when they leave and when they arrive. Corrupted and misrouted frames are made here, and
- * those of an attacker without a signing key: changed, redirected and repeated ones, also of processes that have ended.
+ * The sender in a subject is bound to the connection, as the broker's permissions enforce. The
+ * observer sees each frame when it is sent and when it is delivered. This file also injects
+ * corrupted and misrouted frames, and simulates an attacker without a signing key who modifies,
+ * redirects and replays frames, including those of processes that have exited.
  */
 import type { Crypto } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -26,14 +27,14 @@ import type { World } from './world.ts';
 
 type Handler = (message: BusMessage) => void;
 
-/** A process that has such a bus open. */
+/** A process that is connected to the member bus. */
 export interface MemberEndpoint {
   readonly name: NodeName;
-  /** Runs `work` as one event of the process; `passage` is read as soon as the process has taken it. */
+  /** Runs `work` as one event of the process, and marks `passage` as read at that time. */
   receive(work: () => void, passage: Passage | null): void;
-  /** Number of frames that the process has dropped; null if it has ended. */
+  /** The number of frames that the process has dropped, or null if it has exited. */
   dropped(): number | null;
-  /** The process may end between any two messages it sends. False: it has. */
+  /** A crash point before each send. Returns false if the process has exited. */
   mayPublish(): boolean;
   nodeId(channel: string, name: NodeName): MemberId;
   channelNamed(channelId: Uint8Array): string | null;
@@ -44,62 +45,62 @@ interface Frame {
   readonly from: NodeName;
   readonly to: NodeName;
   readonly isHeartbeat: boolean;
-  /** Whole or in pieces. */
+  /** Whether the frame, or this fragment of it, is addressed to several members. */
   readonly isForSeveral: boolean;
   readonly payload: Uint8Array;
-  /** What it is told as where it is no message any more. */
+  /** How to report the frame if it is delivered as an invalid one. */
   readonly garbage: Garbage;
   /** Sent by an attacker without a signing key. */
   readonly isAttack?: boolean;
 }
 
-/** What a subject says. `channel` of a heartbeat: none. */
+/** A parsed subject. `channel` is meaningless for a heartbeat. */
 interface Address {
   readonly isHeartbeat: boolean;
   readonly channel: string;
-  /** A node, or `members`. */
+  /** A node's name, or `members`. */
   readonly to: string;
 }
 
-const nothing: readonly SentMessage[] = [];
+const noMessages: readonly SentMessage[] = [];
 
-/** The broker's own answer to a request without a receiver. */
+/** How long the broker takes to send a "no responders" reply. */
 const BROKER_MS = 1;
 
-/** What a process's bus asks of the mail. */
-interface Counter {
+/** The network operations that a process's bus needs. */
+interface BusBackend {
   payloadBytesMax(): number;
   isConnected(): boolean;
   publish(subject: string, payload: Uint8Array): boolean;
   subscribe(kind: 'raft' | 'heartbeats', handle: Handler | null): void;
-  /** Calls `done` if the broker knows no subscriber of the subject; otherwise never, because no orderer answers. */
+  /** Calls `done` only if the subject has no subscriber. Orderers never reply to a probe. */
   probe(subject: string, done: () => void): void;
 }
 
-/** A class: objects with getters of their own look different to the engine, each from every other. */
+/** A class is faster here than object literals, whose getters give each object its own V8 shape. */
 class MemberBus implements Bus {
-  readonly #counter: Counter;
+  readonly #backend: BusBackend;
 
-  constructor(counter: Counter) {
-    this.#counter = counter;
+  constructor(backend: BusBackend) {
+    this.#backend = backend;
   }
 
   get connected(): boolean {
-    return this.#counter.isConnected();
+    return this.#backend.isConnected();
   }
 
   get payloadBytesMax(): number {
-    return this.#counter.payloadBytesMax();
+    return this.#backend.payloadBytesMax();
   }
 
   publish(subject: string, payload: Payload): boolean {
-    return this.#counter.publish(subject, whole(payload));
+    return this.#backend.publish(subject, whole(payload));
   }
 
   subscribe(subject: string, handle: Handler): Subscription {
     const kind = subject.split('.')[1] === 'heartbeat' ? 'heartbeats' : 'raft';
-    this.#counter.subscribe(kind, handle);
-    return { close: () => this.#counter.subscribe(kind, null) };
+    this.#backend.subscribe(kind, handle);
+    return { close: () => this.#backend.subscribe(kind, null) };
   }
 
   flush(): void {}
@@ -116,16 +117,16 @@ class MemberBus implements Bus {
     _options: RequestOptions,
     done: (outcome: RequestOutcome) => void,
   ): Cancellable {
-    this.#counter.probe(subject, () => done({ kind: 'noResponders' }));
+    this.#backend.probe(subject, () => done({ kind: 'noResponders' }));
     return { cancel: () => {} };
   }
 
   serve(): Subscription {
-    return notHere();
+    return unsupported();
   }
 
   createInbox(): string {
-    return notHere();
+    return unsupported();
   }
 }
 
@@ -133,15 +134,15 @@ export interface MemberNetworkOptions {
   readonly world: World;
   readonly network: Network;
   readonly crypto: Crypto;
-  /** Whose signing key belongs to a name. */
+  /** Looks up an orderer's signing key by name. */
   readonly ownerNamed: (name: NodeName) => Owner;
 }
 
 export class MemberNetwork {
   readonly #world: World;
   readonly #network: Network;
-  readonly #chance: Rng;
-  /** Null: nobody wants to know, and nothing is decoded for it. */
+  readonly #rng: Rng;
+  /** If null, nothing observes the messages, so they are not decoded. */
   readonly #observer: Observer | null;
   readonly #endpoints = new Map<
     NodeName,
@@ -149,21 +150,21 @@ export class MemberNetwork {
   >();
   readonly #addresses = new Map<string, Address>();
   payloadBytesMax = 1024 * 1024;
-  /** From now on forged frames are dropped, those on their way as well. */
+  /** Once set, frames from a hostile member are dropped, including those in flight. */
   isForgeryOver = false;
-  /** False: the broker does not tell who is gone, and every election waits for its timeout. */
-  tellsWhoIsGone = true;
+  /** If false, the broker does not report exited nodes, so every election waits for its timeout. */
+  reportsExitedNodes = true;
   #sentCount = 0;
   readonly #attack: Rng;
-  /** Frames that have arrived, from which an attacker chooses: the newest, and some from long ago. */
+  /** A sample of recent and older delivered frames, which the attacker can replay. */
   readonly #arrived: Frame[] = [];
-  /** Makes frames with the codes of an orderer. */
+  /** Creates frames with an orderer's valid MACs. */
   readonly forger: Forger;
   readonly #ownerNamed: (name: NodeName) => Owner;
 
   constructor(
     { world, network, crypto, ownerNamed }: MemberNetworkOptions,
-    chance: Rng,
+    rng: Rng,
     attack: Rng,
     observer: Observer | null,
   ) {
@@ -172,11 +173,11 @@ export class MemberNetwork {
     this.#ownerNamed = ownerNamed;
     this.#world = world;
     this.#network = network;
-    this.#chance = chance;
+    this.#rng = rng;
     this.#observer = observer;
   }
 
-  /** A new process takes the place of the one before it. */
+  /** Connects a process, replacing the node's previous one. */
   open(endpoint: MemberEndpoint): Bus {
     const { name } = endpoint;
     const open: { endpoint: MemberEndpoint; raft: Handler | null; heartbeats: Handler | null } = {
@@ -201,7 +202,7 @@ export class MemberNetwork {
       probe: (subject, done) => {
         const { to } = this.#addressIn(subject);
         const isThere = this.#endpoints.has(to) && this.#network.isConnected(to);
-        if (isThere || !this.tellsWhoIsGone) return;
+        if (isThere || !this.reportsExitedNodes) return;
         this.#world.after(BROKER_MS, () => {
           if (isOpen() && this.#network.isConnected(name)) endpoint.receive(done, null);
         });
@@ -213,7 +214,7 @@ export class MemberNetwork {
     this.#endpoints.delete(name);
   }
 
-  /** Sent with a member's login and signing key, but not by its orderer: no promise of that one. */
+  /** Sends a frame with a member's credentials and signing key, bypassing its orderer. */
   forge(from: NodeName, subject: string, bytes: Uint8Array): void {
     const { isHeartbeat, to } = this.#addressIn(subject);
     const payload = this.forger.forge(this.#ownerNamed(from), [this.#ownerNamed(to)], bytes);
@@ -234,7 +235,7 @@ export class MemberNetwork {
       this.#sendToMembers(endpoint, reader, { subject, channel }, payload);
       return;
     }
-    let sent = nothing;
+    let sent = noMessages;
     if (this.#observer !== null) {
       sent = isHeartbeat
         ? this.#sentHeartbeats(endpoint, reader, to, payload)
@@ -242,13 +243,13 @@ export class MemberNetwork {
     }
     const garbage = 'damaged';
     const isForSeveral = false;
-    this.#leave(
+    this.#emit(
       { subject, from: endpoint.name, to, isHeartbeat, isForSeveral, payload, garbage },
       sent,
     );
   }
 
-  /** There are few subjects, and each is used all the time. */
+  /** Cached, because the same few subjects are used constantly. */
   #addressIn(subject: string): Address {
     const known = this.#addresses.get(subject);
     if (known !== undefined) return known;
@@ -259,7 +260,7 @@ export class MemberNetwork {
     return address;
   }
 
-  /** The broker multiplies it: everybody else gets it, and only those it names take it. */
+  /** Delivers a copy to every other node. Only the members that the frame names accept it. */
   #sendToMembers(
     endpoint: MemberEndpoint,
     reader: MessageReader,
@@ -275,53 +276,52 @@ export class MemberNetwork {
       const member = endpoint.nodeId(channel, to);
       const sent =
         group === null || !group.frame.names(member)
-          ? nothing
+          ? noMessages
           : [this.#noted(name, to, channel, readdressed(group.message, member), payload.length)];
       const garbage = 'damaged';
-      this.#leave(
+      this.#emit(
         { subject, from: name, to, isHeartbeat: false, isForSeveral: true, payload, garbage },
         sent,
       );
     }
   }
 
-  #leave(frame: Frame, sent: readonly SentMessage[]): void {
+  #emit(frame: Frame, sent: readonly SentMessage[]): void {
     for (const each of sent) this.#observer?.messageSent(each);
     this.#dispatch(frame, sent);
   }
 
   #dispatch(frame: Frame, sent: readonly SentMessage[]): void {
     const { corruptRate, misrouteRate, hostileRate } = this.#network.behaviour;
-    // Before the honest frame, which counts for nothing once a changed body has come under its code.
+    // Sent first: a receiver ignores the genuine frame once a modified body has used its MAC.
     if (hostileRate > 0 && this.#attack.happens(hostileRate)) this.#sendHostile(frame);
-    if (this.#chance.happens(corruptRate)) {
+    if (this.#rng.happens(corruptRate)) {
       this.#carry({ ...frame, ...this.#corrupted(frame.payload) }, null);
-    } else if (!frame.isForSeveral && this.#chance.happens(misrouteRate)) {
-      // What names its receivers is theirs, whichever way it comes.
+    } else if (!frame.isForSeveral && this.#rng.happens(misrouteRate)) {
+      // A frame for several members names its receivers, so misrouting it would have no effect.
       this.#carry(this.#misrouted(frame), null);
     } else {
       this.#carry(frame, sent);
     }
   }
 
-  /** A frame beside the honest ones, which must change nothing. Those without codes are left alone. */
+  /** Injects an attacker's frame, which must have no effect. Frames without MACs are skipped. */
   #sendHostile(frame: Frame): void {
-    const chance = this.#attack;
-    const old = chance.below(2) === 0 ? undefined : chance.pick(this.#arrived);
+    const rng = this.#attack;
+    const old = rng.below(2) === 0 ? undefined : rng.pick(this.#arrived);
     if (old !== undefined) return this.#carry({ ...old, isAttack: true }, null);
-    if (!hasCodes(frame.payload)) return;
-    if (!frame.isForSeveral && chance.happens(0.3))
-      return this.#carry(this.#redirected(frame), null);
+    if (!hasMacs(frame.payload)) return;
+    if (!frame.isForSeveral && rng.happens(0.3)) return this.#carry(this.#redirected(frame), null);
     const payload = new Uint8Array(frame.payload);
-    // The codes of other receivers, at the end, are no concern of this one.
-    const codes = frame.isForSeveral ? payload[MEMBER_COUNT_AT]! * payload[CODE_BYTES_AT]! : 0;
-    payload[chance.below(payload.length - codes)]! ^= 1 << chance.below(8);
-    // The codes leave out the bodies of blocks, which their receiver checks one by one.
+    // Leave the trailing MACs intact, because a receiver ignores those of other receivers.
+    const macBytes = frame.isForSeveral ? payload[MEMBER_COUNT_AT]! * payload[MAC_BYTES_AT]! : 0;
+    payload[rng.below(payload.length - macBytes)]! ^= 1 << rng.below(8);
+    // MACs do not cover block bodies, which the receiver verifies separately.
     const garbage = payload[KIND_AT] === APPEND ? 'damagedBlock' : 'damaged';
     this.#carry({ ...frame, payload, garbage, isAttack: true }, null);
   }
 
-  /** To another receiver, under a subject that names it. */
+  /** Redirects a frame to another receiver, and changes the subject to match. */
   #redirected(frame: Frame): Frame {
     const others = [...this.#endpoints.keys()].filter((name) => name !== frame.to);
     const to = this.#attack.pick(others);
@@ -330,9 +330,9 @@ export class MemberNetwork {
     return { ...frame, to, subject, garbage: 'misrouted', isAttack: true };
   }
 
-  /** A frame that its receiver has dropped, because its sender had not answered yet, may count later. */
+  /** Saves a frame for replay. One that was dropped before a handshake may be accepted later. */
   #noteArrived(frame: Frame, hasCounted: boolean): void {
-    if (!hasCodes(frame.payload)) return;
+    if (!hasMacs(frame.payload)) return;
     const arrived: Frame = { ...frame, garbage: hasCounted ? 'damaged' : 'late' };
     if (this.#arrived.length < ARRIVED_MAX) this.#arrived.push(arrived);
     else this.#arrived[this.#attack.below(ARRIVED_MAX)] = arrived;
@@ -348,7 +348,7 @@ export class MemberNetwork {
     const from = endpoint.nodeId(channel, endpoint.name);
     const message = reader.read(payload, `${channel}/${to}`, from, endpoint.nodeId(channel, to));
     return message === null
-      ? nothing
+      ? noMessages
       : [this.#noted(endpoint.name, to, channel, message, payload.length)];
   }
 
@@ -381,7 +381,7 @@ export class MemberNetwork {
     return { id: this.#sentCount, sentAtMs, from, to, channel, message, bytes };
   }
 
-  /** `sent` is null for what is no message any more. */
+  /** `sent` is null for an invalid frame. */
   #carry(frame: Frame, sent: readonly SentMessage[] | null): void {
     if (!this.#endpoints.has(frame.to)) return;
     this.#network.transmit(frame.from, frame.to, false, (passage) =>
@@ -397,9 +397,9 @@ export class MemberNetwork {
       return;
     }
     receiver.endpoint.receive(() => {
-      // A paused process may read it much later.
+      // A paused process may read the frame long after it was sent.
       if (frame.garbage === 'hostile' && this.isForgeryOver) return;
-      if (sent === null) this.#tellGarbage(frame);
+      if (sent === null) this.#reportGarbage(frame);
       else for (const each of sent) this.#observer?.messageDelivered(each);
       const { endpoint } = receiver;
       const isKept = sent !== null && this.#network.behaviour.hostileRate > 0;
@@ -413,36 +413,35 @@ export class MemberNetwork {
   }
 
   /**
-   * Damage that a receiver can see even in a frame of the release before, which has no codes: cut short, lengthened,
-   * another version, nonsense, a bit of a block's signed head.
+   * Corrupts a frame in a way that is detectable even without MACs: by truncating or extending it,
+   * changing its version, replacing it with noise, or flipping a bit in a block's signed head.
    */
   #corrupted(payload: Uint8Array): Pick<Frame, 'payload'> & Partial<Pick<Frame, 'garbage'>> {
-    const chance = this.#chance;
+    const rng = this.#rng;
     const bytes = new Uint8Array(payload);
-    switch (chance.below(5)) {
+    switch (rng.below(5)) {
       case 0:
-        return { payload: bytes.slice(0, chance.below(bytes.length)) };
+        return { payload: bytes.slice(0, rng.below(bytes.length)) };
       case 1:
-        return { payload: Uint8Array.from([...bytes, chance.below(256)]) };
+        return { payload: Uint8Array.from([...bytes, rng.below(256)]) };
       case 2:
-        bytes[chance.pick([VERSION_AT, CODE_BYTES_AT])]! ^= 1 << chance.below(8);
+        bytes[rng.pick([VERSION_AT, MAC_BYTES_AT])]! ^= 1 << rng.below(8);
         return { payload: bytes };
       case 3:
-        return { payload: chance.bytes(chance.between(1, 200)) };
+        return { payload: rng.bytes(rng.between(1, 200)) };
       default: {
         const body = bytes.subarray(ENVELOPE_BYTES + 4 * bytes[MEMBER_COUNT_AT]!);
         if (bytes[KIND_AT] !== APPEND || !isAppendWithBlock(body)) {
           return { payload: bytes.slice(1) };
         }
-        body[FIRST_BLOCK_AT + chance.below(SIGNED_HEAD_BYTES)]! ^= 1 << chance.below(8);
+        body[FIRST_BLOCK_AT + rng.below(SIGNED_HEAD_BYTES)]! ^= 1 << rng.below(8);
         return { payload: bytes, garbage: 'damagedBlock' };
       }
     }
   }
 
   /**
-   * Common frames are no fault at an orderer that they do not name, and damaged blocks are counted
-   * by their channel.
+   * Exempts multicast frames, late frames, and damaged blocks, which their channel counts instead.
    */
   #checkDropped(frame: Frame, endpoint: MemberEndpoint, before: number): void {
     const mayCount = frame.garbage === 'damagedBlock' || frame.garbage === 'late';
@@ -450,43 +449,43 @@ export class MemberNetwork {
     this.#observer?.garbageDelivered(frame.to, frame.subject, 'accepted');
   }
 
-  #tellGarbage({ to, subject, garbage }: Frame): void {
+  #reportGarbage({ to, subject, garbage }: Frame): void {
     this.#observer?.garbageDelivered(to, subject, garbage);
   }
 
-  /** The broker gives it to somebody else, under the subject it has: brokers do not change those. */
+  /** Delivers a frame to the wrong node. The subject stays, because brokers do not change it. */
   #misrouted(frame: Frame): Frame {
     const others = [...this.#endpoints.keys()].filter((name) => name !== frame.to);
-    return { ...frame, to: this.#chance.pick(others), garbage: 'misrouted' };
+    return { ...frame, to: this.#rng.pick(others), garbage: 'misrouted' };
   }
 }
 
-/** Where things stand in the envelope. */
+/** Offsets in the envelope. */
 const VERSION_AT = 0;
 const KIND_AT = 1;
-const CODE_BYTES_AT = 2;
+const MAC_BYTES_AT = 2;
 const MEMBER_COUNT_AT = 3;
 const ENVELOPE_BYTES = 48;
 
-/** Where the kind of the first entry and its block stand in the body of an append. */
+/** The frame kind of an append, and the offsets of its first entry's kind and block. */
 const APPEND = 3;
 const ENTRY_KIND_AT = 44;
 const NOOP = 0;
 const FIRST_BLOCK_AT = 49;
-/** Header and signature. */
+/** The block's header and signature. */
 const SIGNED_HEAD_BYTES = 142 + 64;
 
 function isAppendWithBlock(body: Uint8Array): boolean {
   return body.length > FIRST_BLOCK_AT + SIGNED_HEAD_BYTES && body[ENTRY_KIND_AT] !== NOOP;
 }
 
-const hasCodes = (payload: Uint8Array): boolean => payload[CODE_BYTES_AT] !== 0;
+const hasMacs = (payload: Uint8Array): boolean => payload[MAC_BYTES_AT] !== 0;
 
-/** Of all receivers together. */
+/** The size of the replay sample, for all receivers together. */
 const ARRIVED_MAX = 300;
 
 const noHeader = (): undefined => undefined;
 
-function notHere(): never {
-  throw new Error('members neither ask nor serve on their own connection');
+function unsupported(): never {
+  throw new Error('The member bus does not support request handlers or inboxes.');
 }

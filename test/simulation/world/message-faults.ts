@@ -1,13 +1,13 @@
 /**
- * What befalls single messages: lost, repeated, overtaken. Chance decides by the rates of the hour; or a list does, in
- * which case chance is not asked.
+ * Decides whether each message is lost, duplicated or reordered, either randomly or from an
+ * explicit list.
  *
- * What chance has done can be written down. The list then does the same to the same run, and any entry can be left out of
- * it: that message arrives in its turn.
+ * The random decisions can be recorded. Replaying that list reproduces the run, and removing an
+ * entry makes its message arrive normally.
  */
 import type { Rng } from './random.ts';
 
-/** By the number under which the message was sent; the delay is 0 for what is lost. */
+/** `message` is the message's sequence number. The delay is 0 for a lost message. */
 export type MessageFault = readonly [
   message: number,
   kind: 'lost' | 'repeated' | 'overtaken',
@@ -17,53 +17,55 @@ export type MessageFault = readonly [
 export interface MessageFaultRates {
   lossRate: number;
   repeatRate: number;
-  /** The longest time after which a repeated message comes again. */
+  /** The longest delay of a duplicate. */
   repeatWithinMs: number;
-  /** Rate of messages that are held up long enough to be overtaken. */
+  /** Probability that a message is delayed so that later ones can overtake it. */
   reorderRate: number;
 }
 
-/** What is overtaken is held up less than this. */
+/** The exclusive upper bound on the delay of a reordered message. */
 const OVERTAKEN_MS = 50;
 
 export class MessageFaults {
-  readonly #chance: Rng;
+  readonly #rng: Rng;
   readonly #rates: MessageFaultRates;
-  #told: ReadonlyMap<string, number> | null = null;
-  /** What chance has done, for who sets this to a list. */
+  #scripted: ReadonlyMap<string, number> | null = null;
+  /** Set this to an array to record the random decisions. */
   written: MessageFault[] | null = null;
 
-  /** `rates` are read anew for each message. */
-  constructor(chance: Rng, rates: MessageFaultRates) {
-    this.#chance = chance;
+  /** `rates` is read for each message, so changes to it take effect immediately. */
+  constructor(rng: Rng, rates: MessageFaultRates) {
+    this.#rng = rng;
     this.#rates = rates;
   }
 
-  /** From now on exactly this befalls messages. */
-  follow(fates: readonly MessageFault[]): void {
-    this.#told = new Map(fates.map(([message, kind, delayMs]) => [`${message} ${kind}`, delayMs]));
+  /** Replaces the random decisions with this list. */
+  follow(messageFaults: readonly MessageFault[]): void {
+    this.#scripted = new Map(
+      messageFaults.map(([message, kind, delayMs]) => [`${message} ${kind}`, delayMs]),
+    );
   }
 
   isLost(message: number): boolean {
-    if (this.#told !== null) return this.#told.has(`${message} lost`);
-    const isLost = this.#chance.happens(this.#rates.lossRate);
+    if (this.#scripted !== null) return this.#scripted.has(`${message} lost`);
+    const isLost = this.#rng.happens(this.#rates.lossRate);
     if (isLost) this.written?.push([message, 'lost', 0]);
     return isLost;
   }
 
-  /** How long after the first the second comes; null: none does. */
+  /** Returns the delay of the message's duplicate, or null if it is not duplicated. */
   repeatMs(message: number): number | null {
-    if (this.#told !== null) return this.#told.get(`${message} repeated`) ?? null;
+    if (this.#scripted !== null) return this.#scripted.get(`${message} repeated`) ?? null;
     const { repeatRate, repeatWithinMs } = this.#rates;
-    if (!this.#chance.happens(repeatRate)) return null;
-    return this.#note(message, 'repeated', this.#chance.below(repeatWithinMs + 1));
+    if (!this.#rng.happens(repeatRate)) return null;
+    return this.#note(message, 'repeated', this.#rng.below(repeatWithinMs + 1));
   }
 
-  /** How long it is held up while others pass; null: it is not. */
+  /** Returns the extra delay of a reordered message, or null if it stays in order. */
   overtakenMs(message: number): number | null {
-    if (this.#told !== null) return this.#told.get(`${message} overtaken`) ?? null;
-    if (!this.#chance.happens(this.#rates.reorderRate)) return null;
-    return this.#note(message, 'overtaken', this.#chance.below(OVERTAKEN_MS));
+    if (this.#scripted !== null) return this.#scripted.get(`${message} overtaken`) ?? null;
+    if (!this.#rng.happens(this.#rates.reorderRate)) return null;
+    return this.#note(message, 'overtaken', this.#rng.below(OVERTAKEN_MS));
   }
 
   #note(message: number, kind: MessageFault[1], delayMs: number): number {

@@ -1,7 +1,8 @@
 /**
- * Raft messages read off the wire, once for each time they are sent, for those who watch.
+ * Decodes Raft messages from frames, for the observers.
  *
- * One per sender. The same append to several followers is one frame: its bytes are decoded once and readdressed.
+ * Each sender has its own reader. An append that is sent to several followers is decoded once, and
+ * then readdressed.
  */
 
 import {
@@ -16,7 +17,7 @@ import type { MemberId, Message } from '@cairn/raft';
 import { frameIn } from '../../support/forged-frames.ts';
 
 const REASSEMBLY = { frameBytesMax: 4 * 1024 * 1024, partialFramesMax: 64, ageTicksMax: 50 };
-/** What the subject of a frame for several members says instead of one receiver. */
+/** The subject token that replaces the receiver in a frame for several members. */
 export const MEMBERS = 'members';
 
 export interface HeartbeatMessage {
@@ -25,7 +26,7 @@ export interface HeartbeatMessage {
 }
 
 export interface GroupMessage {
-  /** Names the receivers. */
+  /** Lists the receivers. */
   readonly frame: Frame;
   readonly message: Message;
 }
@@ -35,7 +36,7 @@ export class MessageReader {
   #lastBytes: Uint8Array | null = null;
   #lastMessage: Message | null = null;
 
-  /** Null for a fragment that completes nothing, for a notice, and for what is no frame at all. */
+  /** Returns null for an incomplete frame, a notice, or invalid bytes. */
   read(payload: Uint8Array, peer: string, from: MemberId, to: MemberId): Message | null {
     if (payload === this.#lastBytes && this.#lastMessage !== null) {
       return readdressed(this.#lastMessage, to);
@@ -48,7 +49,7 @@ export class MessageReader {
     return this.#lastMessage;
   }
 
-  /** What is for several members: `message` is addressed to none of them. Null as above. */
+  /** Like `read`, for a frame to several members. The caller must readdress the message. */
   readGroup(payload: Uint8Array, channel: string, from: MemberId): GroupMessage | null {
     const frame = this.#wholeFrame(payload, `${channel}/${MEMBERS}`);
     const decoded = frame === null ? null : decodeRaftMessage(frame, { from, to: from });
@@ -70,7 +71,7 @@ export class MessageReader {
   }
 }
 
-/** The same, to somebody else. Appends are what is sent to several; they are written out, since a spread is dear. */
+/** Copies a message for another receiver. Appends are common, so they avoid the slower spread. */
 export function readdressed(message: Message, to: MemberId): Message {
   if (message.type !== 'append') return { ...message, to };
   const { type, from, term, prevIndex, prevTerm, commit, entries } = message;

@@ -1,20 +1,20 @@
 /**
- * NATS between processes: what leaves one connection arrives at another after a while, in order, or not at all.
+ * A simulated NATS network. All traffic goes through `transmit`.
  *
- * Everything that travels passes `transmit`, whatever it is. Per ordered pair of processes: FIFO unless reordering is on,
- * latency, loss, repetition (now, or up to a minute later), a cut, a clog. Per process: a reconnect loses all that is in
- * flight to and from it, and a receiver too slow for what comes is cut off, as NATS does with slow consumers.
+ * Each directed link is FIFO by default, and can have latency, loss, reordering, duplication up to
+ * a minute later, a partition or a clog. A reconnection loses everything in flight to and from that
+ * process. A receiver that falls too far behind is disconnected, like a NATS slow consumer.
  */
 import { type MessageFaultRates, MessageFaults } from './message-faults.ts';
 import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
-/** How a whole network behaves now; the nemesis changes it. */
+/** The current behavior of the whole network, which the nemesis changes. */
 export interface NetworkBehaviour extends MessageFaultRates {
   latencyMs: { least: number; mean: number };
   corruptRate: number;
   misrouteRate: number;
-  /** Frames between members after which an attacker without a signing key sends one. */
+  /** Probability that an attacker without a signing key adds a frame to one between members. */
   hostileRate: number;
 }
 
@@ -32,14 +32,14 @@ export const calmNetwork: NetworkBehaviour = {
 interface Pair {
   isCut: boolean;
   clogUntilMs: number;
-  /** Nothing sent later arrives before this. */
+  /** The arrival time of the latest message, which keeps the link FIFO. */
   lastAtMs: number;
 }
 
-/** Called when a message arrives; `passage.read()` once its receiver has read it. */
+/** Called when a message arrives. Call `passage.read()` once the receiver has consumed it. */
 export type Arrive = (passage: Passage) => void;
 
-/** One message on its way. */
+/** A message in flight. */
 export class Passage {
   readonly #sender: Party;
   readonly #receiver: Party;
@@ -70,14 +70,14 @@ const end = (passage: Passage): void => passage.end();
 
 interface Party {
   readonly name: string;
-  /** Counts connections: what was on its way to or from an earlier one is lost. */
+  /** Increases at each disconnection, which drops the messages in flight to this party. */
   epoch: number;
-  /** Counts what ends what it had sent, too. */
+  /** Increases whenever the messages in flight from this party are dropped too. */
   sendingEpoch: number;
   connected: boolean;
-  /** Messages on their way here, and messages that lie unread in front of a process that does nothing. */
+  /** The number of messages that are in flight to this party, or that it has not read yet. */
   waiting: number;
-  /** More than this, and the receiver is cut off. */
+  /** The party is disconnected if more than this many messages are waiting. */
   capacity: number;
   readonly pairs: Map<string, Pair>;
   readonly overflowed: () => void;
@@ -86,23 +86,23 @@ interface Party {
 export class Network {
   readonly behaviour: NetworkBehaviour = { ...calmNetwork };
   readonly #world: World;
-  /** Draws how long messages take. */
-  readonly #pace: Rng;
-  readonly fates: MessageFaults;
-  /** What a process had sent when it ended is still delivered. */
+  /** The random stream for latencies. */
+  readonly #latencyRng: Rng;
+  readonly messageFaults: MessageFaults;
+  /** Whether messages that are in flight when their sender exits are still delivered. */
   hasLateWords = false;
   readonly #parties = new Map<string, Party>();
-  /** Repetitions of an earlier one never come. */
+  /** Increases at each `heal`, which cancels pending duplicates and clogged messages. */
   #generation = 0;
   readonly counts = { sent: 0, lost: 0, repeated: 0, cutOff: 0 };
 
-  constructor(world: World, chance: Rng, pace: Rng = chance) {
+  constructor(world: World, rng: Rng, latencyRng: Rng = rng) {
     this.#world = world;
-    this.#pace = pace;
-    this.fates = new MessageFaults(chance, this.behaviour);
+    this.#latencyRng = latencyRng;
+    this.messageFaults = new MessageFaults(rng, this.behaviour);
   }
 
-  /** `overflowed` is called when more is in front of the party than it may leave unread. */
+  /** `overflowed` is called when the party's unread messages exceed its capacity. */
   add(name: string, overflowed: () => void, capacity = 50_000): void {
     const pairs = new Map<string, Pair>();
     this.#parties.set(name, {
@@ -125,13 +125,13 @@ export class Network {
     this.#party(name).capacity = capacity;
   }
 
-  /** All that is in flight to and from it is lost. */
+  /** Drops all messages in flight to and from the party. */
   disconnect(name: string): void {
     this.#party(name).sendingEpoch += 1;
     this.#leave(name);
   }
 
-  /** Its process has ended. */
+  /** Disconnects a party whose process has exited. */
   end(name: string): void {
     if (!this.hasLateWords) this.#party(name).sendingEpoch += 1;
     this.#leave(name);
@@ -156,7 +156,7 @@ export class Network {
     return this.#pair(this.#party(from), to).isCut;
   }
 
-  /** Cuts and clogs end; what lay in a clog is lost, and what was to come a second time does not come. */
+  /** Ends all partitions and clogs, and drops clogged messages and pending duplicates. */
   heal(): void {
     this.#generation += 1;
     Object.assign(this.behaviour, calmNetwork);
@@ -174,8 +174,8 @@ export class Network {
   }
 
   /**
-   * Carries one message; `arrive` is called for each time it arrives. What clients send
-   * comes at most once and in order, as the broker has it; only Raft's own traffic is repeated and overtaken.
+   * Sends a message, and calls `arrive` for each delivery. Client messages arrive at most once and
+   * in order, as in NATS. Only Raft traffic is duplicated and reordered.
    */
   transmit(from: string, to: string, isOrderly: boolean, arrive: Arrive): void {
     const sender = this.#party(from);
@@ -184,15 +184,15 @@ export class Network {
     const number = this.counts.sent;
     if (!sender.connected || !receiver.connected) return;
     const pair = this.#pair(sender, to);
-    if (pair.isCut || this.fates.isLost(number)) {
+    if (pair.isCut || this.messageFaults.isLost(number)) {
       this.counts.lost += 1;
       return;
     }
     const latencyMs = this.#latency();
     if (!isOrderly) {
-      const repeatMs = this.fates.repeatMs(number);
+      const repeatMs = this.messageFaults.repeatMs(number);
       if (repeatMs !== null) this.#repeat(sender, receiver, latencyMs + repeatMs, arrive);
-      const overtakenMs = this.fates.overtakenMs(number);
+      const overtakenMs = this.messageFaults.overtakenMs(number);
       if (overtakenMs !== null) {
         this.#carry(sender, receiver, latencyMs + overtakenMs, arrive);
         return;
@@ -221,7 +221,7 @@ export class Network {
 
   #latency(): number {
     const { least, mean } = this.behaviour.latencyMs;
-    return mean <= least ? least : least + this.#pace.around(mean - least);
+    return mean <= least ? least : least + this.#latencyRng.around(mean - least);
   }
 
   #carry(sender: Party, receiver: Party, delayMs: number, arrive: Arrive): void {
@@ -236,7 +236,7 @@ export class Network {
 
   #party(name: string): Party {
     const party = this.#parties.get(name);
-    if (party === undefined) throw new Error(`nobody on the network is called ${name}`);
+    if (party === undefined) throw new Error(`The network has no party named ${name}`);
     return party;
   }
 

@@ -1,20 +1,18 @@
-/**
- * A machine's clock: it runs a little fast or slow, its wall time may jump, and callbacks stop with the process.
- */
+/** A node's clock. It can drift, its wall time can jump, and its timers stop with the process. */
 import type { Clock } from '@cairn/orderer';
 import type { World } from './world.ts';
 
-/** Wall time at the beginning of every run. */
+/** The wall time at the start of every run. */
 export const EPOCH_MS = 1_790_000_000_000;
 
 export interface ClockBehaviour {
-  /** Milliseconds this clock counts in a true one. */
+  /** How many milliseconds this clock counts per real millisecond. */
   rate: number;
-  /** What the wall clock is ahead. */
+  /** The offset of the wall clock. */
   wallAheadMs: number;
 }
 
-/** `timed` runs a timer's callback as an event of the process, if it still lives. */
+/** `timed` runs a timer's callback as an event of the process, if the process is still alive. */
 export function clockOf(
   world: World,
   behaviour: ClockBehaviour,

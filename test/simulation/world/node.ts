@@ -1,9 +1,10 @@
 /**
- * One orderer's machine: a disk that outlives processes, and at most one process that runs the real orderer.
+ * A simulated machine: a persistent disk, and at most one process that runs the real orderer.
  *
- * Everything that happens to the process comes in through `enter`: one event, after which it is looked at. A process ends
- * between any two of its effects: once it is dead its ports do nothing, whatever the code above them still tries. A paused
- * process keeps what arrives; when it resumes its timers fire before it reads, as they do in a real event loop.
+ * Each input to the process is one event, after which its channels are inspected. A process can
+ * crash between any two side effects. Its ports then do nothing, even if the orderer's code keeps
+ * running. A paused process queues its input, and on resuming fires its timers first, as a real
+ * event loop does.
  */
 
 import { type Block, type Crypto, decodeGenesis, type KeyPair, orThrow } from '@cairn/ledger';
@@ -20,13 +21,13 @@ import { type ClockBehaviour, clockOf } from './node-clock.ts';
 import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
-/** The number of a machine's first data directory. */
+/** Returns the number of a node's initial data directory. */
 export const firstDirectoryOf = (name: NodeName): number =>
   1_000 + Number(name.slice('orderer'.length));
 
 export type Channel = NonNullable<ReturnType<Orderer['channel']>>;
 
-/** Where a process is to die: at a moment of its storage turn, or after so many more messages were sent. */
+/** Where a process will crash: at a point during a write, or after sending this many messages. */
 export type CrashPoint =
   | { readonly at: 'disk'; readonly moment: DiskMoment }
   | { readonly at: 'send'; sends: number };
@@ -34,38 +35,38 @@ export type CrashPoint =
 export interface NodeOptions {
   readonly world: World;
   readonly network: Network;
-  readonly mail: MemberNetwork;
+  readonly memberNetwork: MemberNetwork;
   readonly broker: MemoryBroker;
   readonly observer: Observer;
   readonly crypto: Crypto;
   readonly limits: OrdererOptions['limits'];
   /** Block 0 of each channel. */
   readonly genesis: readonly Block[];
-  /** By the hash of block 0; null for a channel that is none of ours. */
+  /** Looks up a channel by the hash of its block 0. Returns null for an unknown channel. */
   readonly channelNamed: (channelId: Uint8Array) => string | null;
-  /** Null: all blocks stay on the disks. */
+  /** Null if pruning is disabled. */
   readonly archives: Archives | null;
-  /** Its channels are looked at after each event of a process. */
+  /** Whether the channels are inspected after each event. */
   readonly isWatched: boolean;
-  /** `life` counts the starts. */
+  /** `life` is the number of times that the node has started. */
   readonly releaseOf: (name: NodeName, life: number) => Release;
   readonly codeOf: (release: Release) => typeof Orderer;
 }
 
 const NOBODY = 0 as MemberId;
-/** Blocks may leave a disk so soon, and files count as stored so soon after they were written. */
+/** The retention period for blocks, and the time after which an archived file counts as durable. */
 const KEEP_MS = 3_000;
 const SETTLES_MS = 1_000;
 
 interface Process {
   readonly life: number;
   orderer: Orderer | null;
-  readonly doors: MemoryBus;
-  /** What waits for a paused process: timers before everything else. */
+  readonly clientBus: MemoryBus;
+  /** The work queued for a paused process. Timers run before the inbox. */
   readonly timers: (() => void)[];
   readonly inbox: (() => void)[];
   readonly views: Map<string, ChannelView>;
-  /** Channels that have stopped here. */
+  /** The channels that have failed in this process. */
   readonly failed: Set<string>;
 }
 
@@ -75,14 +76,14 @@ export class SimulatedNode {
   readonly clock: ClockBehaviour = { rate: 1, wallAheadMs: 0 };
   signer: KeyPair;
   crashPoint: CrashPoint | null = null;
-  /** Ticks that it waits beyond the least election time-out; null: drawn by chance. For stories. */
+  /** Ticks added to the minimum election timeout, or null for a random delay. Stories set this. */
   electionDelayTicks: number | null = null;
-  /** Ended itself and must not be started as it is: a refusal to vote, or a damaged disk. */
+  /** The error with which the process last stopped itself. */
   refusal: { readonly code: string; readonly message: string } | null = null;
-  readonly #surroundings: NodeOptions;
-  readonly #chance: Rng;
+  readonly #options: NodeOptions;
+  readonly #rng: Rng;
   #process: Process | null = null;
-  readonly #founded = new Set<string>();
+  readonly #bootstrapped = new Set<string>();
   #directory = 0;
   readonly #directories = new Map<string, number>();
   #life = 0;
@@ -92,22 +93,22 @@ export class SimulatedNode {
     name: NodeName,
     signer: KeyPair,
     disk: SimulatedDisk,
-    chance: Rng,
-    surroundings: NodeOptions,
+    rng: Rng,
+    options: NodeOptions,
   ) {
     this.name = name;
     this.signer = signer;
     this.disk = disk;
-    this.#chance = chance;
-    this.#surroundings = surroundings;
-    surroundings.network.add(name, () => this.reconnect(1_000));
+    this.#rng = rng;
+    this.#options = options;
+    options.network.add(name, () => this.reconnect(1_000));
   }
 
   get isAlive(): boolean {
     return this.#process !== null;
   }
 
-  /** How often it was started. */
+  /** How many times the node has started. */
   get starts(): number {
     return this.#life;
   }
@@ -124,13 +125,13 @@ export class SimulatedNode {
     return this.orderer?.channel(name);
   }
 
-  /** Whether the bytes of a block have left the disk, or were never there. */
+  /** Returns whether the block was pruned, or was never on this disk. */
   isElsewhere(channel: string, number: number): boolean {
     return this.#storeOf(channel)?.isElsewhere(number) ?? true;
   }
 
-  /** The first block from which on the disk has all bytes. */
-  keptOf(channel: string): number {
+  /** Returns the number of the first block that has not been pruned. */
+  firstKeptBlock(channel: string): number {
     return this.#storeOf(channel)?.kept ?? 0;
   }
 
@@ -139,14 +140,14 @@ export class SimulatedNode {
     return channel && this.orderer?.store.channel(channel.channelId);
   }
 
-  /** What the channel said of itself after the last event. */
+  /** Returns the channel's status after the latest event. */
   view(channel: string): ChannelView | undefined {
     return this.#process?.views.get(channel);
   }
 
   start(): void {
     if (this.#process !== null) return;
-    const { broker, network } = this.#surroundings;
+    const { broker, network } = this.#options;
     network.connect(this.name);
     this.#life += 1;
     this.#paused = false;
@@ -154,20 +155,20 @@ export class SimulatedNode {
     const process: Process = {
       life: this.#life,
       orderer: null,
-      doors: broker.connect({ name: this.name }),
+      clientBus: broker.connect({ name: this.name }),
       timers: [],
       inbox: [],
       views: new Map(),
       failed: new Set(),
     };
     this.#process = process;
-    this.#tell({ kind: 'started', life: process.life });
+    this.#report({ kind: 'started', life: process.life });
     this.#run(process, () => this.#boot(process));
   }
 
   #boot(process: Process): void {
-    const { world, mail, crypto, limits, observer, archives } = this.#surroundings;
-    const fatal = (error: Error) => this.#end(process, error);
+    const { world, memberNetwork, crypto, limits, observer, archives } = this.#options;
+    const fatal = (error: Error) => this.#exitWithError(process, error);
     try {
       const disk = this.disk.open({
         enter: (run) => this.#arrive(process, run, null),
@@ -178,8 +179,8 @@ export class SimulatedNode {
       const ports = {
         clock,
         random: this.#random,
-        bus: process.doors,
-        memberBus: mail.open(this.#endpointOf(process)),
+        bus: process.clientBus,
+        memberBus: memberNetwork.open(this.#endpointOf(process)),
         disk,
         ...(archives !== null && { archive: archives.portOf(this.name) }),
       };
@@ -196,7 +197,7 @@ export class SimulatedNode {
         newDirectory,
         newIndexKey,
       };
-      const release = this.#surroundings.releaseOf(name, process.life);
+      const release = this.#options.releaseOf(name, process.life);
       const archive = archives && {
         addresses: archives.addresses,
         keepMs: KEEP_MS,
@@ -210,7 +211,7 @@ export class SimulatedNode {
             observer.logged(name, channel ?? '', Number(fields.term ?? 0), text);
           }
         };
-      process.orderer = new (this.#surroundings.codeOf(release))(options, ports, {
+      process.orderer = new (this.#options.codeOf(release))(options, ports, {
         logOf: (channel) => {
           const line = write(channel);
           return { debug: () => {}, info: line, warn: line, error: line };
@@ -219,41 +220,41 @@ export class SimulatedNode {
       this.#directory = process.orderer.store.directory;
       this.#open(process, process.orderer);
     } catch (error) {
-      this.#end(process, error as Error);
+      this.#exitWithError(process, error as Error);
     }
   }
 
   /**
-   * An administrator founds each channel here once. After that a start opens what the disk holds, and no more, though the
-   * configuration names block 0 of every channel.
+   * Bootstraps each channel once, as an administrator would. Later starts only open what is on
+   * disk, even though the configuration lists block 0 of every channel.
    */
   #open(process: Process, orderer: Orderer): void {
     orderer.open(this.#pins);
-    for (const { name } of orderer.channels) this.#founded.add(name);
+    for (const { name } of orderer.channels) this.#bootstrapped.add(name);
     for (const channel of orderer.unopened) {
       const problem = orderer.whyUnopened(channel)!;
       process.failed.add(channel);
-      this.#tell({ kind: 'channelFailed', channel, ...problem });
+      this.#report({ kind: 'channelFailed', channel, ...problem });
     }
-    const { genesis, crypto } = this.#surroundings;
+    const { genesis, crypto } = this.#options;
     const missing = genesis
       .map((block) => orThrow(decodeGenesis(crypto, block.bytes)))
-      .filter(({ config }) => !this.#founded.has(config.channel));
+      .filter(({ config }) => !this.#bootstrapped.has(config.channel));
     for (const each of missing) {
       if (this.#process !== process) return;
-      // An orderer that is no member yet is invited by the leader once it is one.
+      // An orderer that is not a member yet waits for the leader to invite it.
       if (!each.config.members.some((member) => member.name === this.name)) continue;
-      orderer.begin(each, () => this.#founded.add(each.config.channel));
+      orderer.begin(each, () => this.#bootstrapped.add(each.config.channel));
     }
   }
 
-  /** Block 0 names the first one, so it is known before there is a disk. */
+  /** The first directory's number is fixed, because block 0 refers to it. */
   #drawDirectory(): number {
     if (this.#directory === 0) return firstDirectoryOf(this.name);
-    return drawDirectory(this.#chance.bytes(8));
+    return drawDirectory(this.#rng.bytes(8));
   }
 
-  /** The number of its data directory in a channel, or of the one that it had last. */
+  /** Returns the number of the node's current or most recent data directory in the channel. */
   directoryIn(channel: string): number {
     const known = this.channel(channel)?.membership.directory;
     if (known !== undefined) this.#directories.set(channel, known);
@@ -261,18 +262,18 @@ export class SimulatedNode {
   }
 
   get #pins(): { readonly name: string; readonly genesis: Uint8Array }[] {
-    const { genesis, crypto } = this.#surroundings;
+    const { genesis, crypto } = this.#options;
     return genesis
       .map((block) => orThrow(decodeGenesis(crypto, block.bytes)))
-      .filter(({ config }) => this.#founded.has(config.channel))
+      .filter(({ config }) => this.#bootstrapped.has(config.channel))
       .map(({ block, config }) => ({ name: config.channel, genesis: block.bytes }));
   }
 
   get #random(): Random {
-    const chance = this.#chance;
+    const rng = this.#rng;
     return {
-      below: (limit) => this.electionDelayTicks ?? chance.below(limit),
-      bytes: (count) => chance.bytes(count),
+      below: (limit) => this.electionDelayTicks ?? rng.below(limit),
+      bytes: (count) => rng.bytes(count),
     };
   }
 
@@ -286,7 +287,7 @@ export class SimulatedNode {
       }
       const open = process.orderer?.channel(channel);
       const id = name === this.name ? open?.nodeId : open?.membership.nodeNamed(name);
-      // A removed orderer is in no configuration any more, and speaks as the node it was.
+      // A removed orderer is no longer in the configuration, but still uses its last node id.
       if (id == null) return ids.get(name) ?? NOBODY;
       ids.set(name, id);
       return id;
@@ -301,16 +302,16 @@ export class SimulatedNode {
       },
       mayPublish: () => this.#mayPublish(process),
       nodeId: nodeNamed,
-      channelNamed: this.#surroundings.channelNamed,
+      channelNamed: this.#options.channelNamed,
     };
   }
 
-  /** Runs what has arrived as one event of whatever process runs now; lost if there is none. */
+  /** Runs the work as one event of the current process, or drops it if there is no process. */
   receive(work: () => void, passage: Passage): void {
     if (this.#process !== null) this.#arrive(this.#process, work, passage);
   }
 
-  /** What came over the network is read when it is worked on. */
+  /** A message counts as read only when the process handles it. */
   #arrive(process: Process, run: () => void, passage: Passage | null): void {
     if (this.#process !== process) return;
     if (this.#paused) {
@@ -331,7 +332,7 @@ export class SimulatedNode {
     this.operate(() => this.#process?.orderer?.drain(isDrained));
   }
 
-  /** What an operator asks of the process: an event of its own, and what comes of it is not laid to the next one. */
+  /** Runs an administrative action as its own event, so its effects are not blamed on the next. */
   operate(work: () => void): void {
     if (this.#process !== null) this.#run(this.#process, work);
   }
@@ -340,34 +341,34 @@ export class SimulatedNode {
     try {
       work();
     } catch (error) {
-      this.#end(process, error as Error);
+      this.#exitWithError(process, error as Error);
     }
-    if (this.#process === process && this.#surroundings.isWatched) this.#look(process);
+    if (this.#process === process && this.#options.isWatched) this.#inspect(process);
   }
 
-  /** Tells what has changed in the channels since the last event. */
-  #look(process: Process): void {
+  /** Reports the changes in the channels since the previous event. */
+  #inspect(process: Process): void {
     const { orderer, views } = process;
     if (orderer === null) return;
     for (const channel of orderer.channels) {
       if (channel.problem !== null) this.#noticeFailure(process, channel);
       else if (process.failed.delete(channel.name)) {
-        // It has given up what it had, and continues as a new node.
+        // The channel has discarded its data, and continues as a new node.
         views.delete(channel.name);
-        this.#tell({ kind: 'channelRenewed', channel: channel.name });
+        this.#report({ kind: 'channelRenewed', channel: channel.name });
       }
       const before = views.get(channel.name) ?? null;
       const now = viewOf(channel, before);
       if (now === before) continue;
       views.set(channel.name, now);
-      this.#surroundings.observer.channelChanged(this.name, channel.name, now, before);
+      this.#options.observer.channelChanged(this.name, channel.name, now, before);
     }
   }
 
   #noticeFailure({ failed }: Process, { problem, name }: Channel): void {
     if (problem === null || failed.has(name)) return;
     failed.add(name);
-    this.#tell({ kind: 'channelFailed', channel: name, ...problem });
+    this.#report({ kind: 'channelFailed', channel: name, ...problem });
   }
 
   #isAliveAfter(process: Process, moment: DiskMoment): boolean {
@@ -385,43 +386,43 @@ export class SimulatedNode {
     return this.#process === process;
   }
 
-  /** The process exits immediately: nothing pending on its disk or socket happens. */
+  /** Kills the process immediately. */
   crash(): void {
     if (this.#process === null) return;
-    this.#tell({ kind: 'crashed' });
-    this.#gone();
+    this.#report({ kind: 'crashed' });
+    this.#detach();
     this.disk.crash();
   }
 
-  #gone(): void {
+  #detach(): void {
     const process = this.#process;
     this.#process = null;
     this.#paused = false;
     this.crashPoint = null;
-    const { mail, network } = this.#surroundings;
-    mail.close(this.name);
+    const { memberNetwork, network } = this.#options;
+    memberNetwork.close(this.name);
     network.end(this.name);
-    void process?.doors.close();
+    void process?.clientBus.close();
   }
 
-  #end(process: Process, error: Error): void {
+  #exitWithError(process: Process, error: Error): void {
     if (this.#process !== process) return;
     const code = 'code' in error ? String(error.code) : 'INTERNAL';
     this.refusal = { code, message: error.stack ?? error.message };
-    this.#tell({ kind: 'fatal', code, message: error.message });
-    this.#gone();
+    this.#report({ kind: 'fatal', code, message: error.message });
+    this.#detach();
     this.disk.crash();
   }
 
-  /** A planned stop; the process ends when it is done. */
+  /** Starts a graceful shutdown. The process exits when it completes. */
   stop(): void {
     const process = this.#process;
     if (process?.orderer == null || this.#paused) return;
-    this.#tell({ kind: 'stopping' });
+    this.#report({ kind: 'stopping' });
     process.orderer.stop(() => {
       if (this.#process !== process) return;
-      this.#tell({ kind: 'stopped' });
-      this.#gone();
+      this.#report({ kind: 'stopped' });
+      this.#detach();
       this.disk.crash();
     });
   }
@@ -429,39 +430,39 @@ export class SimulatedNode {
   pause(): void {
     if (this.#process === null || this.#paused) return;
     this.#paused = true;
-    this.#tell({ kind: 'paused' });
+    this.#report({ kind: 'paused' });
   }
 
   resume(): void {
     const process = this.#process;
     if (process === null || !this.#paused) return;
     this.#paused = false;
-    this.#tell({ kind: 'resumed' });
-    const { world } = this.#surroundings;
+    this.#report({ kind: 'resumed' });
+    const { world } = this.#options;
     for (const run of process.timers.splice(0)) world.in(0, () => this.#arrive(process, run, null));
     for (const again of process.inbox.splice(0)) world.in(0, again);
   }
 
-  /** The connection is lost for so long, and with it all that is in flight. */
+  /** Disconnects the process for this long, which drops all messages in flight. */
   reconnect(awayMs: number): void {
     const process = this.#process;
     if (process === null) return;
-    const { network, world } = this.#surroundings;
+    const { network, world } = this.#options;
     network.disconnect(this.name);
-    process.doors.disconnect();
+    process.clientBus.disconnect();
     world.in(awayMs, () => {
       if (this.#process !== process) return;
       network.connect(this.name);
-      process.doors.reconnect();
+      process.clientBus.reconnect();
     });
   }
 
-  #tell(event: LifeEvent): void {
-    this.#surroundings.observer.life(this.name, event);
+  #report(event: LifeEvent): void {
+    this.#options.observer.life(this.name, event);
   }
 }
 
-/** The view before, if nothing has changed. */
+/** Returns `before` itself if nothing has changed. */
 function viewOf(channel: Channel, before: ChannelView | null): ChannelView {
   const { role, term, leader, commit, applied, last } = channel.standing;
   if (

@@ -1,24 +1,24 @@
 /**
- * Chance, in independent streams: each actor draws from its own, named one.
+ * Seeded random numbers, with an independent named stream for each actor.
  *
- * A stream is the run's seed hashed with the stream's name, so that an actor that draws once more than before shifts no
- * other actor's chance. sfc32 is small, fast, and the same on every machine.
+ * Each stream is seeded with a hash of the run's seed and its name, so an extra draw by one actor
+ * does not affect the others. The generator is sfc32, which is small, fast and portable.
  */
 import type { Random } from '@cairn/orderer';
 
 export interface Rng extends Random {
-  /** A real number in [0, 1). */
+  /** Returns a real number in [0, 1). */
   real(): number;
-  /** A whole number from `least` to `most`, both included. */
+  /** Returns an integer from `least` to `most`, inclusive. */
   between(least: number, most: number): number;
-  /** True with this probability. */
+  /** Returns true with this probability. */
   happens(probability: number): boolean;
   pick<T>(from: readonly T[]): T;
-  /** Exponentially distributed around `mean`, whole. */
+  /** Returns an exponentially distributed integer with this mean. */
   around(mean: number): number;
 }
 
-/** FNV-1a over the name, started at the seed. */
+/** Computes FNV-1a over the name, with the seed mixed into the initial state. */
 function hashedWith(seed: number, name: string): number {
   let hash = (0x811c9dc5 ^ seed) | 0;
   for (let at = 0; at < name.length; at++) {

@@ -1,10 +1,11 @@
 /**
- * Disk transactions read the way an auditor reads them: from the bytes of the records, without the code that wrote them.
+ * Decodes disk transactions from their raw records, independently of the store's code.
  *
- *   0x02 | slot u32                    name and id of a channel
- *   0x10 | slot u32 | table u8 | ...   S its state, L a log entry, N a block's number record, B a block
+ *   0x02 | slot u32                    a channel's name and id
+ *   0x10 | slot u32 | table u8 | ...   S: state, L: log entry, N: block number record, B: block
  *
- * Only what the oracle needs is read: hard state, extent of the log, entries with their blocks.
+ * It reads only what the oracle needs: the hard state, the log's bounds, and entries with their
+ * blocks.
  */
 import type { EntryKind, Index, MemberId, Term } from '@cairn/raft';
 import type { DiskOperation, DiskRecord } from '@cairn/store';
@@ -27,7 +28,7 @@ function u64(bytes: Uint8Array, at: number): number {
   return u32(bytes, at) * 0x1_0000_0000 + u32(bytes, at + 4);
 }
 
-/** One channel's records of one transaction. */
+/** One channel's records in one transaction. */
 class SlotRecords {
   readonly slot: number;
   state: Uint8Array | null = null;
@@ -39,22 +40,22 @@ class SlotRecords {
   }
 
   block(number: number): Uint8Array | null {
-    // A transaction has a handful of blocks, mostly one.
+    // A linear search is fine, because a transaction usually has one block.
     for (const each of this.blocks) if (each.number === number) return each.bytes;
     return null;
   }
 }
 
-/** Reads one node's transactions; remembers the names of its channels. */
+/** Decodes one node's transactions, and remembers its channel names. */
 export class RecordReader {
   readonly #names = new Map<number, string>();
 
-  /** The names alone: of a disk whose records may be damaged. */
+  /** Reads only the channel names, because other records may be damaged. */
   learn(operations: readonly DiskOperation[]): void {
     for (const operation of operations) if (operation.type === 'put') this.#learnName(operation);
   }
 
-  /** The name of a channel that was in another slot before; null for anything else. */
+  /** Returns the channel's name if it was previously in another slot, and null otherwise. */
   #learnName({ key, value }: DiskRecord): string | null {
     if (key[0] !== CHANNEL || key.length !== 5) return null;
     const [slot, name] = [u32(key, 1), nameIn(value)];
@@ -66,11 +67,11 @@ export class RecordReader {
 
   read(seq: number, operations: readonly DiskOperation[]): DiskTransaction {
     const slots: SlotRecords[] = [];
-    const begunAgain: string[] = [];
+    const resetChannels: string[] = [];
     for (const operation of operations) {
       if (operation.type !== 'put') continue;
       const again = this.#learnName(operation);
-      if (again !== null) begunAgain.push(again);
+      if (again !== null) resetChannels.push(again);
       this.#sort(operation.key, operation.value, slots);
     }
     const channels: ChannelRecordWrite[] = [];
@@ -79,7 +80,7 @@ export class RecordReader {
       if (records.state === null || channel === undefined) continue;
       channels.push(writeOf(channel, records.state, records));
     }
-    return { seq, begunAgain, channels, operations: operations.length };
+    return { seq, resetChannels, channels, operations: operations.length };
   }
 
   #sort(key: Uint8Array, value: Uint8Array, slots: SlotRecords[]): void {
@@ -91,7 +92,7 @@ export class RecordReader {
   }
 }
 
-/** A channel's records come together, and mostly there is one channel. */
+/** Checks the last slot first, because a channel's records are usually adjacent. */
 function recordsOf(slot: number, slots: SlotRecords[]): SlotRecords {
   const last = slots.at(-1);
   const found = last?.slot === slot ? last : slots.find((each) => each.slot === slot);
@@ -102,9 +103,9 @@ function recordsOf(slot: number, slots: SlotRecords[]): SlotRecords {
 }
 
 function nameIn(value: Uint8Array): string {
-  // A channel that was left has a zero before the length of its name.
+  // If the orderer has left the channel, a zero precedes the length of the name.
   const at = value[40] === 0 ? 41 : 40;
-  // The record may be damaged, its length too: `subarray` stops at the end.
+  // The length may be corrupted, but `subarray` stops at the end of the record.
   return Buffer.from(value.subarray(at + 1, at + 1 + value[at]!)).toString('latin1');
 }
 

@@ -7,10 +7,10 @@ import { Network } from './network.ts';
 import { createRng } from './random.ts';
 import { World } from './world.ts';
 
-test('of what is due at one time, that which was asked for first comes first, however far ahead it was', () => {
-  const chance = createRng(3, 'wheel');
+test('events at the same instant run in the order in which they were added, even revolutions ahead', () => {
+  const rng = createRng(3, 'wheel');
   const wheel = new EventWheel();
-  const times = Array.from({ length: 500 }, () => chance.below(3) * 4096 + chance.below(40));
+  const times = Array.from({ length: 500 }, () => rng.below(3) * 4096 + rng.below(40));
   const asked = times.map((atMs, order) => wheel.add(atMs, () => {}, order));
   for (const time of [...new Set(times)].sort((one, other) => one - other)) {
     const due = asked.filter(({ atMs }) => atMs === time);
@@ -18,7 +18,7 @@ test('of what is due at one time, that which was asked for first comes first, ho
   }
 });
 
-test('what is asked for now comes after all that was due now, in the order it was asked for', () => {
+test('an event scheduled for the current instant runs after those that are already due', () => {
   const world = new World();
   const seen: string[] = [];
   const note = (text: string) => seen.push(text);
@@ -39,7 +39,7 @@ test('what is asked for now comes after all that was due now, in the order it wa
   expect(seen.at(-1)).toBe('later');
 });
 
-test('a stream does not know how often another one was asked', () => {
+test('drawing from one random stream does not affect another', () => {
   const draw = (name: string) => Array.from({ length: 5 }, createRng(9, name).real);
   const alone = draw('network');
   draw('disk');
@@ -61,7 +61,7 @@ describe('a network', () => {
     return { world, network, arrived, send };
   }
 
-  test('keeps the order of what one sends to another', () => {
+  test('delivers the messages on a link in order', () => {
     const { world, network, arrived, send } = twoParties();
     network.behaviour.latencyMs = { least: 1, mean: 40 };
     for (let number = 0; number < 50; number++) send(number, true);
@@ -69,7 +69,7 @@ describe('a network', () => {
     expect(arrived).toEqual(Array.from({ length: 50 }, (_, number) => number));
   });
 
-  test('repeats and reorders what members send, never what clients send', () => {
+  test('duplicates and reorders member messages, but never client messages', () => {
     const { world, network, arrived, send } = twoParties();
     Object.assign(network.behaviour, { repeatRate: 0.5, repeatWithinMs: 100, reorderRate: 0.5 });
     for (let number = 0; number < 50; number++) send(number, true);
@@ -91,7 +91,7 @@ describe('a network', () => {
     expect(arrived).toEqual([2]);
   });
 
-  test('loses all that is in flight with a connection', () => {
+  test('drops all messages in flight on a disconnection', () => {
     const { world, network, arrived, send } = twoParties();
     send(1, true);
     network.disconnect('b');
@@ -113,10 +113,10 @@ describe('a network', () => {
     },
   );
 
-  test('follows a list instead of chance', () => {
+  test('applies an explicit list of faults instead of random ones', () => {
     const { world, network, arrived, send } = twoParties();
     network.behaviour.lossRate = 1;
-    network.fates.follow([
+    network.messageFaults.follow([
       [2, 'lost', 0],
       [3, 'repeated', 10],
       [4, 'overtaken', 5],
@@ -128,7 +128,7 @@ describe('a network', () => {
 });
 
 test.each(['swarm', 'crashes', 'network', 'disks', 'members'])(
-  'in every run of profile %s the leader dies somewhere in the midst',
+  'every plan of profile %s includes a crash after the first three seconds',
   (name) => {
     for (let seed = 1; seed <= 30; seed++) {
       const { actions } = planOf(profileOf(name, seed), seed, 30_000);
@@ -141,7 +141,7 @@ test.each(['swarm', 'crashes', 'network', 'disks', 'members'])(
   },
 );
 
-test.each(profileNames)('profile %s draws the same plan each time', (name) => {
+test.each(profileNames)('profile %s generates the same plan for the same seed', (name) => {
   const draw = () => planOf(profileOf(name, 11), 11, 60_000);
   expect(draw()).toEqual(draw());
   expect(JSON.parse(JSON.stringify(draw()))).toEqual(draw());

@@ -1,11 +1,12 @@
 /**
- * Virtual time: whole milliseconds, one wheel of events, and nothing else that decides when something happens.
+ * Virtual time, in whole milliseconds. A single timing wheel schedules every event.
  *
- * Invariants: time never runs backwards; whatever is asked for now happens after everything that was already due now.
+ * Time never runs backward, and an event scheduled for the current instant runs after all the
+ * events that are already due.
  */
 import { EventWheel, type TimedEvent } from './event-wheel.ts';
 
-/** A livelock: events that cause events without time passing. */
+/** More events than this at one instant indicate a livelock. */
 const EVENTS_PER_INSTANT_MAX = 200_000;
 
 export interface Timer {
@@ -17,14 +18,14 @@ export class World {
   #nowMs = 0;
   #eventsNow = 0;
   #stopped = false;
-  /** Events run so far. */
+  /** The number of events run so far. */
   events = 0;
 
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Nothing more happens in this run. */
+  /** Stops the run. No further events are processed. */
   stop(): void {
     this.#stopped = true;
   }
@@ -33,29 +34,29 @@ export class World {
     return this.#stopped;
   }
 
-  /** Whole milliseconds; 0: later in this instant. */
-  after<Given>(delayMs: number, run: (given: Given) => void, given?: Given): Timer {
-    return this.#add(Math.max(0, delayMs), run as (given: unknown) => void, given);
+  /** Rounds the delay up to whole milliseconds. A delay of 0 means later in the current instant. */
+  after<Argument>(delayMs: number, run: (argument: Argument) => void, argument?: Argument): Timer {
+    return this.#add(Math.max(0, delayMs), run as (argument: unknown) => void, argument);
   }
 
-  /** As `after`, for whole delays that are not negative. `run` is called with `given`: a function for each would be dear. */
-  in<Given>(delayMs: number, run: (given: Given) => void, given?: Given): void {
-    this.#add(delayMs, run as (given: unknown) => void, given);
+  /** Like `after`, for a non-negative delay. Passing `argument` avoids allocating a closure. */
+  in<Argument>(delayMs: number, run: (argument: Argument) => void, argument?: Argument): void {
+    this.#add(delayMs, run as (argument: unknown) => void, argument);
   }
 
   at(timeMs: number, run: () => void): void {
     this.#add(Math.max(0, timeMs - this.#nowMs), run, undefined);
   }
 
-  #add(delayMs: number, run: (given: unknown) => void, given: unknown): TimedEvent {
-    return this.#wheel.add(this.#nowMs + Math.ceil(delayMs), run, given);
+  #add(delayMs: number, run: (argument: unknown) => void, argument: unknown): TimedEvent {
+    return this.#wheel.add(this.#nowMs + Math.ceil(delayMs), run, argument);
   }
 
   runFor(durationMs: number): void {
     this.runUntil(null, durationMs);
   }
 
-  /** Runs until `condition` holds, asked after each event; false if the time is over first. */
+  /** Runs until `condition` holds, testing it after each event. Returns false on a timeout. */
   runUntil(condition: (() => boolean) | null, limitMs: number): boolean {
     const endMs = this.#nowMs + Math.floor(limitMs);
     while (!this.#stopped) {
@@ -63,7 +64,7 @@ export class World {
       const event = this.#next(endMs);
       if (event === null) break;
       this.#advanceTo(event.atMs);
-      event.run?.(event.given);
+      event.run?.(event.argument);
     }
     if (!this.#stopped) this.#nowMs = endMs;
     return condition?.() ?? false;

@@ -1,0 +1,101 @@
+/**
+ * Mutants for the invariants that no mutant in the catalog violates. The catalog's bugs are modeled
+ * on those of other systems, and a production assertion often stops them earlier.
+ */
+import type { Mutant } from './mutant.ts';
+
+export const invariantMutants: readonly Mutant[] = [
+  {
+    name: 'elected by one vote',
+    bug: 'I-1',
+    does: 'a candidate wins with only its own vote',
+    file: 'packages/raft/src/quorum.ts',
+    find: "if (granted >= quorum) return 'won';",
+    replace: "if (granted >= 1) return 'won';",
+    expects: ['I-1'],
+    scenario: 'B-20',
+  },
+  {
+    name: 'rejected vote sent as granted',
+    bug: 'I-2',
+    does: 'a member that has already voted replies to another candidate with a grant',
+    file: 'packages/raft/src/election.ts',
+    find: "{ type: 'voteResponse', from: state.id, to, term, granted, pre }",
+    replace: "{ type: 'voteResponse', from: state.id, to, term, granted: granted || !pre, pre }",
+    expects: ['I-2'],
+    scenario: 'B-20',
+  },
+  {
+    name: 'vote erased by the next write',
+    bug: 'I-3',
+    does: 'the stored vote is cleared by the next write in the same term',
+    file: 'packages/store/src/operations.ts',
+    find: 'operations.push(putState(slot, after));',
+    replace: `const isSameTerm = before !== null && after.hard.term === before.hard.term;
+      const hard = isSameTerm ? { ...after.hard, vote: 0 as typeof after.hard.vote } : after.hard;
+      operations.push(putState(slot, { ...after, hard }));`,
+    expects: ['I-3'],
+    scenario: 'B-41',
+  },
+  {
+    name: 'uncommitted entries dropped',
+    bug: 'I-6',
+    does: 'the stored log ends at the commit index, so a leader loses its uncommitted entries',
+    file: 'packages/store/src/operations.ts',
+    find: '{ ...state, termCount, configCount }',
+    replace: '{ ...state, last: state.hard.commit, termCount, configCount }',
+    expects: ['I-6'],
+    profile: 'steady',
+  },
+  {
+    name: 'log start advanced',
+    bug: 'I-18',
+    does: 'the stored log claims to start one entry late, as if it had been compacted',
+    file: 'packages/store/src/records.ts',
+    find: 'first: u64<Index>(),',
+    replace:
+      'first: { read: u64<Index>().read, write: (record, first) => void record.u64(first + 1) } as ReturnType<typeof u64<Index>>,',
+    expects: ['I-18'],
+    scenario: 'B-28',
+  },
+  {
+    name: 'append size unlimited',
+    bug: 'I-19',
+    does: 'a leader sends all missing entries in one append',
+    file: 'packages/raft/src/replication.ts',
+    find: 'return state.log.from(member.next, bytesMax);',
+    replace: 'return state.log.from(member.next, bytesMax * 1024);',
+    expects: ['I-19'],
+    scenario: 'B-34',
+  },
+  {
+    name: 'unseeded election timeout',
+    bug: 'I-22',
+    does: 'election timeouts use Math.random instead of the random port',
+    file: 'packages/raft/src/ticks.ts',
+    find: 'state.ports.random.below(electionTicks)',
+    replace: 'Math.floor(Math.random() * electionTicks)',
+    expects: ['I-22'],
+    profile: 'standard',
+  },
+  {
+    name: 'signature quorum unreachable',
+    bug: 'I-26',
+    does: 'a checkpoint needs more signatures than there are voters',
+    file: 'packages/ledger/src/certified/quorum.ts',
+    find: 'signersIn(group, cosignatures) >= majorityOf(group.length)',
+    replace: 'signersIn(group, cosignatures) >= 2 * majorityOf(group.length)',
+    expects: ['I-26'],
+    profile: 'calm',
+  },
+  {
+    name: 'handover never confirmed',
+    bug: 'I-27',
+    does: 'a membership change waits forever for members to store its handover',
+    file: 'packages/orderer/src/certify/handovers.ts',
+    find: 'return this.#stored.has(number) && kept >= majorityOf(after.length);',
+    replace: 'return this.#stored.has(number) && kept > after.length;',
+    expects: ['I-27'],
+    profile: 'members',
+  },
+];
