@@ -81,6 +81,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
   test.each([
     ['many lines', 'line\n'.repeat(5_000)],
     ['wide characters', '漢'.repeat(5_000)],
+    ['a few lines of wide characters', `${'\n'.repeat(5)}${'漢'.repeat(5_000)}`],
     ['binary data', '\u0000'.repeat(5_000)],
   ])(
     'prints a payload of %s on one page',
@@ -100,7 +101,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
   );
 
   test.each([
-    ['rent\t\t900\nfuel\t900\t\n', /^Payload, 20 B \(⇥ is a tab.*rent⇥⇥900↵fuel⇥900⇥↵$/s],
+    ['rent\t\t900\nfuel\t900\t\n', /^Payload, 20 B \(⇥ is a tab.*rent⇥⇥900↵\nfuel⇥900⇥↵$/s],
     [`${'x'.repeat(797)}196379`, /^Only the start of the payload, which has 803 B\s+x+ …$/],
   ])(
     'prints a payload without changing its meaning: %#',

@@ -42,7 +42,8 @@ export function fieldsOf(payload: Uint8Array): readonly JsonField[] {
     if (token === '{' || token === '[') depth += 1;
     if (token === '}' || token === ']') depth -= 1;
     if (token === ',' && depth === 0) members.push([]);
-    else members.at(-1)!.push(token);
+    // The space lets a line wrap between nested values instead of inside a number.
+    else members.at(-1)!.push(token === ',' ? ', ' : token);
   }
   return members
     .filter((tokens) => tokens.length > 0)

@@ -9,6 +9,8 @@ import { bytesText, namesText, numberText, timeText } from './text.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */
 const PRINTED_CHARACTERS = 800;
+/** A payload with more lines is printed as running text, for the same reason. */
+const PRINTED_LINES = 6;
 
 const headlines = {
   false: 'is invalid',
@@ -68,6 +70,7 @@ export function ProofReport(props: {
 
 function PrintedPayload({ payload }: { readonly payload: Uint8Array }) {
   const { form, text, isCut } = previewOf(payload, PRINTED_CHARACTERS);
+  const lines = text.split(/(?<=↵)/);
   return (
     <div class="print-only">
       <b>
@@ -75,8 +78,8 @@ function PrintedPayload({ payload }: { readonly payload: Uint8Array }) {
         {bytesText(payload.length)}
       </b>
       {form === 'hex' && ' (in hexadecimal)'}
-      {/[⇥↵␍]/.test(text) && ' (⇥ is a tab, ↵ is a line feed, and ␍ is a carriage return)'}
-      <pre>{text}</pre>
+      {/[⇥↵⇤]/.test(text) && ' (⇥ is a tab, ↵ is a line feed, and ⇤ is a carriage return)'}
+      <pre>{lines.length > PRINTED_LINES ? text : lines.join('\n')}</pre>
     </div>
   );
 }

@@ -16,7 +16,7 @@ test('JSON fields keep their numbers, types and duplicate names', () => {
     '{"to": "a, b", "n": 12345678901234567890, "n": 1.0, "s": "5", "t": "true", "x": {"a": [1, 2]}, "e": "a\\nb", "r": "a\u202eb"}';
   expect(fieldsOf(utf8(json)).map((field) => field.join('='))).toEqual([
     ...['to=a, b', 'n=12345678901234567890', 'n=1.0', 's="5"', 't="true"'],
-    ...['x={"a":[1,2]}', 'e="a\\nb"', 'r=a⟨U+202E⟩b'],
+    ...['x={"a":[1, 2]}', 'e="a\\nb"', 'r=a⟨U+202E⟩b'],
   ]);
 });
 

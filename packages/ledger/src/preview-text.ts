@@ -1,6 +1,6 @@
 /** Helpers that shorten a payload for display without changing its apparent meaning. */
 
-const symbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '␍' };
+const symbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '⇤' };
 
 /** Puts text on one line. Spaces would not show which column of a table is empty. */
 export const showSeparators = (text: string): string =>

@@ -17,5 +17,5 @@ test('an abbreviation counts characters, and leaves short text unchanged', () =>
 });
 
 test('empty columns remain visible', () => {
-  expect(showSeparators('rent\t\t900\r\nfuel\t900\t\n')).toBe('rent⇥⇥900␍↵fuel⇥900⇥↵');
+  expect(showSeparators('rent\t\t900\r\nfuel\t900\t\n')).toBe('rent⇥⇥900⇤↵fuel⇥900⇥↵');
 });
