@@ -58,7 +58,7 @@ export function payloadPreview(payload: Uint8Array, width: number): string {
   const text = readableText(payload);
   return text === null
     ? clip(Buffer.from(payload.subarray(0, width)).toString('hex'), width)
-    : showSeparators(abbreviate(text.replace(/\r?\n$/, ''), width - ' …'.length));
+    : showSeparators(abbreviate(text.replace(/\r?\n$/, ''), width));
 }
 
 type ShownBlock = HeaderJson & { readonly transactions: readonly Transaction[] };

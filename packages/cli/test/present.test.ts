@@ -4,7 +4,7 @@ import { clip, columns, payloadPreview } from '../src/present.ts';
 
 describe('a payload', () => {
   test('that is text is shown as text on one line', () => {
-    expect(payloadPreview(Buffer.from('hello\n  world'), 40)).toBe('hello world');
+    expect(payloadPreview(Buffer.from('rent\t\t9\nfuel\n'), 40)).toBe('rent⇥⇥9↵fuel');
   });
 
   test('that is no text, or holds control characters, is shown in hex', () => {
@@ -13,7 +13,8 @@ describe('a payload', () => {
   });
 
   test('that is long is clipped', () => {
-    expect(payloadPreview(Buffer.from('x'.repeat(1000)), 10)).toBe(`${'x'.repeat(9)}…`);
+    expect(payloadPreview(Buffer.from('x'.repeat(1000)), 10)).toBe(`${'x'.repeat(10)} …`);
+    expect(payloadPreview(Buffer.from('balance:196379'), 10)).toBe('balance: …');
   });
 });
 
