@@ -12,17 +12,17 @@
  * sufficient on its own: a process that closes the environment can destroy the mutex while another
  * process is opening it, after which two processes can own the directory.
  */
+
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { removeFile } from '@cairn/platform/files';
+import { errnoOf, removeFile, withSafeFiles } from '@cairn/platform/files';
 import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
 import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
 import { type FolderLock, type Holder, lockFolder } from './folder-lock.ts';
-import { DATA_FILE, loadLmdb } from './lmdb-file.ts';
+import { DATA_FILE, LMDB_FILES, loadLmdb } from './lmdb-file.ts';
 import { checkBeforeOpening } from './startup-check.ts';
-import { giveToOwner } from './whole-file.ts';
 
 const LOCK_DIRECTORY = 'lock';
 const HOLDER = 'holder';
@@ -42,7 +42,6 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
     releases.push(await acquireFolderLock(directory));
     if (mayHaveFirstLock(directory)) releases.push(await takeFirstLock(directory));
     releases.push(await acquireLmdbLock(directory));
-    giveToOwner(directory);
     return { release };
   } catch (error) {
     await release();
@@ -53,7 +52,7 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
 
 /** Returns whether writing was denied. Node.js reports `ENOENT` for a read-only file system. */
 const isForbidden = (error: unknown): boolean =>
-  ['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '');
+  ['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes(errnoOf(error));
 
 /**
  * Stands in for the lock on read-only media and on another user's data. An orderer could still be
@@ -93,7 +92,9 @@ async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> 
   });
   // The lock's content is irrelevant after a power failure, so writes are not synced.
   const options = { encoding: 'string', noSubdir: false, mapSize: 2 ** 20, noSync: true } as const;
-  const file: LockFile = open(path, { ...options, permissionsMode: 0o600 } as typeof options);
+  const file: LockFile = withSafeFiles(path, { names: LMDB_FILES, mode: 0o600 }, (safe) =>
+    open(safe, { ...options, permissionsMode: 0o600 } as typeof options),
+  );
   const reader = isListed(file, process.pid) ? null : register(file);
   const holder = reader === null ? process.pid : tryAcquire(file);
   if (reader !== null && holder === null) {

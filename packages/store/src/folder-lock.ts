@@ -10,22 +10,15 @@
  * I2  If two processes compete, the one that renames its socket later sees the other's socket.
  *     If both see each other, both retry.
  */
+
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
+import { closeSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
 import { resolve as absolute, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { giveTo } from './whole-file.ts';
+import { isMainThread } from 'node:worker_threads';
+import { makeDirectory, movePath, openFile, removeFile } from '@cairn/platform/files';
 
 export interface FolderLock {
   release(): Promise<void>;
@@ -42,6 +35,7 @@ const SUFFIX = '.socket';
 const NAME = /^(\d+)-[0-9a-f]+-(.*)\.socket$/;
 const HOST_BYTES_MAX = 30;
 const RETRY_MS = 10;
+const UNSYNCED = { unsyncedBecause: 'no lock outlives a power failure' };
 /** The limit of macOS, without the terminating null byte. Linux allows 107 bytes. */
 const SOCKET_PATH_BYTES_MAX = 103;
 /** The errors with which a file system that does not support sockets rejects `listen`. */
@@ -60,7 +54,7 @@ const NO_SOCKETS: readonly (string | undefined)[] = [
  * warning `LOCK_UNAVAILABLE` and continues without the lock.
  */
 export async function lockFolder(folder: string, timeoutMs: number): Promise<FolderLock | Holder> {
-  createFolder(folder);
+  makeDirectory(folder, 0o700);
   const startMs = performance.now();
   for (;;) {
     const lock = (await holderOf(folder)) ?? (await tryToLock(folder));
@@ -70,11 +64,6 @@ export async function lockFolder(folder: string, timeoutMs: number): Promise<Fol
     // would then be mistaken for a dead one.
     await sleep(Math.max(RETRY_MS, waitedMs / 10) * (0.5 + Math.random()));
   }
-}
-
-function createFolder(folder: string): void {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  giveTo(dirname(folder), folder);
 }
 
 /** Returns the start of the host name. The limit is in bytes, like that of a socket's path. */
@@ -89,14 +78,13 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
   const path = join(folder, own);
   let server: Server | null = null;
   const release = async (): Promise<void> => {
-    rmSync(path, { force: true });
+    removeFile(path, UNSYNCED);
     await new Promise<void>((done) => (server === null ? done() : server.close(() => done())));
     alias.end();
   };
   try {
-    // Other users of a shared directory must be able to connect, to see that this process is alive.
-    server = await listen({ path: alias.path, writableAll: true });
-    renameSync(`${path}.new`, path);
+    server = await listenForAllUsers(alias.path);
+    movePath(`${path}.new`, path, UNSYNCED);
     const holder = await holderOf(folder, own);
     if (holder === null) return { release };
     await release();
@@ -119,7 +107,7 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
  */
 function createShortPath(folder: string, name: string): { readonly path: string; end(): void } {
   if (process.platform === 'linux') {
-    const descriptor = openSync(folder, 'r');
+    const descriptor = openFile(folder, 'r');
     return { path: `/proc/self/fd/${descriptor}/${name}`, end: () => closeSync(descriptor) };
   }
   // The temporary directory of macOS alone takes 48 bytes.
@@ -127,6 +115,17 @@ function createShortPath(folder: string, name: string): { readonly path: string;
   const place = mkdtempSync(join(fits ? tmpdir() : '/tmp', 'cairn-'));
   symlinkSync(absolute(folder), join(place, 'f'));
   return { path: join(place, 'f', name), end: () => rmSync(place, { recursive: true }) };
+}
+
+/** Other users of a shared directory must be able to connect, to see that this process is alive. */
+function listenForAllUsers(path: string): Promise<Server> {
+  if (process.geteuid?.() !== 0 || !isMainThread) return listen({ path, writableAll: true });
+  // `writableAll` calls chmod, which would follow a link that another user put in the socket's
+  // place. The socket is created before `listen` returns.
+  const umask = process.umask(0);
+  const listening = listen({ path });
+  process.umask(umask);
+  return listening;
 }
 
 /** Starts a server that closes every connection. It only proves that this process is alive. */
@@ -147,7 +146,7 @@ async function holderOf(folder: string, own?: string): Promise<Holder | null> {
       const [, pid, host = ''] = NAME.exec(name)!;
       return { pid: Number(pid), host };
     }
-    rmSync(join(folder, name), { force: true });
+    removeFile(join(folder, name), UNSYNCED);
   }
   return null;
 }

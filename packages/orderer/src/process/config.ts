@@ -103,7 +103,7 @@ export function readSeedFile(path: string): string {
   if (seed !== null) return seed;
   throw new StartError(
     'SEED_INVALID',
-    `The key file ${path} does not contain a user seed (SU...).`,
+    `The key file ${path} does not contain a user seed (SU...). Restore it from a backup.`,
   );
 }
 
