@@ -16,7 +16,7 @@
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { errnoOf, removeFile, withSafeFiles } from '@cairn/platform/files';
+import { errnoOf, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
 import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
 import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
@@ -85,6 +85,8 @@ async function acquireFolderLock(directory: string): Promise<() => Promise<void>
 async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_DIRECTORY);
   const { open } = await loadLmdb();
+  // Rejects a link that root must not follow, before the check reads through it.
+  resolveLinks(join(path, DATA_FILE));
   // A damaged lock would crash LMDB at every start, and it holds nothing that must be kept.
   await checkBeforeOpening({ directory: path, fullCheck: true }).catch((error: unknown) => {
     if (!(error instanceof StoreError)) throw error;

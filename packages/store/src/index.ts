@@ -44,4 +44,3 @@ export type {
 } from './types.ts';
 export { BACKUPS } from './unfinished.ts';
 export { type StoreFinding, verifyStore } from './verify.ts';
-export { writeWhole } from './whole-file.ts';
