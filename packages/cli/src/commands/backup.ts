@@ -1,6 +1,7 @@
 /** `cairn orderer backup` and `cairn orderer restore`. */
 
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import {
   type ClusterDirectory,
   dataDirectoryOf,
@@ -60,7 +61,8 @@ export const backupCommand = defineCommand({
         `Backing up ${orderer}. This can take hours, and ordering continues in the meantime. The orderer logs its progress.`,
       );
       const { path: written } = (await requestLong(orderer, 'backup', connection)) as BackupReply;
-      if (to !== undefined && !existsSync(written)) {
+      // The orderer chose this path, so make sure that it is a backup before moving it.
+      if (to !== undefined && !existsSync(join(written, 'data.mdb'))) {
         throw refused(
           `${orderer} wrote the backup to ${written} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
         );
