@@ -1,7 +1,7 @@
 /** `cairn fabric` as users run it, in adapter of a real cluster. */
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ChannelCredentials } from '@grpc/grpc-js';
@@ -11,6 +11,7 @@ import { releasedCode } from '../../../test/releases/released-code.ts';
 import { startCluster, type TestCluster } from '../../../test/support/cluster.ts';
 import { cairn, cairnProgram } from '../../../test/support/command.ts';
 import { type GuardedProcess, startGuarded } from '../../../test/support/guarded-process.ts';
+import { canTrace, checkSyncs, traceOptions } from '../../../test/support/sync-trace.ts';
 import { until } from '../../../test/support/until.ts';
 import { readEnvelope } from '../src/envelopes.ts';
 import { certify, type Owner } from './support/certificates.ts';
@@ -50,11 +51,12 @@ const words = (): string[] => [
   ...['--port', '0', '--operations-port', '0'],
 ];
 
-async function serve(parameters: readonly string[]) {
+async function serve(parameters: readonly string[], tracer: readonly string[] = []) {
+  const [command = '', ...others] = [...tracer, process.execPath, cairnProgram, ...parameters];
   const logFile = inside(`adapter-${performance.now()}.log`);
   const serving = await startGuarded({
-    command: process.execPath,
-    parameters: [cairnProgram, ...parameters],
+    command,
+    parameters: others,
     outputFile: logFile,
   });
   const itsPort = await until('the adapter serves', async () => {
@@ -109,6 +111,18 @@ async function submit(bytes: Buffer, itsPort = port): Promise<Answer> {
 }
 const pay = (): Promise<Answer> => submit(makeTransaction(organization.members.client, 'trial'));
 const accepted = { status: 200 };
+
+test.skipIf(!canTrace)('syncs the blocks that it cannot derive before it serves', async () => {
+  const [root, trace] = [realpathSync(cluster.directory), inside('trace.log')];
+  const parameters = [...words(), '--blocks-dir', join(root, 'new/blocks')];
+  const { serving } = await serve(parameters, ['strace', ...traceOptions(trace)]);
+  const { written, problems } = checkSyncs(readFileSync(trace, 'utf8'), root, false);
+  serving.signal('SIGTERM');
+  await serving.ended;
+  expect(problems).toEqual([]);
+  const files = ['base-height', 'blocks', 'cairn-channel', 'index'];
+  expect(written.toSorted()).toEqual(files.map((name) => `new/blocks/trial/${name}`));
+});
 
 test('a transaction of a Fabric application is in the Cairn channel under its own id', async () => {
   const bytes = makeTransaction(organization.members.client, 'trial');

@@ -1,5 +1,5 @@
 /**
- * Writes every file outside LMDB. `test/tidy/file-writers.ts` rejects other code that does.
+ * Writes every file outside LMDB. `test/file-writers.test.ts` rejects other code that does.
  *
  * By default, a change is complete, atomic and synced when the function returns, including any
  * directories that it created. A replaced file keeps its mode and owner. Failures are thrown as a

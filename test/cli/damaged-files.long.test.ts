@@ -1,0 +1,300 @@
+/**
+ * Empties, zero-fills and deletes each file that a command writes, and fills the disk during each
+ * write. The next command must work or name the file, and access must never widen.
+ */
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import { basename, join } from 'node:path';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type CommandResult, cairnHere, cairnProgram } from '../support/command.ts';
+import { damages, withFullDisk } from '../support/file-faults.ts';
+import { temporaryFolder } from '../support/folder.ts';
+import { until } from '../support/until.ts';
+import { anyFreePorts, commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
+
+const channel = ['-c', 'mychannel'];
+let cluster: LocalCluster;
+
+beforeAll(async () => {
+  cluster = await startLocalCluster(1);
+  const { done } = commandsIn(cluster.dir);
+  await done('submit', ...channel, '--id', 'payment-17', 'hello');
+  await done('channel', 'info', ...channel, '--state');
+  for (const name of ['billing', 'shop']) await done('user', 'add', name);
+  for (const name of ['web', 'app']) await done('user', 'add', name, '--http');
+  return () => cluster.close();
+}, 180_000);
+
+const filesIn = (directory: string): string[] =>
+  fs
+    .readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .filter((name) => !/^(data|logs|run|lock)\b/.test(name))
+    .filter((name) => fs.statSync(join(directory, name)).isFile());
+
+const textOf = (path: string): string =>
+  fs.existsSync(path) ? fs.readFileSync(path, 'latin1') : '';
+
+function expectWorksOrNames(file: string, { exitCode, stderr }: CommandResult, what: string): void {
+  if (exitCode !== 0) expect(stderr, what).toContain(basename(file));
+}
+
+/** Copies the cluster directory without its processes and data. Nothing is started from the copy. */
+function stoppedCopy() {
+  const dir = join(temporaryFolder(), 'cluster');
+  const filter = (path: string): boolean => !/\/(data|run|lock)$/.test(path);
+  fs.cpSync(cluster.dir, dir, { recursive: true, filter });
+  return { dir, ...commandsIn(dir) };
+}
+
+describe.each(damages)('a file that is %s', (_, damage) => {
+  test('in the cluster directory is named, opens nothing, and is not replaced silently', async () => {
+    for (const file of filesIn(cluster.dir)) {
+      const { dir, here } = stoppedCopy();
+      damage(join(dir, file));
+      const damaged = textOf(join(dir, file));
+      const result = await here('init', '--orderers', '1', ...anyFreePorts);
+      expectWorksOrNames(file, result, file);
+      const isReplaced = textOf(join(dir, file)) !== damaged;
+      if (isReplaced && /\.(nk|key|password)$/.test(file)) expect(result.stderr).toContain(file);
+      expect(textOf(join(dir, 'http-users.json')), file).not.toContain('"tokensRequired": false');
+      const administrators = textOf(join(dir, 'keys/administrators.pub'));
+      if (file === 'keys/administrators.pub' && result.exitCode !== 0) continue;
+      expect(administrators, file).toBe(textOf(join(cluster.dir, 'keys/administrators.pub')));
+    }
+  }, 300_000);
+
+  test('does not prevent the removal of a user', async () => {
+    for (const file of filesIn(cluster.dir)) {
+      const { dir, here } = stoppedCopy();
+      damage(join(dir, file));
+      expect(await here('user', 'remove', 'billing'), file).toMatchObject({ exitCode: 0 });
+      const { exitCode } = await here('user', 'remove', 'web');
+      // Orderers reject every token while their list is unusable.
+      if (file !== 'http-users.json') expect(exitCode, file).toBe(0);
+      for (const list of [
+        'users.json',
+        'http-users.json',
+        'nats/users.conf',
+        'nats/nats-server.conf',
+      ]) {
+        expect(textOf(join(dir, list)), file).not.toMatch(/[" ](billing|web)\b/);
+      }
+      expect(textOf(join(dir, 'nats/nats-server.conf')), file).toContain('# shop');
+    }
+  }, 300_000);
+
+  test("is named when it is a user's key or token, and the user is added again", async () => {
+    for (const file of ['billing.nk', 'billing.signing.nk', 'web.token']) {
+      const { dir, here } = stoppedCopy();
+      damage(join(dir, 'keys', file));
+      const user = file === 'web.token' ? ['web', '--http'] : ['billing'];
+      expect((await here('user', 'add', ...user)).stderr).toContain(file);
+    }
+  });
+
+  test('is named by init when it is the console key or the signing seed of the administrator', async () => {
+    for (const file of ['console.key', 'admin.signing.nk']) {
+      const { dir, here } = stoppedCopy();
+      damage(join(dir, 'keys', file));
+      expect((await here('init', ...anyFreePorts)).stderr).toContain(file);
+    }
+  });
+
+  test('in an archive is repaired or named', async () => {
+    const archive = temporaryFolder();
+    const words = ['archive', ...channel, '--to', archive, '--once', '--check'];
+    expect(await cluster.run(words)).toMatchObject({ exitCode: 0 });
+    for (const file of filesIn(archive)) {
+      const intact = fs.readFileSync(join(archive, file));
+      damage(join(archive, file));
+      const result = await cluster.run(words);
+      expectWorksOrNames(file, result, file);
+      if (result.exitCode === 0) expect(textOf(join(archive, file)), file).toMatch(/[^\0]/);
+      fs.writeFileSync(join(archive, file), intact);
+    }
+  });
+
+  test('of a witness never gives it another key', async () => {
+    const data = temporaryFolder();
+    await runWitness(data);
+    const vkey = textOf(join(data, 'witness.vkey'));
+    for (const file of filesIn(data)) {
+      const copy = temporaryFolder();
+      fs.cpSync(data, copy, { recursive: true });
+      damage(join(copy, file));
+      const damaged = textOf(join(copy, file));
+      const result = await runWitness(copy);
+      expectWorksOrNames(file, result, file);
+      if (result.exitCode === 0) expect(textOf(join(copy, 'witness.vkey'))).toBe(vkey);
+      else expect(textOf(join(copy, file))).toBe(damaged);
+    }
+  });
+
+  test('in a backup is named by restore', async () => {
+    const { done, here } = commandsIn(cluster.dir);
+    const { path } = JSON.parse(await done('orderer', 'backup', 'orderer1', '--json'));
+    damage(join(path, 'data.mdb'));
+    const result = await here('orderer', 'restore', path, '--to', temporaryFolder());
+    expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('data.mdb') });
+  });
+});
+
+/** Runs a witness until it has a state file or exits. */
+async function runWitness(data: string): Promise<CommandResult> {
+  const stop = new AbortController();
+  const genesis = join(cluster.dir, 'channels/mychannel.genesis');
+  const words = ['witness', '--genesis', genesis, '--data', data, '--port', '0'];
+  const running = cairnHere([...words, '--dir', cluster.dir], { signal: stop.signal });
+  void running.then(() => stop.abort());
+  const hasState = () => filesIn(data).some((name) => name.endsWith('.json'));
+  await until('the witness has signed', () => stop.signal.aborted || hasState(), 60_000);
+  stop.abort();
+  return await running;
+}
+
+describe('a disk that fills up', () => {
+  const named = {
+    exitCode: 1,
+    stderr: expect.stringMatching(/Cannot write \/.*: the disk is full/),
+  };
+
+  test.each([
+    'init --orderers 1 --nats-port 0 --http-port 0 --operations-port 0',
+    'user add audit',
+    'user add audit --http',
+    'user remove billing',
+    'user remove web',
+    'orderer add orderer2',
+  ])('during "%s" is reported, and the command can be repeated', async (command) => {
+    const words = command.split(' ');
+    for (let at = 1; ; at++) {
+      const { dir, here, done } = stoppedCopy();
+      if (words[0] === 'init') fs.rmSync(dir, { recursive: true });
+      const result = await withFullDisk(at, () => here(...words));
+      if (result === null) return expect(at).toBeGreaterThan(1);
+      expect(result, `write ${at}`).toMatchObject(named);
+      expect(filesIn(dir).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+      await done('user', 'list');
+      // A removal whose pending copy was written is completed by the next command.
+      const { exitCode, stderr } = await here(...words);
+      expect(words[1] === 'remove' ? [0, 3] : [0], stderr).toContain(exitCode);
+      const users = await done('user', 'list');
+      if (words[0] !== 'init') expect(users).toMatch(/app[\s\S]*shop/);
+      if (words[1] === 'remove') expect(users).not.toContain(words[2]);
+    }
+  });
+
+  test.each([
+    'fetch 1 -c mychannel --out',
+    'prove payment-17 -c mychannel --out',
+    'channel freeze -c mychannel --out',
+    'archive -c mychannel --once --to',
+  ])('during "%s" is reported, and leaves no partial output', async (command) => {
+    for (let at = 1; ; at++) {
+      const folder = temporaryFolder();
+      const words = [...command.split(' '), join(folder, 'output')];
+      const result = await withFullDisk(at, () => cluster.run(words));
+      if (result === null) return expect(at).toBeGreaterThan(1);
+      expect(result, `write ${at}`).toMatchObject(named);
+      expect(filesIn(folder).filter((name) => /^output$|\.(tmp|part)$/.test(name))).toEqual([]);
+      expect(await cluster.run(words)).toMatchObject({ exitCode: 0 });
+    }
+  });
+
+  test.each([1, 2])('during write %i of a new witness is reported', async (at) => {
+    const data = temporaryFolder();
+    expect(await withFullDisk(at, () => runWitness(data))).toMatchObject(named);
+    expect(await runWitness(data)).toMatchObject({ exitCode: 0 });
+  });
+
+  const canMount =
+    spawnSync('unshare', ['-m', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
+
+  test.skipIf(!canMount)('on a real file system leaves the list of REST API users intact', () => {
+    const { dir } = stoppedCopy();
+    const script = `mount -t tmpfs -o size=1m none "$1" && cd "$1" || exit
+      for pages in 1 2 3 4; do
+        rm -rf ./*; cp -a "$2" cluster; cat /dev/zero >filler; truncate -s -$((pages * 4096)) filler
+        "$3" "$4" user add audit --http --channels "$(seq -s, -f channel-%g 200)" --dir cluster >&2
+        "$3" -e 'require("./cluster/http-users.json")' && echo intact
+      done`;
+    const parameters = [temporaryFolder(), dir, process.execPath, cairnProgram];
+    const { stdout, stderr } = spawnSync('unshare', [
+      '-m',
+      'sh',
+      '-c',
+      script,
+      'sh',
+      ...parameters,
+    ]);
+    expect(`${stderr}`).toContain('http-users.json: the disk is full');
+    expect(`${stdout}`).toBe('intact\n'.repeat(4));
+  });
+});
+
+test('a rewritten file keeps its mode', async () => {
+  const { dir, done } = stoppedCopy();
+  const files = ['orderers/orderer1.yaml', 'users.json', 'cluster.json'].map((name) =>
+    join(dir, name),
+  );
+  for (const path of files) fs.chmodSync(path, 0o600);
+  await done('init', ...anyFreePorts);
+  await done('user', 'add', 'audit');
+  expect(files.map((path) => fs.statSync(path).mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
+});
+
+describe.runIf(process.getuid?.() === 0)("root, in another user's data directory,", () => {
+  const NOBODY = 65_534;
+  let backup: string;
+  beforeAll(async () => {
+    const output = await commandsIn(cluster.dir).done('orderer', 'backup', 'orderer1', '--json');
+    backup = JSON.parse(output).path;
+  });
+
+  function prepare() {
+    const folder = temporaryFolder();
+    const [data, secret] = [join(folder, 'data'), join(folder, 'private/old.part')];
+    fs.cpSync(backup, data, { recursive: true });
+    for (const path of [join(data, 'lock'), join(folder, 'private')])
+      fs.mkdirSync(path, { recursive: true, mode: 0o700 });
+    spawnSync('chown', ['-R', `${NOBODY}:${NOBODY}`, data]);
+    fs.writeFileSync(secret, 'private');
+    onTestFinished(() => {
+      expect([textOf(secret), fs.statSync(secret).uid]).toEqual(['private', 0]);
+      expect(fs.readdirSync(join(folder, 'private'))).toEqual(['old.part']);
+    });
+    return { folder, data, secret };
+  }
+
+  const commandsOn = (data: string) => [
+    ['verify', '--data', data],
+    ['orderer', 'downgrade', data],
+    ['orderer', 'restore', backup, '--to', data, '--force'],
+  ];
+
+  test.each(['data.mdb', 'lock.mdb', 'lock', 'lock/lock.mdb', 'lock/data.mdb', 'open'])(
+    'does not follow a link at %s',
+    async (name) => {
+      const { folder, data, secret } = prepare();
+      fs.rmSync(join(data, name), { recursive: true, force: true });
+      fs.symlinkSync(name === 'lock' ? join(folder, 'private') : secret, join(data, name));
+      const results: string[] = [];
+      for (const words of commandsOn(data)) results.push((await cluster.run(words)).stderr);
+      expect(results[1]).toContain(`${name} is a link`);
+    },
+  );
+
+  test('works through a link to the directory, and gives away only what it creates', async () => {
+    const { folder, data } = prepare();
+    fs.symlinkSync(join(folder, 'private'), join(data, 'backups'));
+    fs.writeFileSync(join(data, 'notes'), 'of root');
+    fs.symlinkSync(data, join(folder, 'link'));
+    const before = fs.statSync(join(data, 'data.mdb')).ctimeMs;
+    for (const words of commandsOn(join(folder, 'link'))) {
+      expect(await cluster.run(words)).toMatchObject({ exitCode: 0 });
+      if (words[0] === 'verify') expect(fs.statSync(join(data, 'data.mdb')).ctimeMs).toBe(before);
+    }
+    const ofRoot = spawnSync('find', ['.', '-uid', '0'], { cwd: data, encoding: 'utf8' }).stdout;
+    expect(ofRoot.trim().split('\n').sort()).toEqual(['./backups', './notes']);
+  });
+});
