@@ -394,7 +394,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       ['maxTransactions: ', /orderer\d in term \d+, from block 1 onward/],
     ],
     ['/channels/mychannel/blocks/0', ['Verified by this browser', 'batch.timeoutMs']],
-    ['/channels/mychannel/blocks/2', ['"alice"']],
+    ['/channels/mychannel/blocks/2', ['to alice']],
   ])(
     'opens %s directly, readable for everybody',
     async (path, texts) => {

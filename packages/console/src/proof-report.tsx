@@ -9,7 +9,7 @@ import { bytesText, namesText, numberText, timeText } from './text.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */
 const PRINTED_CHARACTERS = 800;
-/** A payload with more lines is printed as running text, for the same reason. */
+/** Only a short payload keeps its lines, for the same reason. */
 const PRINTED_LINES = 6;
 
 const headlines = {
@@ -71,6 +71,7 @@ export function ProofReport(props: {
 function PrintedPayload({ payload }: { readonly payload: Uint8Array }) {
   const { form, text, isCut } = previewOf(payload, PRINTED_CHARACTERS);
   const lines = text.split(/(?<=↵)/);
+  const isShort = lines.length <= PRINTED_LINES && text.length <= PRINTED_CHARACTERS / 2;
   return (
     <div class="print-only">
       <b>
@@ -79,7 +80,7 @@ function PrintedPayload({ payload }: { readonly payload: Uint8Array }) {
       </b>
       {form === 'hex' && ' (in hexadecimal)'}
       {/[⇥↵⇤]/.test(text) && ' (⇥ is a tab, ↵ is a line feed, and ⇤ is a carriage return)'}
-      <pre>{lines.length > PRINTED_LINES ? text : lines.join('\n')}</pre>
+      <pre>{isShort ? lines.join('\n') : text}</pre>
     </div>
   );
 }
