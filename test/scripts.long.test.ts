@@ -1,4 +1,4 @@
-/** Every `npm run` script says what it does when it is asked, and does nothing else. */
+/** Every `npm run` script must print its help on request, without side effects. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { allFiles } from './tidy/sources.ts';
 
 const { scripts } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
 
-/** As npm runs it. */
+/** Runs a script as npm does. */
 function run(script: string, word: string) {
   const PATH = [join(checkout, 'node_modules', '.bin'), process.env.PATH].join(delimiter);
   const { NODE_ENV: _, ...environment } = process.env;
@@ -21,7 +21,7 @@ function run(script: string, word: string) {
   });
 }
 
-/** Without the compiler's notes, because other tests install this checkout meanwhile, which builds it. */
+/** Ignore the compiler's state files, because other tests build this checkout concurrently. */
 const watched = allFiles.filter((path) => !path.endsWith('.tsbuildinfo'));
 const written = (): string[] =>
   watched.map((path) => `${path} ${statSync(join(checkout, path)).mtimeMs}`);
@@ -35,7 +35,7 @@ describe.each(Object.entries<string>(scripts))('npm run %s', (_name, script) => 
     expect(written()).toEqual(before);
   });
 
-  test('refuses a flag that it does not know, and does nothing', { timeout: 90_000 }, () => {
+  test('rejects an unknown flag, and does nothing', { timeout: 90_000 }, () => {
     const before = written();
     const { status, stdout, stderr } = run(script, '--unheard-of');
     expect(status).toBeGreaterThan(0);
@@ -45,7 +45,7 @@ describe.each(Object.entries<string>(scripts))('npm run %s', (_name, script) => 
   });
 });
 
-test('without the compiler, as after NODE_ENV=production npm ci, npm start says what to install', () => {
+test('npm start explains what to install if the compiler is missing, as after NODE_ENV=production npm ci', () => {
   const copy = mkdtempSync(join(tmpdir(), 'cairn-production-'));
   try {
     cpSync(join(checkout, 'deploy', 'local'), join(copy, 'deploy', 'local'), { recursive: true });

@@ -1,4 +1,4 @@
-/** What a benchmark is to the command that runs it. */
+/** The interface between a benchmark and the command that runs it. */
 import type { Flags } from './options.ts';
 
 export interface Bench {
@@ -12,7 +12,7 @@ export function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** A line that the next one overwrites, when a person is watching. */
+/** Prints a progress line that the next one overwrites. It prints only to a terminal. */
 export function sayMeanwhile(line: string): void {
   if (process.stdout.isTTY) process.stdout.write(`\r\u001b[2K${line}\r`);
 }

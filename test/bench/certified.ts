@@ -1,8 +1,8 @@
 /**
- * `certified`: how long a submission takes until its receipt is certified by a majority and proved, while others keep the
- * cluster at half of what it can take.
+ * `certified`: measures the time until a receipt is certified and proved, while the cluster runs at
+ * half of its capacity.
  *
- * The load comes from a thread of its own, so that it does not delay the measured client.
+ * The background load runs in a separate thread, so that it does not delay the measured client.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -74,7 +74,7 @@ type Latencies = ReturnType<typeof latencyReportOf>;
 const textOf = ({ p50, p99 }: Latencies): string =>
   `p50 ${p50.toFixed(1)} ms, p99 ${p99.toFixed(1)} ms`;
 
-/** Submissions begin at their time, whether or not the one before is answered. */
+/** Submissions start on schedule, regardless of earlier replies. */
 async function measure(
   channel: ChannelClient,
   { rate, size }: Pick<Values<typeof flags>, 'rate' | 'size'>,
@@ -100,12 +100,12 @@ async function measure(
 interface Load {
   readonly url: string;
   readonly sizeBytes: number;
-  /** 0: as many as the library keeps open. */
+  /** A value of 0 submits as fast as the library allows. */
   readonly perSecond: number;
   readonly forMs: number;
 }
 
-/** Resolves with the transactions that were acknowledged in a second. */
+/** Resolves to the acknowledged transactions per second. */
 function loadWith(load: Load): Promise<number> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(new URL(import.meta.url), { workerData: load });

@@ -1,6 +1,6 @@
 /**
- * `distance`: Cairn with its orderers side by side, and the same far apart, in turn. The
- * lost throughput shows whether the limits of the pipeline follow the round trip.
+ * `distance`: alternates between nearby and distant orderers. The loss of throughput shows whether
+ * the pipeline limits adapt to the round-trip time.
  */
 import { type Bench, say } from './bench.ts';
 import { dataFolder, readFlags, type Values } from './options.ts';

@@ -1,6 +1,6 @@
 /**
- * `frames`: what it costs to write and read the messages between orderers. Defends the tricks in
- * `packages/orderer/src/frames`: nothing here may become slower unnoticed.
+ * `frames`: measures the cost of encoding and decoding messages between orderers, to justify the
+ * optimizations in `packages/orderer/src/frames` and detect regressions.
  */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -49,7 +49,7 @@ async function runFrames({ rounds, against }: Values<typeof flags>): Promise<voi
   }
 }
 
-/** The builds take turns, because the speed of a machine drifts. ns of CPU by build and round. */
+/** Returns CPU nanoseconds by build and round. Builds alternate, because machine speed drifts. */
 function measure(works: readonly (() => unknown)[], rounds: number): number[][] {
   const figures = works.map((): number[] => []);
   for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++) {
@@ -84,8 +84,12 @@ function worksOf(build: Frames): Readonly<Record<string, () => unknown>> {
   const [large, small] = [appendOf(1, 500 * 1024), appendOf(20, 1100)];
   const writer = new HeartbeatFrameWriter(origin.directory);
   const heartbeats = Array.from({ length: 100 }, (_, channel) => ({
-    ...{ type: 'heartbeat' as const, channelId: new Uint8Array(32).fill(channel) },
-    ...{ node: 1, term: 3, commit: 9, probe: 0 },
+    type: 'heartbeat' as const,
+    channelId: new Uint8Array(32).fill(channel),
+    node: 1,
+    term: 3,
+    commit: 9,
+    probe: 0,
   }));
   const writeHeartbeats = () => {
     for (const heartbeat of heartbeats) writer.add(heartbeat, PAYLOAD_BYTES_MAX);
@@ -113,7 +117,7 @@ function worksOf(build: Frames): Readonly<Record<string, () => unknown>> {
   };
 }
 
-/** What the codes of a frame cost its sender, and each receiver. */
+/** Measures the cost of a frame's MACs for its sender and for each receiver. */
 function codesOf(
   build: Frames,
   written: readonly (readonly [string, Pieces])[],

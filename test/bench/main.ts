@@ -1,6 +1,4 @@
-/**
- * `npm run bench`: lists the benchmarks; `npm run bench -- <name> [flags]` runs one.
- */
+/** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
 import { type Bench, say } from './bench.ts';
 import { certifiedBench } from './certified.ts';
 import { consoleBench } from './console/console.ts';
@@ -65,7 +63,7 @@ async function main([name, ...words]: readonly string[]): Promise<number> {
 }
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-  // The guards of all processes and folders see our end and clean up.
+  // The guards of all processes and directories clean up when this process exits.
   process.on(signal, () => process.exit(130));
 }
 

@@ -7,8 +7,8 @@ const flags = {
   quick: { value: false, meaning: 'less of all' },
 } as const;
 
-describe('the flags of a benchmark', () => {
-  test('what is not given has its default', () => {
+describe('benchmark flags', () => {
+  test('use their defaults when omitted', () => {
     expect(readFlags(flags, [])).toEqual({ rounds: 5, folder: 'here', quick: false });
     expect(readFlags(flags, ['--rounds', '2', '--folder=there', '--quick'])).toEqual({
       rounds: 2,
@@ -17,7 +17,7 @@ describe('the flags of a benchmark', () => {
     });
   });
 
-  test('what cannot be a number, and what nobody knows, is refused', () => {
+  test('reject invalid numbers and unknown flags', () => {
     expect(() => readFlags(flags, ['--rounds', 'many'])).toThrow(
       new UsageError('--rounds takes a whole number, not "many"'),
     );

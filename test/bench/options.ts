@@ -1,6 +1,4 @@
-/**
- * Flags of the benchmarks: whole numbers with a default each, and paths.
- */
+/** Parses benchmark flags: integers with defaults, and paths. */
 import { parseArgs } from 'node:util';
 
 export class UsageError extends Error {}
@@ -35,7 +33,7 @@ export const dataFolder = {
   meaning: 'where data is written; a disk, not memory',
 } as const satisfies TextFlag;
 
-/** Throws a `UsageError` whose message names what is wrong. */
+/** Throws a `UsageError` for invalid flags. */
 export function readFlags<Of extends Flags>(flags: Of, words: readonly string[]): Values<Of> {
   const given = parse(flags, words);
   const values = Object.entries(flags).map(([name, { value }]) => {

@@ -1,8 +1,9 @@
 /**
- * `postgres`: rows on their way from the outbox through the ledger into the tables of `cairn postgres`, beside a plain INSERT
- * of the same rows into the same database. Then a first copy of the whole channel, and its verification.
+ * `postgres`: measures rows traveling from the outbox through the ledger into the tables of `cairn
+ * postgres`, compared with a plain INSERT. It then measures an initial copy of the whole channel,
+ * and its verification.
  *
- * All data is in the directory for temporary files (`TMPDIR`), which must be on a disk.
+ * All data is stored in `TMPDIR`, which must be on a disk.
  */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +34,7 @@ export const postgresBench: Bench = {
   run: async (words) => runPostgresBench(readFlags(flags, words)),
 };
 
-/** Rows of one INSERT, which is a transaction. */
+/** The number of rows per INSERT, each of which is one database transaction. */
 const ROWS_AT_ONCE = 1_000;
 const POLL_MS = 5;
 
@@ -63,7 +64,7 @@ async function runPostgresBench(values: Values<typeof flags>): Promise<void> {
   }
 }
 
-/** While a command keeps the channel in this schema. */
+/** Runs the callback while `cairn postgres` copies the channel into this schema. */
 async function withTables(
   { server, cluster }: Setting,
   schema: string,
@@ -102,7 +103,7 @@ const payloadOf = (sizeBytes: number, number: number): string => {
   return `${start.padEnd(sizeBytes - 2, 'x')}"}`;
 };
 
-/** Resolves when the last one is committed. */
+/** Resolves when the last row is committed. */
 async function insert(
   database: Database,
   table: string,
@@ -135,7 +136,7 @@ async function measureRows(
     const insertedMs = performance.now();
     while (!(await isEmpty(database))) await sleep(POLL_MS);
     const [endMs, perSecond] = [performance.now(), rows * 1_000];
-    // The first one is a warm-up.
+    // The first round is a warm-up.
     if (round === 0) continue;
     rates.plain!.push(perSecond / (plainMs - startMs));
     rates.outbox!.push(perSecond / (insertedMs - plainMs));
@@ -160,7 +161,7 @@ async function measureLone(
     const found = 'SELECT 1 FROM "SCHEMA".transactions WHERE id = $1';
     while ((await database.query(found, [`lone${number}-0`])).length === 0) await sleep(1);
     latenciesMs[number] = performance.now() - committedMs;
-    // Otherwise all would come at the same time of the command's pause.
+    // Without jitter, every row would arrive at the same point in the command's polling interval.
     await sleep(Math.random() * 100);
   }
   const { p50, p99 } = latencyReportOf(latenciesMs);
@@ -185,7 +186,10 @@ async function measureCopy(
     const copiedMs = performance.now();
     const { signal } = new AbortController();
     const audit = await verifyTables({
-      ...{ database, genesis: cluster.genesis(), crypto: nodeCrypto, signal },
+      database,
+      genesis: cluster.genesis(),
+      crypto: nodeCrypto,
+      signal,
       onProgress: () => {},
     });
     const endMs = performance.now();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { selfTimes } from './profile/self-time.ts';
 
-test('a function has the time of its samples, and idling is not work', () => {
+test("a function's self time is the sum of its samples, and idle time is excluded", () => {
   const frame = (functionName: string, url = '') => ({ functionName, url, lineNumber: 6 });
   const { busyMs, functions } = selfTimes({
     nodes: [

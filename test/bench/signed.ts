@@ -1,7 +1,7 @@
 /**
- * `signed`: records in a channel that names its writers, beside the same records in one that does not.
+ * `signed`: compares throughput in channels with and without a writer policy.
  *
- * The rounds are interleaved, because a machine's speed drifts.
+ * Rounds are interleaved, because machine speed drifts.
  */
 import { randomBytes } from 'node:crypto';
 import { decodeSeed, encodeKey, encodeSeed, orThrow, type SignedMessage } from '@cairn/ledger';
@@ -36,7 +36,7 @@ const writers = { keys: [encodeKey(signer.publicKey)] };
 
 const VERIFIED = 20_000;
 
-/** Signatures that an orderer verifies in a second of processor time, messages to its threads included. */
+/** Measures signature verifications per CPU second, including messaging with worker threads. */
 async function verifiedOnOneCore(): Promise<number> {
   const threads = new SignatureThreads(1);
   const message = new Uint8Array(randomBytes(117));
@@ -71,7 +71,7 @@ async function runSigned(values: Values<typeof flags>): Promise<void> {
       const { transactionsPerSecond: rate, cpuSeconds, loadAverage } = round;
       rates.get(name)!.push(rate);
       const shown = `${Math.round(rate).toLocaleString('en-US')} records/s`;
-      // Milliseconds for 1,000 records are microseconds for one.
+      // Milliseconds per 1,000 records equal microseconds per record.
       const leaderUs = (1000 * (cpuSeconds.get('leader') ?? Number.NaN)).toFixed(1);
       const load = `(load average before: ${loadAverage.toFixed(2)})`;
       say(

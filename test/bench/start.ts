@@ -1,6 +1,6 @@
 /**
- * `start`: how long transactions take that come one after another, right after the start of a cluster and later. The
- * difference is the time until V8 has compiled the code of the orderers.
+ * `start`: compares the latency of sequential transactions right after a cluster starts and later,
+ * to show how long V8 takes to optimize the orderers' code.
  */
 import { join } from 'node:path';
 import { type ChannelClient, connect } from '@cairn/client';

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { formatSpread, percentile, spreadOf } from './support/statistics.ts';
 
-describe('the statistics of benchmarks', () => {
-  test('the median of an even number of values lies between the two in the middle', () => {
+describe('benchmark statistics', () => {
+  test('the median of an even number of values is the mean of the middle two', () => {
     expect(spreadOf([4, 1, 3, 2])).toEqual({ median: 2.5, min: 1, max: 4 });
     expect(spreadOf([9])).toEqual({ median: 9, min: 9, max: 9 });
   });
@@ -19,7 +19,7 @@ describe('the statistics of benchmarks', () => {
     );
   });
 
-  test('a percentile is a value that was measured', () => {
+  test('a percentile is always a measured value', () => {
     const sorted = Array.from({ length: 100 }, (_, i) => i + 1);
     expect(percentile(sorted, 0.5)).toBe(50);
     expect(percentile(sorted, 0.99)).toBe(99);
@@ -28,7 +28,7 @@ describe('the statistics of benchmarks', () => {
     expect(percentile([], 0.5)).toBeNaN();
   });
 
-  test('a figure is written with its spread', () => {
+  test('a figure is formatted with its range', () => {
     expect(formatSpread({ median: 1234.5, min: 1000, max: 2000 }, 0)).toBe('1,235 (1,000..2,000)');
   });
 });

@@ -1,6 +1,4 @@
-/**
- * `store`: how fast the store writes blocks and index records on this machine and its disk.
- */
+/** `store`: measures how fast the store writes blocks and index records on this machine. */
 import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Index, MemberId, Term } from '@cairn/raft';
@@ -60,7 +58,10 @@ async function measureStore(directory: string): Promise<void> {
 const rowOf = (name: string, columns: readonly string[]): string =>
   `${name.padEnd(34)}${columns.map((column) => column.padStart(12)).join('')}`;
 
-/** Name, turns in flight, turns, what one turn writes and how many that are. */
+/**
+ * Each row has a name, the turns in flight, the total turns, the items per turn, and the turn
+ * itself.
+ */
 function works(): readonly (readonly [string, number, number, number, Turn])[] {
   return [
     ['warm-up', 1, 100, 1, blocks(64)],
@@ -135,7 +136,7 @@ function blocks(kib: number): Turn {
   });
 }
 
-/** A small block and the index of the one before it. */
+/** Each turn writes a small block and the index of the previous block. */
 function index(idOf: (batch: number, at: number) => string): Turn {
   const block = blocks(1);
   const sources = Array.from({ length: BATCHES }, (_, batch) => {
@@ -151,7 +152,7 @@ const timeOrdered = (batch: number, at: number): string =>
   `${(batch * IDS_PER_BATCH + at).toString(16).padStart(12, '0')}-7${randomBytes(9).toString('hex')}`;
 const random = (): string => randomBytes(18).toString('hex');
 
-/** The ids of one block, one after the other. */
+/** Builds the index source for one block's ids. */
 function sourceOf(block: number, ids: readonly string[]): IndexSource {
   const [{ length }] = ids as [string];
   return {

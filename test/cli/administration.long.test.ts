@@ -1,6 +1,5 @@
 /**
- * Administrators change a channel that runs: its members, its settings, its leader; every command as the documentation
- * shows it.
+ * Changes the members, settings and leader of a running channel, using the commands as documented.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -47,7 +46,7 @@ afterAll(async () => {
 });
 
 describe('members', () => {
-  test('a new orderer is added, and takes the place of another one', async () => {
+  test('a new orderer is added and replaces another', async () => {
     await done('submit', '-c', 'mychannel', 'before', '--id', 'before');
     expect(await done('orderer', 'add', 'spare')).toMatch(
       /spare is running.*cairn member add spare/s,
@@ -61,7 +60,7 @@ describe('members', () => {
     const words = ['member', 'replace', 'orderer1,orderer2', 'orderer5', '-c', 'mychannel'];
     expect((await here(...words)).stderr).toMatch(/same number of old and new orderers/);
     await done('member', 'replace', 'orderer1', 'orderer5', '-c', 'mychannel');
-    // Every step can be repeated.
+    // Every step is idempotent.
     for (const words of [
       ['replace', 'orderer1', 'orderer5'],
       ['add', 'orderer5'],
@@ -101,7 +100,7 @@ describe('members', () => {
     expect(JSON.parse(found)).toMatchObject({ id: 'before', block: 1, valid: true });
   }, 120_000);
 
-  test('the leadership moves to whom it is given', async () => {
+  test('leadership moves to the requested member', async () => {
     const { leader, members } = await statusNow();
     const next = members.find(({ name }: { name: string }) => name !== leader).name;
     expect(await done('member', 'transfer-leader', next, '-c', 'mychannel')).toContain(
@@ -122,14 +121,14 @@ describe('members', () => {
     [['remove', 'nobody'], 3, /nobody is not a member of mychannel; its members are orderer2/],
     [['add'], 2, /requires an orderer name/],
     [['add', 'Bad_Name'], 2, /must be lower-case letters/],
-  ])('%j is refused in one sentence', async (words, exitCode, sentence) => {
+  ])('%j is rejected with a short message', async (words, exitCode, sentence) => {
     const refused = await here('member', ...words, '-c', 'mychannel', '--timeout-ms', '1000');
     expect(refused).toMatchObject({ exitCode, stderr: expect.stringMatching(sentence) });
     expect(refused.stderr.trim().split('\n')).toHaveLength(1);
   });
 });
 
-test('only certain administrators may change a channel, and one can leave again', async () => {
+test('changes can be restricted to listed administrators, and an administrator can be removed', async () => {
   const own = publicKeyOf(join(dir, 'keys', 'admin.signing.nk'));
   const channel = ['-c', 'mychannel'];
   const spareSeed = join(dir, 'keys', 'admin.spare.signing.nk');
@@ -158,8 +157,8 @@ test('only certain administrators may change a channel, and one can leave again'
   expect(await here('admin', 'remove', own, ...channel)).toMatchObject({ exitCode: 3 });
 }, 60_000);
 
-describe('an orderer that was removed', () => {
-  test('deletes its blocks when it is told to, and not before', async () => {
+describe('a removed orderer', () => {
+  test('deletes its blocks only when instructed to', async () => {
     const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', '--timeout-ms', '1000'];
     const refused = await here(...member);
     expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/is a member of/) });
@@ -175,7 +174,7 @@ describe('an orderer that was removed', () => {
       exitCode: 3,
       stderr: expect.stringMatching(/spare has no blocks of channel audit/),
     });
-    // It was replaced above.
+    // orderer1 was replaced in an earlier test.
     const words = ['member', 'leave', 'orderer1', '-c', 'mychannel', '--dry-run'];
     expect(await done(...words)).toMatch(/would delete mychannel/);
     const verified = await done('verify', '-c', 'mychannel');
@@ -186,7 +185,7 @@ describe('an orderer that was removed', () => {
     expect(await done('member', 'leave', 'orderer1', '-c', 'mychannel')).toMatch(
       /has deleted mychannel/,
     );
-    // It has forgotten its votes, and gets one as a new node.
+    // It has lost its votes, so it rejoins as a new node.
     await done('member', 'add', 'orderer1', '-c', 'mychannel');
     expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
     await done('member', 'remove', 'orderer1', '-c', 'mychannel');
@@ -208,11 +207,11 @@ describe('settings', () => {
     expect(await done('channel', 'config', 'diff', '-f', file)).toMatch(line);
     const dryRun = await done('channel', 'config', 'apply', '-f', file, '--dry-run');
     expect(dryRun).toMatch(/would be accepted/);
-    // A change of this channel needs no signature; one does no harm.
+    // This channel requires no signature, but an extra one is harmless.
     expect(await done('channel', 'config', 'sign', '-f', file)).toMatch(/has 1 signature\.$/m);
     expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(line);
     expect(await done('channel', 'info', '-c', 'mychannel')).toMatch(/after 42 ms/);
-    // It was applied: a change for the settings before is out of date.
+    // Once applied, a change that is based on the previous settings is outdated.
     writeFileSync(file, text);
     const stale = await here('channel', 'config', 'apply', '-f', file);
     expect(stale).toMatchObject({
@@ -221,7 +220,7 @@ describe('settings', () => {
     });
   }, 60_000);
 
-  test('a frozen channel serves its blocks and takes no transactions', async () => {
+  test('a frozen channel serves its blocks but accepts no transactions', async () => {
     expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/frozen: false -> true/);
     expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/nothing was changed/);
     const words = ['submit', '-c', 'mychannel', 'x', '--timeout-ms', '500'];
@@ -234,7 +233,7 @@ describe('settings', () => {
     await done(...words);
   }, 60_000);
 
-  test('the list names every channel', async () => {
+  test('the list includes every channel', async () => {
     expect(await done('channel', 'list')).toMatch(
       /mychannel +orderer\d +\d+ +orderer2, orderer3, orderer5/,
     );
@@ -260,7 +259,7 @@ describe('settings', () => {
       file,
       text.replace('policies: {}', `policies: { admins: { keys: [${keys}], required: 2 } }`),
     );
-    // The other one has to prove that it can sign.
+    // The new administrator must prove that it can sign.
     expect(await here('channel', 'config', 'apply', '-f', file)).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining(`not yet signed by ${publicKeyOf(others)}`),
@@ -279,7 +278,7 @@ describe('settings', () => {
     expect(await done('channel', 'config', 'sign', '-f', elsewhere, '--sign-with', others)).toMatch(
       /timeoutMs: 43 -> 44.*has 2 signatures/s,
     );
-    // No signature moves to what others have written since.
+    // A signature must not be carried over to content that others have written since.
     const signed = readFileSync(elsewhere, 'utf8');
     writeFileSync(elsewhere, signed.replace('timeoutMs: 44', 'timeoutMs: 45'));
     expect(await here('channel', 'config', 'apply', '-f', elsewhere)).toMatchObject({
@@ -297,12 +296,12 @@ describe('settings', () => {
 });
 
 describe('an orderer', () => {
-  test('is taken out of the cluster when no channel names it, and the cluster starts without it, with the same members', async () => {
+  test('can be removed from the cluster once no channel uses it, and the cluster restarts with the same members', async () => {
     expect(await here('orderer', 'remove', 'orderer5')).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining('cairn member remove orderer5 -c mychannel'),
     });
-    // It founded the channel, and was replaced above; "audit" still has it.
+    // It created the channel and was replaced earlier, but is still a member of "audit".
     expect(await here('orderer', 'remove', 'orderer1')).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining('cairn member remove orderer1 -c audit'),
@@ -332,11 +331,11 @@ describe('an orderer', () => {
   }, 90_000);
 });
 
-describe('channels whose definitions name no members', () => {
+describe('channels whose definitions list no members', () => {
   const definitions = join(directory.path, 'many');
   const create = ['channel', 'create', '-f', definitions];
 
-  test('are placed on the orderers that hold the fewest, and stay there', async () => {
+  test('are placed on the orderers with the fewest channels, and stay there', async () => {
     mkdirSync(definitions);
     const names = Array.from({ length: 10 }, (_, at) => `many-${at}`);
     for (const name of names) writeFileSync(join(definitions, `${name}.yaml`), `channel: ${name}`);
@@ -358,17 +357,17 @@ describe('channels whose definitions name no members', () => {
   }, 120_000);
 });
 
-test('a channel with a leader and a majority needs no recovery, and no question is asked', async () => {
+test('a channel with a leader and a majority needs no recovery, and no confirmation is requested', async () => {
   expect(await here('recover', '-c', 'mychannel')).toMatchObject({
     exitCode: 1,
     stderr: expect.stringMatching(/leads mychannel and .*, so it needs no recovery\.\n$/),
   });
 });
 
-describe('an orderer that is drained', () => {
-  test('leads nothing until it is undrained', async () => {
+describe('a drained orderer', () => {
+  test('leads no channel until it is undrained', async () => {
     const leadersNow = async () => {
-      // The next leader may just be elected, which status tells with its exit code.
+      // An election may be in progress, in which case status exits with an error.
       const { channels } = JSON.parse((await here('status', '--json')).stdout);
       return channels.map(({ leader }: { leader: string }) => leader);
     };
@@ -388,7 +387,7 @@ describe('an orderer that is drained', () => {
 describe('a channel', () => {
   const create = ['channel', 'create', '-f', join(directory.path, 'brief.yaml')];
 
-  test('that exists stays as it is, and the differences of its definition are told', async () => {
+  test('that already exists is unchanged, and differences from its definition are reported', async () => {
     const file = join(directory.path, 'terms.yaml');
     const create = ['channel', 'create', '-f', file];
     writeFileSync(file, 'channel: terms\nmembers: [orderer2, orderer3, orderer5]\n');
@@ -411,7 +410,7 @@ describe('a channel', () => {
     });
   }, 30_000);
 
-  test('is removed for good, and its name is free', async () => {
+  test('can be removed permanently, which frees its name', async () => {
     writeFileSync(join(directory.path, 'brief.yaml'), 'channel: brief\n');
     const elsewhere = ['--members', 'orderer2,orderer3,spare', '--nkey'];
     await done(...create, ...elsewhere, join(dir, 'keys', 'admin.nk'));
@@ -448,7 +447,7 @@ describe('a channel', () => {
     await done(...remove, '--yes');
   }, 120_000);
 
-  test('does not come back with the next start of the cluster', async () => {
+  test('that was removed does not return when the cluster restarts', async () => {
     await done('down');
     const directoryOfAll = join(directory.path, 'definitions');
     mkdirSync(directoryOfAll);
@@ -461,7 +460,7 @@ describe('a channel', () => {
     expect(await done('channel', 'list')).not.toContain('brief');
   }, 60_000);
 
-  test('that "up" creates while other orderers run is checked by the doctor, too', async () => {
+  test('that "up" creates while other orderers run is also checked by doctor', async () => {
     const later = join(directory.path, 'later');
     mkdirSync(later);
     writeFileSync(join(later, 'later.yaml'), 'channel: later\nmembers: [orderer2]\n');
@@ -476,7 +475,7 @@ describe('a channel', () => {
   }, 60_000);
 });
 
-test('an orderer gets another key while its channels order, and keeps its blocks', async () => {
+test('an orderer rotates its key while its channels keep ordering, and keeps its blocks', async () => {
   const { orderers } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
   const [{ name }] = orderers;
   const keyNow = () => publicKeyOf(join(dir, 'keys', `${name}.signing.nk`));
@@ -491,7 +490,7 @@ test('an orderer gets another key while its channels order, and keeps its blocks
   expect(await here('up', '--detach')).toMatchObject({ exitCode: 0 });
 }, 90_000);
 
-test('every command of the manual that changes a channel was run here', () => {
+test('this file runs every documented command that changes a channel', () => {
   const pages = [
     'operations/maintain.md',
     'getting-started.md',
@@ -502,12 +501,12 @@ test('every command of the manual that changes a channel was run here', () => {
   expect(table.length).toBeGreaterThan(10);
   const examples = pages
     .flatMap(shellCommandsIn)
-    // A script with several lines is one for machines.
+    // Multi-line scripts are meant for remote machines.
     .filter((command) => /^cairn (admin|channel|member|orderer (add|remove)) .*$/.test(command));
   const shown = [...table.map((row) => row.replace(/.*`cairn ([^`]+)`/, '$1')), ...examples];
   const neverRun = shown.filter((command) => {
     const words = command.replace(/^cairn | >.*/g, '').split(' ');
-    // Without the names and values of the example.
+    // Ignore the example's names and values.
     const parts = words.filter(
       (word, at) => /^(--)?[a-z]+(-[a-z]+)*$/.test(word) && !/^-[cf]$/.test(words[at - 1] ?? ''),
     );

@@ -1,6 +1,6 @@
 /**
- * An archive of a channel that exchanges its voters: copied, continued, damaged, repaired, and read from any web server
- * by the command and by a program that knows only tiles.
+ * Tests the archive of a channel whose voters change. The archive is written, resumed, damaged and
+ * repaired, and then read over HTTP by the CLI and by a generic tile client.
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -43,9 +43,9 @@ let nats: TestNatsServer;
 let bus: Bus;
 let folder: GuardedDirectory;
 let channel: ModelChannel;
-/** Blocks that no orderer can read any more. */
+/** The blocks that no orderer can read anymore. */
 let lost: ReadonlySet<number> = new Set();
-/** The newest blocks, which the checkpoint does not cover yet. */
+/** The number of recent blocks that the checkpoint does not cover yet. */
 let unsigned = 0;
 
 function history(note = ''): ModelChannel {
@@ -56,7 +56,7 @@ function history(note = ''): ModelChannel {
   return made;
 }
 
-/** Long streams need the flow control of a real orderer: 32 blocks that are not acknowledged, at most. */
+/** Adds a real orderer's flow control, which allows at most 32 unacknowledged blocks. */
 function pacedDeliveries(of: Bus): Bus {
   const deliver = ({ payload, reply: to }: BusMessage): void => {
     const { start = 0, stop = channel.size - 1 } = JSON.parse(utf8Decode(payload)!);
@@ -102,7 +102,9 @@ beforeAll(async () => {
   nats = await startNatsServer();
   bus = await connectNatsBus({ servers: [nats.url], credentials: { kind: 'none' }, name: 'test' });
   serveScriptedChannel(pacedDeliveries(bus), 'mychannel', 'orderer1', () => ({
-    ...{ blocks: channel, height: channel.size, tree: answersOf(channel, channel.size - unsigned) },
+    blocks: channel,
+    height: channel.size,
+    tree: answersOf(channel, channel.size - unsigned),
   }));
 });
 afterAll(async () => {
@@ -130,7 +132,7 @@ async function verify(address = join(folder.path, 'archive')) {
   return { exitCode, text: stdout + stderr };
 }
 
-/** Each file and its content. */
+/** Returns the content of each file, by path. */
 function contents(): Record<string, string> {
   const files = readdirSync(at(), { recursive: true, withFileTypes: true });
   return Object.fromEntries(
@@ -142,8 +144,8 @@ function contents(): Record<string, string> {
   );
 }
 
-test('a copy is continued over an exchange of all voters, and verified from block 0', async () => {
-  // Whoever expected an older one here sees that its file system is missing.
+test('an archive resumes across a replacement of all voters, and verifies from block 0', async () => {
+  // This note alerts an operator who expected an existing archive that its file system is missing.
   const note = `${join(folder.path, 'archive')} is a new archive.`;
   expect(await archive()).toMatchObject({ exitCode: 0, text: expect.stringContaining(note) });
   expect(Object.keys(contents())).toContain('/blocks/001.p/24');
@@ -172,7 +174,7 @@ test('a copy is continued over an exchange of all voters, and verified from bloc
     exitCode: 0,
     text: expect.stringContaining(`${size} blocks verified`),
   });
-  // The voters of block 0 have signed nothing of this checkpoint.
+  // None of block 0's voters has signed this checkpoint.
   rmSync(at('handover'), { recursive: true });
   expect(await verify()).toMatchObject({
     exitCode: 5,
@@ -180,12 +182,12 @@ test('a copy is continued over an exchange of all voters, and verified from bloc
   });
 });
 
-test('lost and damaged files are named, and written again as they were', async () => {
+test('lost and damaged files are reported and restored', async () => {
   channel.grow(300);
   expect(await archive()).toMatchObject({ exitCode: 0 });
   const before = contents();
   const blocks = readFileSync(at('blocks', '000'));
-  // In the signature of block 0's successor, which no hash covers.
+  // Corrupt block 1's signature, which no hash covers.
   blocks[1024 + blocks.readUInt32BE(0) + 150]! ^= 1;
   writeFileSync(at('blocks', '000'), blocks);
   truncateSync(at('blocks', '001'), 5_000);
@@ -212,7 +214,7 @@ test('lost and damaged files are named, and written again as they were', async (
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });
 
-test('a lost file without a copy is named, and the files behind it are written again', async () => {
+test('an unrecoverable file is reported, and later files are still restored', async () => {
   channel.grow(500);
   expect(await archive()).toMatchObject({ exitCode: 0 });
   const before = contents();
@@ -222,7 +224,7 @@ test('a lost file without a copy is named, and the files behind it are written a
   });
   rmSync(at('blocks', '001'));
   const blocks = readFileSync(at('blocks', '002'));
-  // In a signature, which no hash covers.
+  // Corrupt a signature, which no hash covers.
   blocks[1024 + 150]! ^= 1;
   writeFileSync(at('blocks', '002'), blocks);
   expect(await archive('--check')).toMatchObject({
@@ -240,12 +242,13 @@ const hasBuckets =
   ['rclone', 'fusermount3'].every((each) => spawnSync(each, ['--version']).error === undefined);
 
 test.skipIf(!hasBuckets)(
-  'a mounted bucket, which takes files only from their beginning to their end, gets a whole archive',
+  'a mounted bucket that allows only sequential writes gets a complete archive',
   async () => {
     const [bucket, mount] = [join(folder.path, 'bucket'), join(folder.path, 'archive')];
     for (const each of [bucket, mount]) mkdirSync(each);
     const rclone = await startGuarded({
-      ...{ command: 'rclone', parameters: ['mount', '--config', '/dev/null', bucket, mount] },
+      command: 'rclone',
+      parameters: ['mount', '--config', '/dev/null', bucket, mount],
       outputFile: join(folder.path, 'mount.log'),
     });
     onTestFinished(async () => {
@@ -264,7 +267,7 @@ test.skipIf(!hasBuckets)(
   },
 );
 
-test('the files are served while no NATS server answers', async () => {
+test('the files are served while NATS is unavailable', async () => {
   const closing = createTcpServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   onTestFinished(() => void closing.close());
   await once(closing, 'listening');
@@ -298,7 +301,7 @@ test('an archiver waits while the file system of its directory is not mounted', 
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });
 
-test('valid blocks of another history stop the archiver, and stay', async () => {
+test('valid blocks of a different history stop the archiver, and are not overwritten', async () => {
   channel = history(' to mallory');
   channel.grow(10);
   expect(await archive()).toMatchObject({ exitCode: 0 });
@@ -310,7 +313,7 @@ test('valid blocks of another history stop the archiver, and stay', async () => 
   expect(refused.text).toContain(at('blocks', '000'));
   expect(refused.text).toContain('Move this file');
   expect(contents()).toEqual(before);
-  // Orderers go on reading old blocks there.
+  // The archive is still served, because orderers read pruned blocks from it.
   const to = ['--to', join(folder.path, 'archive'), '--serve', '127.0.0.1:0', '--server', nats.url];
   const { exitCode, stderr } = await cairnHere(['archive', '-c', 'mychannel', ...to], {
     signal: AbortSignal.timeout(5_000),
@@ -319,7 +322,7 @@ test('valid blocks of another history stop the archiver, and stay', async () => 
   expect(stderr).toContain('Archiving has stopped, but the files are still being served.');
 });
 
-test('only the last two copies of the newest blocks stay, and none of them is missing unnoticed', async () => {
+test('only the last two partial files are kept, and a missing one is detected', async () => {
   for (let round = 0; round < 4; round++) {
     expect(await archive()).toMatchObject({ exitCode: 0 });
     channel.grow(3);
@@ -330,7 +333,7 @@ test('only the last two copies of the newest blocks stay, and none of them is mi
   expect(await verify()).toMatchObject({ exitCode: 5 });
 });
 
-test('an archive is whole before, at and after the size at which its files are full', async () => {
+test('an archive is complete just below, at and just above a file boundary', async () => {
   for (const size of [511, 512, 513]) {
     channel.grow(size - channel.size);
     expect(await archive()).toMatchObject({ exitCode: 0 });
@@ -341,7 +344,7 @@ test('an archive is whole before, at and after the size at which its files are f
   }
 });
 
-test('the newest blocks that another archiver has written for its next checkpoint stay', async () => {
+test('partial files that another archiver wrote for its next checkpoint are kept', async () => {
   const newer = at('blocks', '001.p', '99');
   mkdirSync(dirname(newer), { recursive: true });
   writeFileSync(newer, 'blocks');
@@ -351,7 +354,7 @@ test('the newest blocks that another archiver has written for its next checkpoin
   expect(readFileSync(newer, 'utf8')).toBe('blocks');
 });
 
-test('--once waits until the newest blocks are signed, and says which of them are missing', async () => {
+test('--once waits until the latest blocks are certified, and reports any that are missing', async () => {
   unsigned = 2;
   const signed = setTimeout(() => {
     unsigned = 0;
@@ -374,13 +377,13 @@ test('--once waits until the newest blocks are signed, and says which of them ar
 test.each([
   ['s3://bucket', '127.0.0.1:0', 'must be a directory'],
   ['archive', '127.0.0.1:99999', 'has an invalid port'],
-])('--to %s --serve %s is refused', async (to, serve, why) => {
+])('--to %s --serve %s is rejected', async (to, serve, why) => {
   const { exitCode, stderr } = await cairnHere(['archive', '--to', to, '--serve', serve]);
   expect(exitCode).toBe(2);
   expect(stderr).toContain(why);
 });
 
-/** Knows RFC 6962 and the addresses of C2SP tiles, and nothing of this product. */
+/** Uses only RFC 6962 and the C2SP tile paths, and no Cairn code. */
 async function rootFromTiles(
   log: string,
 ): Promise<{ readonly root: string; readonly found: string }> {
@@ -412,7 +415,7 @@ async function rootFromTiles(
   return { root, found: rootOf(leaves).toString('base64') };
 }
 
-test('any web server serves it, also to programs that know only tiles', async () => {
+test('any web server can serve the archive, even to generic tile clients', async () => {
   channel.grow(300);
   expect(await archive()).toMatchObject({ exitCode: 0 });
   const server = createServer(({ url = '' }, response) => {

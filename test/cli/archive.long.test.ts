@@ -1,4 +1,7 @@
-/** `cairn archive` on a cluster that goes on ordering: killed while it writes a file, continued, and run twice at once. */
+/**
+ * Runs `cairn archive` on a busy cluster: it is killed during a write, resumed, and run twice in
+ * parallel.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@cairn/client';
@@ -18,7 +21,7 @@ afterAll(() => cluster?.close());
 const root = () => join(cluster.dir, '..', 'archive');
 const genesis = () => join(cluster.dir, 'channels', 'mychannel.genesis');
 
-/** One block after the other until `stop`, which returns how many transactions were ordered. */
+/** Creates blocks sequentially until `stop`, which returns the number of transactions. */
 async function startLoad() {
   const { nats, creds } = cluster.clusterJson();
   const client = await connect({ servers: nats, credentials: creds });
@@ -57,7 +60,7 @@ async function done(...words: readonly string[]): Promise<string> {
 
 const verify = () => done('verify', '--archive', root(), '--genesis', genesis(), '--json');
 
-test('the archive of a busy channel is whole after kills, and with two archivers at once', async () => {
+test('the archive of a busy channel is intact after kills, and with two concurrent archivers', async () => {
   const { load, stop } = await startLoad();
   await until('two files can be filled', () => load.count > 560, 120_000);
   const killed = await startArchiver('killed.log');

@@ -1,4 +1,7 @@
-/** Which directory of channel definitions a local cluster uses, wherever the command is run. */
+/**
+ * Tests which directory of channel definitions a local cluster uses, regardless of the working
+ * directory.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +22,7 @@ async function channelsAfterInit(directory: string): Promise<readonly string[]> 
   return JSON.parse(stdout).cluster.channels;
 }
 
-test('definitions that were added where the cluster was made count, those beside another command do not', async () => {
+test('definitions are read from where the cluster was created, not from the current directory', async () => {
   const [own, other] = ['own', 'other'].map((name) => join(folder, name)) as [string, string];
   mkdirSync(own);
   expect(await channelsAfterInit(own)).toEqual(['mychannel']);

@@ -1,6 +1,6 @@
 /**
- * Twenty commands at once, each a process of its own, that change users, channels and settings: whatever a command has
- * reported as done is there afterwards.
+ * Runs twenty concurrent commands that change users, channels and settings. Every change that a
+ * command reports as successful must persist.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ afterAll(async () => {
   await directory.remove();
 });
 
-/** A command, and whether its change is there. */
+/** A command, and a check that its change took effect. */
 interface Change {
   readonly words: readonly string[];
   readonly isThere: (after: State) => boolean;
@@ -90,7 +90,7 @@ function changes(): Change[] {
   return [...added, ...removed, ...signed, member];
 }
 
-test('every change that a command reports is there', async () => {
+test('every change that a command reports takes effect', async () => {
   for (const n of [1, 2, 3]) {
     writeFileSync(join(directory.path, `new${n}.yaml`), `channel: new${n}\n`);
   }
@@ -101,7 +101,7 @@ test('every change that a command reports is there', async () => {
   const failed = all.filter((_, at) => ends[at]!.exitCode !== 0);
   const lost = all.filter((each) => !failed.includes(each) && !each.isThere(after));
   expect(lost.map(({ words }) => words.join(' '))).toEqual([]);
-  // A busy machine keeps some from logging in, and they say so.
+  // On a busy machine, some commands fail to log in, and report it.
   const why = ends.map(({ stderr }) => stderr).join('');
   expect(failed.length, why).toBeLessThan(all.length / 2);
 }, 300_000);

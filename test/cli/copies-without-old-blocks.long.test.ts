@@ -1,7 +1,4 @@
-/**
- * Data whose old blocks have left the disk, as an operator meets it: it is verified, copied and put back, and an orderer that
- * has it goes on alone.
- */
+/** Verifies, backs up, restores and recovers data directories that have been pruned. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openLmdbDisk, Store } from '@cairn/store';
@@ -17,7 +14,7 @@ const ORDERERS = ['orderer1', 'orderer2', 'orderer3'];
 const BLOCKS = 700;
 const data = (orderer: string): string => join(dir, 'data', orderer);
 
-/** Every transaction gets a block of its own. */
+/** Gives each transaction its own block. */
 async function submit(count: number, prefix: string): Promise<void> {
   const lines = Array.from({ length: count }, (_, at) => `${prefix} ${at}`);
   const words = ['submit', '-c', 'small', '--lines', '-', '--dir', dir];
@@ -25,7 +22,7 @@ async function submit(count: number, prefix: string): Promise<void> {
   expect(exitCode, stderr).toBe(0);
 }
 
-/** As an orderer does, once archives have the blocks. */
+/** Prunes blocks, as an orderer does once they are archived. */
 async function cut(path: string): Promise<void> {
   const fatal = (error: Error): never => {
     throw error;
@@ -40,7 +37,7 @@ async function cut(path: string): Promise<void> {
   await disk.close();
 }
 
-/** The only problem: these orderers have no archive where they could read the blocks that have left. */
+/** The only expected problem is that these orderers have no archive for their pruned blocks. */
 const isVoting = async (): Promise<boolean> => {
   const { channels } = JSON.parse((await here('status', '-c', 'small', '--json')).stdout);
   const { up, problems } = channels[0] as { up: number; problems: { message: string }[] };
@@ -64,7 +61,7 @@ afterAll(async () => {
   await directory.remove();
 });
 
-test('it is verified without an archive', async () => {
+test('pruned data verifies without an archive', async () => {
   for (const orderer of ORDERERS) {
     const text = await done('verify', '--data', data(orderer));
     expect(text).toMatch(/small: \d+ blocks verified .*, 25\d older ones by their hashes/);
@@ -74,7 +71,7 @@ test('it is verified without an archive', async () => {
   await submit(10, 'new');
 }, 120_000);
 
-test('a copy lacks the same blocks, and an orderer votes again with it', async () => {
+test('a backup lacks the same blocks, and an orderer votes again after restoring it', async () => {
   const { path } = JSON.parse(await done('backup', 'orderer2', '--json'));
   expect(await done('verify', '--data', path)).toMatch(/small: .* by their hashes/);
   await done('stop', 'orderer2', '--force');
@@ -86,7 +83,7 @@ test('a copy lacks the same blocks, and an orderer votes again with it', async (
   expect(await done('verify', '--data', data('orderer2'))).toMatch(/small: .* by their hashes/);
 }, 120_000);
 
-test('an orderer that has it goes on alone after the loss of the others', async () => {
+test('an orderer with pruned data recovers the channel after the others are lost', async () => {
   for (const orderer of ['orderer1', 'orderer2']) {
     await here('kill', orderer);
     rmSync(data(orderer), { recursive: true });

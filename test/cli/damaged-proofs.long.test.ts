@@ -1,4 +1,7 @@
-/** Ten thousand flipped bits in proofs: each is refused. `npm test` tries some hundred of them. */
+/**
+ * Flips ten thousand bits in proofs, and expects each to be rejected. The quick suite tries a few
+ * hundred.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { verifyProof } from '@cairn/client/verification';
@@ -38,9 +41,9 @@ function isAccepted(file: Uint8Array): boolean {
   }
 }
 
-test('10,000 flipped bits are refused', { timeout: 300_000 }, () => {
+test('10,000 flipped bits are rejected', { timeout: 300_000 }, () => {
   expect(isAccepted(whole)).toBe(true);
-  // The last line end is apart: turned into the character that ends a DOS text, it means the same.
+  // The final newline is tested separately, because a DOS end-of-file mark there is equivalent.
   const bits = fc.uniqueArray(fc.nat((whole.length - 1) * 8 - 1), {
     minLength: 10_000,
     maxLength: 10_000,
@@ -49,7 +52,7 @@ test('10,000 flipped bits are refused', { timeout: 300_000 }, () => {
   expect(flipped.filter((bit) => isAccepted(withFlipped(bit)))).toEqual([]);
 });
 
-test('the command refuses each bit of the last line end, too, unless it means the same', async () => {
+test('the CLI rejects each flipped bit in the final newline, unless the result is equivalent', async () => {
   const directory = makeGuardedDirectory('cairn-damaged-');
   const [proof, first] = ['one.tlog-proof', 'genesis'].map((name) => join(directory.path, name));
   writeFileSync(first!, genesis);
@@ -61,7 +64,7 @@ test('the command refuses each bit of the last line end, too, unless it means th
   expect(await verify(whole)).toBe(0);
   for (let bit = (whole.length - 1) * 8; bit < whole.length * 8; bit++) {
     const file = withFlipped(bit);
-    // The mark with which DOS ends a text means the same.
+    // The DOS end-of-file mark is equivalent.
     expect((await verify(file)) === 0, `${bit}`).toBe(file.at(-1) === 0x1a);
   }
   await directory.remove();

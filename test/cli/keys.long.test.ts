@@ -1,6 +1,6 @@
 /**
- * All keys of a cluster are replaced while clients submit, and a rotation that is killed after any step is finished by the
- * same command. None begins where fewer keys than before would suffice on the way.
+ * Rotates all of a cluster's keys under load. A rotation that is killed after any step is finished
+ * by the same command, and no rotation starts if it would temporarily lower the quorum.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -33,7 +33,7 @@ async function client() {
   return await connect({ servers: nats, credentials: creds });
 }
 
-/** One submission after the other until `stop`, which returns their receipts. */
+/** Submits sequentially until `stop`, which returns the receipts. */
 async function startLoad() {
   const connection = await client();
   const channel = connection.channel('mychannel', { genesis: genesis() });
@@ -65,7 +65,7 @@ async function create(channel: string, voters: number): Promise<void> {
   await done('channel', 'create', '-f', definition, '--members', names.slice(0, voters).join(','));
 }
 
-/** An orderer that still receives blocks keeps them: the command says so, and is repeated. */
+/** An orderer that is still receiving blocks keeps them and reports it, so retry the command. */
 const remove = (channel: string) =>
   until(
     `${channel} is removed`,
@@ -81,7 +81,7 @@ test.each([
   [2, 'few has 2 voters'],
   [4, 'few has 4 voters'],
 ])(
-  'with %i voters a key is not replaced, because fewer keys would suffice',
+  'with %i voters, a key rotation is rejected because it would lower the quorum',
   async (voters, why) => {
     await create('few', voters);
     const before = readFileSync(keyFile('orderer1'), 'utf8');
@@ -96,7 +96,7 @@ test.each([
   60_000,
 );
 
-test('a rotation just after another orderer was killed is refused at once, and not recorded', async () => {
+test('a rotation right after another orderer was killed is rejected immediately, and not recorded', async () => {
   await create('three', 3);
   await done('kill', 'orderer3');
   const startMs = performance.now();
@@ -154,14 +154,14 @@ interface Status {
   readonly up: number;
 }
 
-/** All seeds that a thief would find. */
+/** Returns all the seeds that a thief could find in the directory. */
 function seedsIn(directory: string): string[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((path) => /\.nk/.test(path))
     .map((path) => readFileSync(join(directory, path), 'utf8').trim());
 }
 
-test('a rotation waits for the end of a removal', async () => {
+test('a rotation waits for a channel removal to finish', async () => {
   await create('brief', 3);
   await done('stop', 'orderer3');
   expect((await cluster.run(['channel', 'remove', '-c', 'brief', '--yes'])).exitCode).toBe(4);
@@ -176,7 +176,7 @@ test('a rotation waits for the end of a removal', async () => {
   expect(existsSync(recordOf('orderer1'))).toBe(false);
 }, 120_000);
 
-test('no channel is recovered before the signatures for all are there', async () => {
+test('no channel is recovered until the signatures for all channels are available', async () => {
   const seeds = [keyFile('admin'), keyFile('admin.spare')].join(',');
   await create('one', 3);
   await create('two', 3);
@@ -204,7 +204,7 @@ test('no channel is recovered before the signatures for all are there', async ()
   await done('channel', 'remove', '-c', 'two', '--yes', '--sign-with', seeds);
 }, 240_000);
 
-/** Last, because it replaces the administrator of one channel alone. */
+/** This test runs last, because it replaces the administrator of only one channel. */
 test('all keys are replaced under load, and every block verifies from block 0', async () => {
   const before = names.map((name) => readFileSync(keyFile(name), 'utf8').trim());
   const stop = await startLoad();

@@ -1,4 +1,7 @@
-/** The examples in other languages, run as their page says, and the worked example of the block format. */
+/**
+ * Runs the examples in other languages as documented, and checks the worked example of the block
+ * format.
+ */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -37,7 +40,7 @@ describe('a program in another language', () => {
     cluster = await startLocalCluster(3);
     const { nats, creds } = cluster.clusterJson();
     words = [nats, creds, 'client', 'mychannel', 'pay 5 to alice'];
-    // A block whose configuration is not that of block 0.
+    // Create a block whose configuration differs from that of block 0.
     await cluster.run(['channel', 'freeze', '-c', 'mychannel']);
     await cluster.run(['channel', 'unfreeze', '-c', 'mychannel']);
   }, 90_000);
@@ -91,7 +94,7 @@ describe('a program in another language', () => {
   });
 });
 
-/** Answers as an orderer that lies: the receipt names the last of these blocks. */
+/** Acts as a lying orderer whose receipt refers to the last of these blocks. */
 async function answerWith(url: string, blocks: readonly Uint8Array[], channelId: string) {
   const connection = await connect({ servers: url, user: 'orderer', pass: 'orderer' });
   connection.subscribe('cairn.mychannel.submit', {
@@ -107,32 +110,33 @@ async function answerWith(url: string, blocks: readonly Uint8Array[], channelId:
   return connection;
 }
 
-describe('a program in another language refuses', () => {
+describe('a program in another language rejects', () => {
   const path = join(checkout, 'test', 'vectors', 'chains.json');
   const { channelId, chain: hex, faults } = JSON.parse(readFileSync(path, 'utf8'));
   const chain: Uint8Array[] = hex.map((block: string) => Buffer.from(block, 'hex'));
-  // Followers check the other rules, too.
+  // The remaining rules are checked only by followers.
   const known =
     /^(SIGNATURE|PROPOSER|NUMBER|CHANNEL_ID|PREVIOUS_HASH|CONFIG_NUMBER|ROOT|CONFIG_SHAPE)$/;
   const [genesis, ...others] = chain as [Uint8Array, ...Uint8Array[]];
   const changedGenesis = Buffer.from(genesis);
   changedGenesis[400]! ^= 1;
-  // A broker without a key of the channel signs with its own, and names it where a configuration would.
+  // A broker without a channel key signs with its own, and puts that key into a fake configuration.
   const broker = nodeCrypto.createSigner(nodeCrypto.sha256(utf8('broker')));
   const signedByBroker = (configNumber: number): Uint8Array => {
     const { header, hash } = orThrow(decodeBlock(nodeCrypto, chain[configNumber]!));
     const next = { number: parseBlockNumber(header.number + 1), previousHash: hash, configNumber };
     const part = encodeBodyTransaction({ id: parseTxId('x'), payload: utf8('x') });
     return buildBlock({
-      ...{ crypto: nodeCrypto, signer: broker, parts: [part] },
+      crypto: nodeCrypto,
+      signer: broker,
+      parts: [part],
       header: {
-        ...{
-          ...header,
-          kind: 'data',
-          proposer: 1,
-          channelId: asHash(Buffer.from(channelId, 'hex')),
-        },
-        ...{ ...next, configNumber: parseBlockNumber(configNumber) },
+        ...header,
+        kind: 'data',
+        proposer: 1,
+        channelId: asHash(Buffer.from(channelId, 'hex')),
+        ...next,
+        configNumber: parseBlockNumber(configNumber),
       },
     }).bytes;
   };
@@ -180,7 +184,7 @@ describe('a program in another language refuses', () => {
     await orderer.close();
   });
 
-  test('only false blocks', async () => {
+  test('only invalid blocks', async () => {
     const orderer = await answerWith(server.url, chain, channelId);
     const refusal = expect.objectContaining({
       stderr: expect.stringMatching(/another transaction/),

@@ -1,4 +1,4 @@
-/** A local cluster as its user meets it: every command of the story, on real processes. */
+/** Runs the commands for a local cluster against real processes, as a user would. */
 import { spawn, spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -35,7 +35,7 @@ async function leaderOf(channel: string): Promise<string> {
   return status.channels[0].leader;
 }
 
-describe('a cluster that is up', () => {
+describe('a running cluster', () => {
   test('is described completely in cluster.json', async () => {
     const { nats, creds, orderers, channels } = cluster.clusterJson();
     expect(nats).toMatch(/^nats:\/\/127\.0\.0\.1:\d+$/);
@@ -53,14 +53,14 @@ describe('a cluster that is up', () => {
     }
   });
 
-  test('writes on in a new log file when the old one was moved away', async () => {
+  test('starts a new log file when the old one is moved away', async () => {
     const { log, pid } = cluster.clusterJson().orderers[0]!;
     renameSync(log, `${log}.old`);
     process.kill(pid!, 'SIGHUP');
     await until('there is a new log file', () => existsSync(log) && statSync(log).size > 0);
   });
 
-  test('is found well by the doctor, piece by piece', async () => {
+  test('passes every check of doctor', async () => {
     const { ok, findings } = await json(['doctor']);
     expect(findings.filter(({ state }: { state: string }) => state !== 'ok')).toEqual([]);
     expect(ok).toBe(true);
@@ -76,7 +76,7 @@ describe('a cluster that is up', () => {
   test('has a status of exactly the documented shape', async () => {
     const status = await json(['status']);
     expect(Object.keys(status)).toEqual(['nats', 'orderers', 'channels']);
-    // Growth is known after an hour.
+    // Growth is reported only after an hour.
     const disk = { roomBytes: expect.any(Number), bytesPerDay: null, daysLeft: null };
     expect(status.orderers).toEqual(
       ['orderer1', 'orderer2', 'orderer3'].map((name) => ({ name, up: true, disk })),
@@ -96,7 +96,7 @@ describe('a cluster that is up', () => {
     ]);
   });
 
-  test('says so when it is brought up again', async () => {
+  test('reports that it is already running when "up" is repeated', async () => {
     const again = await cluster.run(['up']);
     expect(again.exitCode).toBe(0);
     expect(again.stderr).toContain('is already up');
@@ -105,13 +105,13 @@ describe('a cluster that is up', () => {
     expect(init.stderr).toContain('is running');
   });
 
-  test('"up" with another number of orderers is refused while it runs', async () => {
+  test('rejects "up" with a different number of orderers', async () => {
     const { exitCode, stderr } = await cluster.run(['up', '--detach', '--orderers', '7']);
     expect(exitCode).toBe(1);
     expect(stderr).toMatch(/is running with \d orderers\. Stop it with "cairn down --dir /);
   });
 
-  test('answers a stock NATS client that has the seed and the inbox of its user', async () => {
+  test("serves a plain NATS client that has its user's seed and inbox prefix", async () => {
     const { nats, creds } = cluster.clusterJson();
     const seed = new TextEncoder().encode(readFileSync(creds, 'utf8').trim());
     const connection = await connect({
@@ -137,7 +137,7 @@ describe('a cluster that is up', () => {
   });
 });
 
-test('a transaction is proved, and anyone with block 0 verifies it without a connection', async () => {
+test('produces a transaction proof that anyone with block 0 can verify offline', async () => {
   const path = (name: string): string => join(cluster.dir, name);
   const [proof, genesis] = [path('order.tlog-proof'), path('mychannel.genesis')];
   const { block } = await json(['submit', '-c', 'mychannel', 'pay 5', '--id', 'proved-1']);
@@ -167,7 +167,7 @@ test('a transaction is proved, and anyone with block 0 verifies it without a con
 });
 
 describe('a user that is added while the cluster runs', () => {
-  test('submits under its own name at once, and reads no inbox but its own', async () => {
+  test('can submit immediately, and can read only its own inbox', async () => {
     const { place, seedFile } = await json(['user', 'add', 'billing']);
     expect(place).toBe('running');
     expect(await json(['submit', '-c', 'mychannel', 'x', '--user', 'billing'])).toMatchObject({
@@ -193,7 +193,7 @@ describe('a user that is added while the cluster runs', () => {
     await connection.close();
   });
 
-  test('cuts no connection that there is', async () => {
+  test('does not disrupt existing connections', async () => {
     const { nats, creds } = cluster.clusterJson();
     const seed = Buffer.from(readFileSync(creds, 'utf8').trim());
     const connection = await connect({ servers: nats, authenticator: nkeyAuthenticator(seed) });
@@ -208,7 +208,7 @@ describe('a user that is added while the cluster runs', () => {
   });
 });
 
-/** Of all these subjects, those that the NATS server refuses to the user. */
+/** Returns the subjects that the NATS server denies to the user. */
 async function deniedTo(
   seedFile: string,
   subjects: Readonly<Record<'publish' | 'read', string[]>>,
@@ -231,7 +231,7 @@ async function deniedTo(
   return denied;
 }
 
-describe('the users of applications', () => {
+describe('application users', () => {
   const ofMembers = [
     ...['cairn.mychannel.raft.orderer2.orderer1', 'cairn.heartbeat.orderer2.orderer1'],
     ...['cairn.mychannel.configure', 'cairn.admin.orderer1.drain', '_INBOX.client.x'],
@@ -256,7 +256,7 @@ describe('the users of applications', () => {
       denied: [...submitting, ...elsewhere, 'cairn.audit.events'],
     },
   ])(
-    'may do what $flags allow, and nothing of members and administrators',
+    'may do what $flags allow, and nothing reserved for members and administrators',
     async ({ name, flags, denied }) => {
       const { seedFile } = await json(['user', 'add', name, ...flags]);
       const own = (subjects: string[]) => subjects.map((each) => each.replace('NAME', name));
@@ -266,7 +266,7 @@ describe('the users of applications', () => {
     },
   );
 
-  test('a removed user loses its connection at once, and its key for ever', async () => {
+  test('a removed user is disconnected immediately, and its key is revoked permanently', async () => {
     const { seedFile, nkey } = await json(['user', 'add', 'leaving']);
     const connection = await connect({
       servers: cluster.clusterJson().nats,
@@ -283,7 +283,7 @@ describe('the users of applications', () => {
     expect((await json(['user', 'add', 'leaving'])).nkey).not.toBe(nkey);
   });
 
-  test('of the REST API have tokens, on every orderer, until they are removed', async () => {
+  test('of the REST API have tokens that work on every orderer until they are removed', async () => {
     const bases = cluster.clusterJson().orderers.map(({ http }) => `${http}/v1/channels`);
     const statuses = (token: string | null, path = '', init: RequestInit = {}) => {
       const headers = token === null ? {} : { Authorization: `Bearer ${token}` };
@@ -320,7 +320,7 @@ describe('the users of applications', () => {
 });
 
 describe('submitting and reading', () => {
-  test('a transaction gets a receipt, the same one again under the same id, and a proof of it', async () => {
+  test('a transaction gets a receipt, the same receipt when resubmitted, and a proof', async () => {
     const words = ['submit', '-c', 'mychannel', 'hello', '--id', 'once'];
     const receipt = await json(words);
     expect(receipt).toMatchObject({
@@ -345,7 +345,7 @@ describe('submitting and reading', () => {
     expect(conflict.exitCode).toBe(1);
   });
 
-  test('standard input is one transaction, its bytes as they are', async () => {
+  test('standard input is submitted unchanged as one transaction', async () => {
     const words = ['submit', '-c', 'mychannel', '-', '--json'];
     const { stdout } = await cluster.run(words, { input: 'two\nlines\n' });
     const { block, index } = JSON.parse(stdout);
@@ -354,7 +354,7 @@ describe('submitting and reading', () => {
     expect(Buffer.from(payload, 'base64').toString()).toBe('two\nlines\n');
   });
 
-  test('a file is one transaction a line, one receipt a line', async () => {
+  test('a file yields one transaction and one receipt per line', async () => {
     const lines = Array.from({ length: 700 }, (_, i) => `line ${i}`);
     const words = ['submit', '-c', 'audit', '--lines', '-', '--json'];
     const { stdout, exitCode } = await cluster.run(words, { input: lines.join('\n') });
@@ -389,7 +389,7 @@ describe('submitting and reading', () => {
     expect(transaction).toMatchObject({ id: 'a-1', block, timestampMs });
   });
 
-  test('a number that is no block but an id leads to its transaction', async () => {
+  test('a number that is an id but not a block number points to its transaction', async () => {
     await json(['submit', '-c', 'mychannel', 'pay 6', '--id', '700123']);
     const { exitCode, stderr } = await cluster.run(['fetch', '700123', '-c', 'mychannel']);
     expect(exitCode).toBe(3);
@@ -401,7 +401,7 @@ describe('submitting and reading', () => {
     expect(transaction.id).toBe('700123');
   });
 
-  test('a block can be fetched by number, for people, as JSON and as its bytes', async () => {
+  test('a block can be fetched by number as text, JSON or raw bytes', async () => {
     const people = await cluster.run(['fetch', '0', '-c', 'mychannel']);
     expect(people.stdout).toMatch(/^Block 0 of mychannel \(configuration\)/);
     const path = join(cluster.dir, 'block-0');
@@ -416,7 +416,7 @@ describe('submitting and reading', () => {
   });
 
   test.each(['| head -1', '| (read -r line; echo "$line")', '> >(head -1)'])(
-    'following ends when its reader has gone, before another block is made: %s',
+    'follow exits when its reader has closed the pipe, without waiting for a block: %s',
     (reader) => {
       const command = `"${process.execPath}" "${cairnProgram}" follow -c audit --dir "${cluster.dir}"`;
       const script = `${command} --from newest --json ${reader}`;
@@ -429,7 +429,7 @@ describe('submitting and reading', () => {
     },
   );
 
-  test('following ends when the program that started it closes its end', async () => {
+  test('follow exits when its parent closes the pipe', async () => {
     const words = ['follow', '-c', 'audit', '--dir', cluster.dir, '--from', 'newest', '--json'];
     const child = spawn(process.execPath, [cairnProgram, ...words], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -439,7 +439,7 @@ describe('submitting and reading', () => {
     expect(await ended).toBe(0);
   });
 
-  test('blocks can be followed from a number, one JSON object a line', async () => {
+  test('blocks can be followed from a number, as one JSON object per line', async () => {
     const words = ['follow', '-c', 'audit', '--from', '0', '--count', '3', '--json'];
     const { stdout, exitCode } = await cluster.run(words);
     expect(exitCode).toBe(0);
@@ -450,7 +450,7 @@ describe('submitting and reading', () => {
     expect(numbers).toEqual([0, 1, 2]);
   });
 
-  test('the chain is verified over all members', async () => {
+  test('the chain is verified on all members', async () => {
     const audit = await json(['verify', '-c', 'audit']);
     expect(audit).toMatchObject({ channel: 'audit', findings: [] });
     expect(audit.members).toHaveLength(3);
@@ -462,7 +462,7 @@ describe('submitting and reading', () => {
     expect(other.exitCode).not.toBe(0);
   });
 
-  test('a load has a report', async () => {
+  test('bench prints a report', async () => {
     const words = ['bench', '-c', 'mychannel', '--transactions', '200', '--size', '100', '--json'];
     const { stdout, exitCode } = await cluster.run([...words, '--concurrency', '50']);
     expect(exitCode).toBe(0);
@@ -472,7 +472,7 @@ describe('submitting and reading', () => {
   });
 });
 
-describe('what cannot be had', () => {
+describe('errors', () => {
   test.each([
     [
       ['fetch', '999999', '-c', 'mychannel'],
@@ -489,7 +489,7 @@ describe('what cannot be had', () => {
     [['submit', '-c', 'mychannel', 'x', '--id', 'a b'], 1, /cannot be used/],
     [['bench', '-c', 'mychannel', '--size', '262144'], 1, /262,?144/],
     [['stop', 'orderer9'], 3, /Its orderers are orderer1, orderer2, orderer3/],
-  ])('%j ends with exit code %i and one sentence', async (words, exitCode, sentence) => {
+  ])('%j exits with code %i and a short message', async (words, exitCode, sentence) => {
     const result = await cluster.run(words);
     expect(result.stderr).toMatch(sentence);
     expect(result.stderr.trim().split('\n').at(-1)).toMatch(/^cairn: /);
@@ -497,13 +497,13 @@ describe('what cannot be had', () => {
     expect(result.exitCode).toBe(exitCode);
   });
 
-  test('a transaction that is too large is refused', async () => {
+  test('an oversized transaction is rejected', async () => {
     const words = ['submit', '-c', 'audit', '-'];
     const { exitCode } = await cluster.run(words, { input: 'x'.repeat(40_000) });
     expect(exitCode).toBe(1);
   });
 
-  test('no NATS is exit code 4', async () => {
+  test('an unreachable NATS server causes exit code 4', async () => {
     const result = await cairnHere([
       'status',
       '--server',
@@ -517,7 +517,7 @@ describe('what cannot be had', () => {
     expect(result.stderr).toContain('nats://127.0.0.1:1');
   });
 
-  test('a second orderer on the same directory is refused with exit code 4', async () => {
+  test('a second orderer on the same directory exits with code 4', async () => {
     const config = join(cluster.dir, 'orderers', 'orderer2.yaml');
     const result = await cairn(['orderer', '--config', config]);
     expect(result.exitCode).toBe(4);
@@ -525,14 +525,14 @@ describe('what cannot be had', () => {
     expect(result.stderr.trim().split('\n')).toHaveLength(1);
   });
 
-  test("a running orderer's data is not verified from outside: exit code 4", async () => {
+  test("verifying a running orderer's data exits with code 4", async () => {
     const result = await cluster.run(['verify', '--data', join(cluster.dir, 'data', 'orderer1')]);
     expect(result.exitCode).toBe(4);
   });
 });
 
-describe('the story of the leader', () => {
-  test('stop it: another leads at once; start it: it follows in the same term', async () => {
+describe('leader changes', () => {
+  test('a stopped leader is replaced immediately, and rejoins as a follower in the same term', async () => {
     const first = await leaderOf('mychannel');
     const before = cluster.clusterJson().orderers.find(({ name }) => name === first);
     expect(await json(['stop', first])).toEqual({ orderer: first, state: 'stopped' });
@@ -554,7 +554,7 @@ describe('the story of the leader', () => {
     expect(await json(['start', first])).toMatchObject({ state: 'was already running' });
   });
 
-  test('kill it: the others elect one and go on', async () => {
+  test('a killed leader is replaced, and ordering continues', async () => {
     const first = await leaderOf('mychannel');
     expect(await json(['kill', first])).toEqual({ orderer: first, state: 'killed' });
     await json(['submit', '-c', 'mychannel', 'after a kill']);
@@ -562,7 +562,7 @@ describe('the story of the leader', () => {
     await json(['start', first]);
   });
 
-  test('directories are replaced one after the other: each start returns with the vote', async () => {
+  test('data directories can be replaced in turn, and each start waits until the orderer votes', async () => {
     const lines = Array.from({ length: 300 }, (_, i) => `history ${i}`).join('\n');
     await cluster.run(['submit', '-c', 'mychannel', '--lines', '-'], { input: lines });
     for (const name of ['orderer1', 'orderer2']) {
@@ -581,7 +581,7 @@ describe('the story of the leader', () => {
     }
   }, 60_000);
 
-  test('without a majority the status says what is missing, with exit code 4', async () => {
+  test('without a majority, status reports what is missing and exits with code 4', async () => {
     await json(['stop', 'orderer1']);
     await json(['kill', 'orderer2']);
     await expect

@@ -53,8 +53,8 @@ afterAll(async () => {
 
 const data = (orderer: string) => join(dir, 'data', orderer);
 
-describe('an orderer whose disk is lost', () => {
-  test('is given back the copy that was made while it ran', async () => {
+describe('an orderer with a lost disk', () => {
+  test('is restored from a backup that was made while it ran', async () => {
     const { path } = JSON.parse(await done('backup', 'orderer2', '--json'));
     expect(await done('verify', '--data', path)).toContain('mychannel');
     await submit(50);
@@ -71,7 +71,7 @@ describe('an orderer whose disk is lost', () => {
     await expectWhole();
   }, 120_000);
 
-  test('comes back with an old copy that was put back by hand', async () => {
+  test('recovers from an old copy that was restored by hand', async () => {
     const old = join(directory.path, 'old.mdb');
     const { path } = JSON.parse(await done('backup', 'orderer1', '--json'));
     copyFileSync(join(path, 'data.mdb'), old);
@@ -83,7 +83,7 @@ describe('an orderer whose disk is lost', () => {
   }, 120_000);
 
   test.each([1, 30, 100])(
-    'comes back after %i flipped bits',
+    'recovers from %i flipped bits',
     async (flips) => {
       await done('kill', 'orderer3');
       flipRandomBits(join(data('orderer3'), 'data.mdb'), flips);
@@ -95,7 +95,7 @@ describe('an orderer whose disk is lost', () => {
   );
 });
 
-test('a channel whose majority is lost goes on with the orderer that is left', async () => {
+test('a channel that has lost its majority continues with the remaining orderer', async () => {
   for (const orderer of ['orderer1', 'orderer2']) {
     await done('kill', orderer);
     rmSync(data(orderer), { recursive: true });

@@ -1,6 +1,6 @@
 /**
- * An orderer that lies and is the only one to answer, which is the worst case: none of its readers believes it.
- * The gateway between it and the console or a witness verifies nothing, because they do.
+ * Tests the worst case, in which the only responding orderer lies. No reader may believe it. The
+ * gateway in front of the console and the witness verifies nothing, because they do so themselves.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -26,7 +26,7 @@ if (!hasChromium)
 
 const CHANNEL = 'mychannel';
 
-/** Ten blocks, of which the last five depend on `note`. */
+/** Builds ten blocks, of which the last five depend on `note`. */
 function history(note: string, ageS = 0): ModelChannel {
   const channel = new ModelChannel(firstVoters, CHANNEL);
   channel.grow(4);
@@ -37,7 +37,7 @@ function history(note: string, ageS = 0): ModelChannel {
 
 const [honest, forged] = [history(''), history(' to mallory')];
 const [liar] = forged.config.nodes;
-/** The forged history, which the liar alone has signed. */
+/** The forged history, signed only by the lying orderer. */
 const ownTree: ModelChannel = Object.create(forged, {
   checkpoint: { value: () => forged.checkpoint({ by: [liar!] }) },
 });
@@ -77,8 +77,13 @@ beforeAll(async () => {
   });
   gateway = new Gateway({
     bus: ofGateway,
-    ...{ subjects: subjectsOf(), name: 'test', version: '0.0.0', natsServers: [], orderer: null },
-    ...{ streamsMax: 10, usersFile: null },
+    subjects: subjectsOf(),
+    name: 'test',
+    version: '0.0.0',
+    natsServers: [],
+    orderer: null,
+    streamsMax: 10,
+    usersFile: null,
     log: { debug: () => {}, info: () => {}, error: () => {} },
   });
   const hosts = new AllowedHosts([]);
@@ -96,7 +101,7 @@ beforeEach(() => {
   story = truth;
 });
 
-/** A new reader, which knows nothing of the channel. */
+/** Creates a reader with no prior knowledge of the channel. */
 function reader(): ChannelClient {
   const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto };
   return createClient(buses[2]!, ports).channel(CHANNEL, { genesis: honest.genesis });
@@ -108,7 +113,7 @@ async function cairn(...words: string[]) {
   return { exitCode, stdout, text: stdout + stderr };
 }
 
-/** What `cairn verify --evidence` says of a text, without a connection. */
+/** Returns the output of an offline `cairn verify --evidence`. */
 async function judged(evidence: string): Promise<string> {
   const [file, genesis] = ['evidence', 'block0'].map((name) => join(folder.path, name));
   writeFileSync(file!, evidence);
@@ -121,7 +126,7 @@ async function judged(evidence: string): Promise<string> {
 const namesAll =
   /two histories[\s\S]*orderer1 signed both[\s\S]*orderer2 signed both[\s\S]*orderer3 signed both/;
 
-/** Runs `cairn witness` until `isOver`, or until it has looked some times. */
+/** Runs `cairn witness` for the duration of the callback. */
 async function witnessed(name: string, during: (directory: string) => Promise<void>) {
   const [genesis, data] = [
     join(folder.path, 'block0'),
@@ -157,7 +162,7 @@ async function open(path: string): Promise<Page> {
 const honestRoot = honest.checkpoint().text.split('\n')[2];
 
 describe('the library', () => {
-  test('refuses forged blocks, and its proof is the true one', async () => {
+  test('rejects forged blocks, and proves the genuine one', async () => {
     story = lies['forged blocks'];
     const channel = reader();
     await expect(channel.block(7)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
@@ -165,7 +170,7 @@ describe('the library', () => {
     expect(utf8Decode(payload)).toBe('tx-7');
   });
 
-  test('says that no majority has signed a tree of its own', async () => {
+  test("reports that no majority signed the orderer's own tree", async () => {
     story = lies['a tree that it alone has signed'];
     expect(await reader().block(7)).toMatchObject({ certified: false });
     const refused = { code: 'VERIFICATION_FAILED' };
@@ -177,13 +182,13 @@ describe('the library', () => {
     await expect(light.update()).rejects.toMatchObject(refused);
   });
 
-  test('says that heads are old', async () => {
+  test('reports a stale checkpoint', async () => {
     story = lies['old heads'];
     const light = await reader().light();
     await expect(light.update()).rejects.toMatchObject({ code: 'STALE' });
   });
 
-  test('finds the newest settings although older ones are named', async () => {
+  test('finds the latest settings although the orderer reports older ones', async () => {
     const changed = new ModelChannel(firstVoters, CHANNEL);
     changed.timeS = honest.timeS;
     changed.exchange([
@@ -196,7 +201,7 @@ describe('the library', () => {
     expect(config.members.map(({ name }) => name)).toEqual(['orderer2', 'orderer3', 'orderer4']);
   });
 
-  test('notices a second history, and its evidence names the liars', async () => {
+  test('detects a second history, and its evidence identifies the signers', async () => {
     const light = await reader().light();
     await light.update();
     story = lies['a second history'];
@@ -206,8 +211,8 @@ describe('the library', () => {
   });
 });
 
-describe('the command', () => {
-  test('finds forged blocks, and proves the true one', async () => {
+describe('the CLI', () => {
+  test('detects forged blocks, and proves the genuine one', async () => {
     story = lies['forged blocks'];
     const verified = await cairn('verify');
     expect(verified).toMatchObject({
@@ -220,7 +225,7 @@ describe('the command', () => {
     expect(utf8Decode(verifyProof(stdout, { genesis: honest.genesis }).payload)).toBe('tx-7');
   });
 
-  test('says that no majority has signed a tree of its own', async () => {
+  test("reports that no majority signed the orderer's own tree", async () => {
     story = lies['a tree that it alone has signed'];
     const why = '1 of the 3 voters of block 0 signed the checkpoint, but 2 must sign';
     expect((await cairn('verify')).text).toContain(`- 0 of them certified by a majority`);
@@ -238,7 +243,7 @@ describe('the command', () => {
     }
   });
 
-  test('does not say that a change is in force which no block has', async () => {
+  test('does not report a change as applied if no block contains it', async () => {
     const { channelId } = honest;
     const about = { status: 200, channel: CHANNEL, channelId, id: 'config', index: 0 };
     const answer = (block: number) =>
@@ -258,7 +263,7 @@ describe('the command', () => {
     }
   });
 
-  test('says that heads are old', async () => {
+  test('reports a stale checkpoint', async () => {
     story = lies['old heads'];
     const isOld = /no majority has signed for 36\d\d seconds/;
     for (const words of [['verify'], ['channel', 'info'], ['channel', 'info', '--policy']]) {
@@ -266,7 +271,7 @@ describe('the command', () => {
     }
   });
 
-  test('notices a second history while it verifies, and keeps evidence that names the liars', async () => {
+  test('detects a second history while verifying, and saves evidence that identifies the signers', async () => {
     let isSecond = false;
     const tree: Story['tree'] = (request) => {
       isSecond ||= request === 'update 10';
@@ -297,7 +302,7 @@ describe('a witness', () => {
     expect(notes).toMatch(complaint);
   });
 
-  test('keeps evidence that names those who signed a second history', async () => {
+  test('saves evidence that identifies the signers of a second history', async () => {
     await witnessed('second', async (files) => {
       await until('it has signed the first', () => signedRoot(files) === honestRoot);
       story = lies['a second history'];
@@ -309,7 +314,7 @@ describe('a witness', () => {
 });
 
 describe.skipIf(!hasChromium)('the console', () => {
-  test('passes on that the gateway refuses forged blocks', async () => {
+  test('reports that the gateway rejected forged blocks', async () => {
     story = lies['forged blocks'];
     const page = await open('/blocks/7');
     const refused = page
@@ -347,13 +352,13 @@ describe.skipIf(!hasChromium)('the console', () => {
       .waitFor();
   });
 
-  test('says that heads are old', async () => {
+  test('reports a stale checkpoint', async () => {
     story = lies['old heads'];
     const page = await open('');
     await page.getByRole('alert').filter({ hasText: 'certified height is stale' }).waitFor();
   });
 
-  test('notices a second history, and saves evidence that names the liars', async () => {
+  test('detects a second history, and saves evidence that identifies the signers', async () => {
     const page = await open('/cluster');
     await page.getByText('10 certified by a majority').waitFor();
     story = lies['a second history'];

@@ -1,5 +1,5 @@
 /**
- * The sequences of `docs/operations/recover.md`, each played to its end from a state in which little is left.
+ * Runs each procedure in `docs/operations/recover.md` to completion, starting from a severe loss.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -46,7 +46,7 @@ async function startedCluster(orderers: number, channels: readonly string[] = ['
   const words = ['up', '--detach', '--dir', dir, '--channels-dir', definitions, ...anyFreePorts];
   const first = await cairn([...words, '--orderers', `${orderers}`]);
   expect(first.exitCode, first.stderr).toBe(0);
-  /** A copy outside the cluster. */
+  /** Makes a backup outside the cluster directory. */
   const backUp = async (orderer: string): Promise<string> => {
     const copy = join(directory.path, `copy-of-${orderer}`);
     const { path } = JSON.parse(await commands.done('backup', orderer, '--json'));
@@ -64,7 +64,7 @@ async function startedCluster(orderers: number, channels: readonly string[] = ['
 }
 
 test.each([1, 3])(
-  'only a backup is left of %i orderers, and the channels go on from it',
+  'the channels of %i orderers are recovered from a single backup',
   async (count) => {
     const cluster = await startedCluster(count, ['audit', 'mychannel']);
     const { done, here, up, backUp, wipe, submit } = cluster;
@@ -89,7 +89,7 @@ test.each([1, 3])(
   300_000,
 );
 
-test('a learner is left, and goes on alone until the voter is back', async () => {
+test('a surviving learner continues alone until the voter returns', async () => {
   const { done, here, submit, wipe } = await startedCluster(1);
   await done('orderer', 'add', 'orderer2');
   await done('member', 'add', 'orderer2', '-c', 'mychannel', '--learner');
@@ -108,7 +108,7 @@ test('a learner is left, and goes on alone until the voter is back', async () =>
   await done('verify', '-c', 'mychannel');
 }, 300_000);
 
-test('a restored orderer holds channels that were removed, or created again, since', async () => {
+test('a restored orderer handles channels that were removed or recreated since the backup', async () => {
   const { done, here, backUp, wipe, submit, definitions } = await startedCluster(3, [
     ...['again', 'audit', 'mychannel', 'trial'],
   ]);
@@ -142,9 +142,9 @@ test('a restored orderer holds channels that were removed, or created again, sin
   expect(await done('verify', '-c', 'again')).toMatch(/orderer3/);
 }, 300_000);
 
-test('an orderer on a disk of its own is removed, while a removed member keeps old blocks', async () => {
+test('an orderer on a separate disk is removed, while a removed member keeps old blocks', async () => {
   const { done, up, dir, submit } = await startedCluster(1);
-  // Another file system, as a mount is.
+  // Use a different file system, like a mounted disk.
   const disk = mkdtempSync('/dev/shm/cairn-data-');
   ends.push(async () => rmSync(disk, { recursive: true }));
   symlinkSync(disk, join(dir, 'data', 'orderer3'));
@@ -161,13 +161,13 @@ test('an orderer on a disk of its own is removed, while a removed member keeps o
     stderr: expect.not.stringMatching(/!/),
   });
   await submit('still-here');
-  // An orderer of the same name finds an empty directory.
+  // A new orderer with the same name must find an empty directory.
   await done('orderer', 'add', 'orderer3');
   await done('member', 'replace', 'orderer1', 'orderer3', '--all');
   await submit('with-a-new-orderer3');
 }, 300_000);
 
-test('an orderer with its data elsewhere is restored, gets a new key, and is removed', async () => {
+test('an orderer with a custom data directory is restored, gets a new key, and is removed', async () => {
   const { done, dir, backUp, submit } = await startedCluster(3);
   const copy = await backUp('orderer3');
   await done('stop', 'orderer3');
@@ -186,7 +186,7 @@ test('an orderer with its data elsewhere is restored, gets a new key, and is rem
   expect(readdirSync(join(dir, 'removed', 'orderer3', 'data'))).toContain('data.mdb');
 }, 300_000);
 
-test('after a power cut orderers can be started one after the other', async () => {
+test('orderers can be started one at a time after a power failure', async () => {
   const { done } = await startedCluster(3);
   for (const orderer of ['orderer1', 'orderer2', 'orderer3']) await done('kill', orderer);
   expect(await done('start', 'orderer1')).toMatch(
@@ -255,7 +255,7 @@ test('a change waits in a file until enough administrators have signed it', asyn
 }, 300_000);
 
 test.runIf(process.getuid?.() === 0)(
-  'after a first start as root, another user learns how to go on',
+  'after a first start as root, another user is told how to proceed',
   async () => {
     const { done, dir } = await startedCluster(1);
     await done('down');

@@ -1,6 +1,6 @@
 /**
- * Old blocks lie in an archive alone: a client reads them all, and verifies the chain from block 0; an orderer that lost its
- * disk is a voter again; and while the archive is away, only readers of old blocks are told to ask again.
+ * Tests pruned blocks that exist only in an archive. Clients can read and verify them, an orderer
+ * that lost its disk can vote again, and an archive outage affects only reads of pruned blocks.
  */
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ async function done(...words: readonly string[]): Promise<string> {
   return stdout;
 }
 
-/** On the same port each time. */
+/** Serves the archive on the same port each time. */
 async function serve(): Promise<void> {
   const outputFile = join(cluster.dir, '..', `web-${performance.now()}.log`);
   web = await startGuarded({
@@ -59,7 +59,7 @@ async function endServing(): Promise<void> {
   await web?.ended;
 }
 
-/** The first 256 blocks leave the disk of a stopped orderer, which reads the archive from now on. */
+/** Prunes a stopped orderer's first 256 blocks, and configures it to read from the archive. */
 async function cut(name: string): Promise<void> {
   await done('stop', name);
   const fatal = (error: Error): void => {
@@ -108,14 +108,14 @@ async function payloads(): Promise<string[]> {
   return found;
 }
 
-test('old blocks are read, proved and verified from block 0', async () => {
+test('pruned blocks can be read, proved and verified from block 0', async () => {
   expect(await payloads()).toEqual(Array.from({ length: BLOCKS }, (_, at) => `payment ${at}`));
   expect(await done('fetch', '5', '-c', 'mychannel')).toContain('payment 4');
   expect(await done('verify', '-c', 'mychannel')).toContain('mychannel');
 });
 
 test.skipIf(findPostgres() === null)(
-  'they are copied into PostgreSQL, and verified there',
+  'pruned blocks are copied into PostgreSQL and verified there',
   async () => {
     const server = await startPostgres();
     const keeper = await startGuarded({
@@ -147,22 +147,22 @@ test.skipIf(findPostgres() === null)(
   },
 );
 
-test('whoever removes the channel is told to copy its newest blocks first', async () => {
+test('removing the channel prompts the operator to archive its latest blocks first', async () => {
   const { exitCode, stderr } = await cluster.run(['channel', 'remove', '-c', 'mychannel']);
   expect(exitCode).toBe(2);
   expect(stderr).toMatch(/archive -c mychannel --to DIRECTORY --once/);
 });
 
-test('an orderer that is added reads old blocks in the same archive', async () => {
+test('a new orderer reads pruned blocks from the same archive', async () => {
   await done('orderer', 'add', 'orderer4');
   const settings = readFileSync(join(cluster.dir, 'orderers', 'orderer4.yaml'), 'utf8');
   expect(settings).toContain(`127.0.0.1:${port}`);
   expect(settings).toContain('keep: 30d');
 });
 
-test('while the archive is away, readers of old blocks ask again, and ordering goes on', async () => {
+test('during an archive outage, reads of pruned blocks are retryable and ordering continues', async () => {
   await endServing();
-  // Orderers keep what was read for ten seconds.
+  // Orderers cache archived blocks for ten seconds.
   await sleep(11_000);
   const channel = client.channel('mychannel');
   const startedMs = performance.now();
@@ -177,7 +177,7 @@ test('while the archive is away, readers of old blocks ask again, and ordering g
   expect((await late).number).toBe(101);
 });
 
-test('an orderer that lost its disk is a voter again, with all blocks', async () => {
+test('an orderer that lost its disk becomes a voter again, with all blocks', async () => {
   await done('stop', 'orderer2');
   rmSync(data('orderer2'), { recursive: true });
   await done('start', 'orderer2');

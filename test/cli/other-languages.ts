@@ -1,7 +1,4 @@
-/**
- * Runs the programs of `docs/languages` with Python and Go from Debian's packages, whatever else has
- * these names here.
- */
+/** Runs the programs in `docs/languages` with Debian's Python and Go, regardless of `PATH`. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +13,7 @@ const GO = '/usr/bin/go';
 /** The path of a program in `docs/languages`. */
 export const exampleAt = (name: string): string => join(checkout, 'docs', 'languages', name);
 
-/** Whether Python is there, with PyNaCl. */
+/** Whether Python and PyNaCl are installed. */
 export const hasPython = await run(PYTHON, ['-c', 'import nacl']).then(
   () => true,
   () => false,

@@ -1,5 +1,6 @@
 /**
- * Proofs of Cairn, verified by npm's own sigstore, and by the programs in the manual. `test/vectors` has the false ones.
+ * Verifies Cairn's proofs with the sigstore package and with the programs in the manual.
+ * `test/vectors` covers invalid proofs.
  */
 import { createPublicKey } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -54,8 +55,8 @@ describe('a proof is verified by', () => {
   });
   afterAll(() => directory?.remove());
 
-  test('the sigstore of npm', () => {
-    // Its functions for a tree and a checkpoint are not among its exports.
+  test('the sigstore package', () => {
+    // The package does not export its tree and checkpoint functions.
     const require = createRequire(import.meta.url);
     const { verifyCheckpoint } = require('@sigstore/verify/dist/tlog/checkpoint.js');
     const { verifyMerkleInclusion } = require('@sigstore/verify/dist/tlog/merkle.js');

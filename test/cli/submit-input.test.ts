@@ -1,4 +1,4 @@
-/** `cairn submit --lines` with input that could be ordered twice, or in part, without anybody noticing. */
+/** Tests `cairn submit --lines` with input that could silently be ordered twice or only in part. */
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ beforeAll(async () => {
 }, 90_000);
 afterAll(() => cluster?.close(), 60_000);
 
-test('a pipe says that it is ordered again, and the prefix that it names prevents it', async () => {
+test('piped input warns that a rerun would order it again, and suggests a prefix that prevents it', async () => {
   const submit = (...more: readonly string[]) =>
     cluster.run(['submit', '-c', 'mychannel', '--lines', '-', ...more], { input: 'a\nb\n' });
   const first = await submit();
@@ -24,7 +24,7 @@ test('a pipe says that it is ordered again, and the prefix that it names prevent
   expect(again.stderr).not.toMatch(/creates duplicates/);
 });
 
-test('a pipe gets no receipt for a record that differs from the one under its id', async () => {
+test('piped input gets no receipt for a record that differs from the one under its id', async () => {
   const submit = (input: string, ...more: readonly string[]) =>
     cluster.run(['submit', '-c', 'mychannel', '--lines', '-', '--id-prefix', 'p', ...more], {
       input,
@@ -44,8 +44,8 @@ test('a payload that is too long for a file name is submitted', async () => {
   expect((await cluster.run(['submit', '-c', 'mychannel', payload])).exitCode).toBe(0);
 });
 
-test('a payload that the terminal gave in another encoding is not ordered without its letters', async () => {
-  // Node.js reads "café" in Latin-1 so.
+test('a payload that the terminal passed in another encoding is not ordered with characters missing', async () => {
+  // This is how Node.js decodes "café" in Latin-1.
   const { exitCode, stderr } = await cluster.run(['submit', '-c', 'mychannel', 'caf\ufffd']);
   expect(stderr).toMatch(/not valid UTF-8.*nothing was submitted.*standard input/);
   expect(exitCode).toBe(2);
@@ -58,7 +58,7 @@ describe('a file', () => {
     return cluster.run(['submit', '-c', 'mychannel', '--lines', path, ...more]);
   };
 
-  test('that grew, was mended, sorted and saved by a spreadsheet has only its new records ordered', async () => {
+  test('that was extended, edited, sorted and saved by a spreadsheet has only its new records ordered', async () => {
     const expected = async (file: string | Buffer, ordered: number, known: number) => {
       const { stdout, stderr } = await submit(file);
       const before = known === 0 ? '' : `, ${known} of them by an earlier attempt`;
@@ -113,7 +113,7 @@ describe('a file', () => {
     ).toEqual([true, [200, true], true, [200, false]]);
   });
 
-  test('of its own is not taken for a newer version of one that has some of its records', async () => {
+  test('that only shares some records with another is not mistaken for a newer version of it', async () => {
     const ofMonth = (month: string) => `sell ${month}\nrent 500\nbuy ${month}\nwages ${month}\n`;
     expect((await submit(ofMonth('may'))).exitCode).toBe(0);
     const { exitCode, stdout, stderr } = await submit(ofMonth('june'));
@@ -125,7 +125,7 @@ describe('a file', () => {
     expect(newer.stdout).toMatch(/^4 transactions ordered .*, 1 of them by an earlier attempt/);
   });
 
-  test('of another country has all its orders, and the next one with some of them is refused', async () => {
+  test('in another locale is ordered completely, and a later one that overlaps it is rejected', async () => {
     const inUs = 'Weber,12.60,two boxes\nKaya,7.35,\nNowak,1400.00,\nBauer,89.00,call before\n';
     const inGermany = (no: number) => `Weber;12,6${no};\nNowak;1400,00;\nBauer;89,0${no};am Tor\n`;
     expect((await submit(inUs)).stdout).toMatch(/^4 transactions ordered in blocks? [\d to]+; /);
@@ -137,7 +137,7 @@ describe('a file', () => {
     expect(next.stderr).toMatch(/has 1 of the 3 records .*see line 2/);
   });
 
-  test('says which of its records count as ordered, and what orders them', async () => {
+  test('reports which of its records count as ordered, and how to order them anyway', async () => {
     expect((await submit('rent 700\nwages 900\nbuy 1\n')).exitCode).toBe(0);
     const { stdout, stderr } = await submit('rent 700\nbuy 2\nwages 900\n');
     expect(stdout).toMatch(/^3 transactions .*, 2 of them by an earlier attempt/);
@@ -157,7 +157,7 @@ describe('a file', () => {
     expect(stderr).toMatch(/3 records .* by an earlier release .* up to 3 stay unchanged/);
   });
 
-  test('has the ids of its column, and a record with other bytes under one of them is refused', async () => {
+  test('takes its ids from a column, and a different record under an existing id is rejected', async () => {
     const first = await submit('Nr,Pay\n901,5.50\n902,6.00\n', '--id-column', 'Nr');
     expect(first.stdout).toMatch(/^2 transactions ordered/);
     const again = await submit('Nr;Pay\r\n901;5.50\r\n902;7\r\n903;8\r\n', '--id-column', 'Nr');
@@ -186,20 +186,23 @@ describe('a table', () => {
     expect([exitCode, stdout, stderr]).toEqual([2, '', expect.stringMatching(message)]);
   });
 
-  test.each(['csv', 'lines'])('once submitted with --records %s is not mixed', async (first) => {
-    const text = `item,note\n1,${first}\n17,"two\n${first}"\n18,${first}\n`;
-    const other = first === 'csv' ? 'lines' : 'csv';
-    expect((await submit(text, '--titles', '1', '--records', first)).exitCode).toBe(0);
-    const mixed = await submit(text, '--titles', '1', '--records', other);
-    expect(mixed).toMatchObject({ exitCode: 2, stdout: '' });
-    expect(mixed.stderr).toMatch(`Complete that import with --records ${first}`);
-    const again = await submit(text, '--header-rows', '1', '--records', first);
-    expect(again.stdout).toMatch(
-      /^(\d) transactions .*, \1 of them by an earlier attempt; 0 rejected/,
-    );
-  });
+  test.each(['csv', 'lines'])(
+    'once submitted with --records %s cannot be resubmitted in the other mode',
+    async (first) => {
+      const text = `item,note\n1,${first}\n17,"two\n${first}"\n18,${first}\n`;
+      const other = first === 'csv' ? 'lines' : 'csv';
+      expect((await submit(text, '--titles', '1', '--records', first)).exitCode).toBe(0);
+      const mixed = await submit(text, '--titles', '1', '--records', other);
+      expect(mixed).toMatchObject({ exitCode: 2, stdout: '' });
+      expect(mixed.stderr).toMatch(`Complete that import with --records ${first}`);
+      const again = await submit(text, '--header-rows', '1', '--records', first);
+      expect(again.stdout).toMatch(
+        /^(\d) transactions .*, \1 of them by an earlier attempt; 0 rejected/,
+      );
+    },
+  );
 
-  test('without a row to submit says so', async () => {
+  test('without any rows to submit is reported', async () => {
     for (const [text, titles] of [
       ['', '0'],
       ['item,pay\n', '1'],

@@ -1,4 +1,4 @@
-/** `cairn submit --lines`: every line is in the chain once, however often the command was interrupted. */
+/** `cairn submit --lines` must order each line exactly once, however often it is interrupted. */
 import { spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ function fileWith(name: string, content: readonly string[]): string {
   return path;
 }
 
-/** The payloads of a channel that begin with the word, in no order. */
+/** Returns the channel's payloads that start with the word, in any order. */
 async function payloadsOf(channel: string, word: string): Promise<string[]> {
   const { stdout: info } = await cluster.run(['status', '-c', channel, '--json']);
   const { height } = JSON.parse(info).channels[0];
@@ -43,7 +43,7 @@ async function payloadsOf(channel: string, word: string): Promise<string[]> {
 const submit = (path: string, ...more: string[]) =>
   cluster.run(['submit', '-c', 'audit', '--lines', path, ...more]);
 
-/** Ends it with SIGKILL as soon as a receipt has come. */
+/** Kills the command with SIGKILL after its first receipt. */
 async function killedInTheMiddle(path: string): Promise<void> {
   const words = ['submit', '-c', 'audit', '--lines', path, '--json', '--dir', cluster.dir];
   const child = spawn(process.execPath, [cairnProgram, ...words], {
@@ -56,7 +56,7 @@ async function killedInTheMiddle(path: string): Promise<void> {
 }
 
 describe('submit --lines', () => {
-  test('killed in the middle and run again it orders each line exactly once', async () => {
+  test('orders each line exactly once when it is killed and rerun', async () => {
     const content = lines(20_000, 'killed');
     const path = fileWith('killed.txt', content);
     await killedInTheMiddle(path);
@@ -68,7 +68,7 @@ describe('submit --lines', () => {
     expect(await payloadsOf('audit', 'killed')).toEqual(content.toSorted());
   });
 
-  test('without a majority it ends incomplete, and the command it names completes it', async () => {
+  test('stops without a majority, and suggests a command that completes the run', async () => {
     const content = lines(10_000, 'paused');
     const input = `${content.join('\n')}\n`;
     // A file is compared with the channel first, but a pipe is submitted immediately.
@@ -100,7 +100,7 @@ describe('submit --lines', () => {
     expect(await payloadsOf('audit', 'paused')).toEqual(content.toSorted());
   });
 
-  test('what can be read only once is ordered, and of a file that the shell has begun, the rest', async () => {
+  test('orders input that can be read only once, and the rest of a file that the shell has partly read', async () => {
     const path = fileWith('begun.txt', ['begun 1', 'begun 2', 'begun 3']);
     const command = `"${process.execPath}" "${cairnProgram}" submit -c audit --dir "${cluster.dir}" --lines`;
     const inBash = (script: string) =>
@@ -114,7 +114,7 @@ describe('submit --lines', () => {
     expect(await payloadsOf('audit', 'begun')).toEqual(['begun 2', 'begun 3']);
   });
 
-  test('a mended file completes the run that refused a line, also with a prefix', async () => {
+  test('completes a run that rejected a line once the file is fixed, even with a prefix', async () => {
     const long = 'x'.repeat(2 ** 20);
     for (const prefix of [[], ['--id-prefix', 'edited']]) {
       const word = `edited${prefix.length}`;

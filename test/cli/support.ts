@@ -1,4 +1,4 @@
-/** A local cluster of its own directory and ports, which ends with the test process. */
+/** A local cluster with its own directory and ports, which exits with the test process. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,9 @@ import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
 
-/** For the local cluster in `dir`. `done` gives the standard output of a command that must succeed. */
+/**
+ * Runs commands on the cluster in `dir`. `done` requires success, and returns the standard output.
+ */
 export function commandsIn(dir: string) {
   const here = (...words: readonly string[]) => cairnHere([...words, '--dir', dir]);
   const done = async (...words: readonly string[]): Promise<string> => {
@@ -45,15 +47,17 @@ export interface ClusterJson {
 export interface LocalCluster {
   readonly dir: string;
   readonly up: GuardedProcess;
-  /** What `up` has written so far. */
+  /** Returns the output of `up` so far. */
   output(): string;
   clusterJson(): ClusterJson;
-  /** The command on this cluster: in this process, or in one of its own if it needs input. */
+  /** Runs a command on this cluster, in a separate process only if it needs input. */
   run(words: readonly string[], options?: CommandOptions): Promise<CommandResult>;
   close(): Promise<void>;
 }
 
-/** `cairn up` in the foreground, ready. Ends with the test process, however that ends. */
+/**
+ * Runs `cairn up` in the foreground and waits until it is ready. It exits with the test process.
+ */
 export async function startLocalCluster(orderers: number): Promise<LocalCluster> {
   const directory: GuardedDirectory = makeGuardedDirectory('cairn-local-', { hasDetached: true });
   const dir = join(directory.path, '.cairn');

@@ -1,4 +1,4 @@
-/** How a local cluster begins and ends, and that nothing of it stays behind. */
+/** Tests starting and stopping a local cluster, which must leave no process behind. */
 import { readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ function pidOf(dir: string, name: string): number {
     .pid;
 }
 
-/** The same transaction each time: its receipt shows what the cluster has kept. */
+/** Submits the same transaction each time, so its receipt shows whether the data was kept. */
 const submitKept = (dir: string) =>
   cairnHere(['submit', '-c', 'mychannel', 'x', '--id', 'kept', '--json', '--dir', dir]);
 
@@ -40,7 +40,7 @@ test('a killed "up" leaves no process behind', async () => {
   await until('everything has ended', () => !pids.some(isAlive), 30_000);
 }, 90_000);
 
-test('Ctrl-C ends "up" in good order, with exit code 0 and its data kept', async () => {
+test('Ctrl-C stops "up" gracefully, with exit code 0 and its data intact', async () => {
   const cluster = await startLocalCluster(1);
   const pids = ['nats-server', 'orderer1'].map((name) => pidOf(cluster.dir, name));
   cluster.up.signal('SIGINT');
@@ -52,7 +52,7 @@ test('Ctrl-C ends "up" in good order, with exit code 0 and its data kept', async
   await cluster.close();
 }, 90_000);
 
-test('"down" in another terminal ends "up", too', async () => {
+test('"down" in another terminal also stops "up"', async () => {
   const cluster = await startLocalCluster(1);
   ends.push(() => cluster.close());
   await cluster.run(['down']);
@@ -60,7 +60,7 @@ test('"down" in another terminal ends "up", too', async () => {
   expect(cluster.output()).toMatch(/The cluster was stopped\.\n$/);
 }, 90_000);
 
-test('a detached cluster stays up until "down", keeps its addresses, and carries on', async () => {
+test('a detached cluster runs until "down", and keeps its addresses and data across restarts', async () => {
   const dir = temporaryHome();
   const up = ['up', '--detach', '--dir', dir, '--json'];
   const first = await cairn([...up, '--orderers', '1', ...anyFreePorts]);
@@ -83,7 +83,7 @@ test('a detached cluster stays up until "down", keeps its addresses, and carries
   expect(JSON.parse(again.stdout)).toMatchObject({ status: 200, id: 'kept', duplicate: true });
 }, 90_000);
 
-test('"up" starts what does not run, founds nothing twice, and an orderer that has lost its data gets it back', async () => {
+test('"up" starts only stopped processes, creates no channel twice, and restores an orderer\'s lost data', async () => {
   const dir = temporaryHome();
   const up = ['up', '--detach', '--dir', dir];
   const first = await cairn([...up, '--orderers', '3', ...anyFreePorts]);
@@ -107,7 +107,7 @@ test('"up" starts what does not run, founds nothing twice, and an orderer that h
   rmSync(join(dir, 'data', 'orderer3'), { recursive: true });
   const third = await cairn(up);
   expect(third.exitCode, third.stderr).toBe(0);
-  // Also if it has received the blocks again by now.
+  // The loss is reported even if the orderer has already caught up.
   expect(third.stderr).toContain('orderer3 has lost its data for mychannel');
   expect(third.stdout).toMatch(/mychannel +led by orderer[12]/);
   const again = await submitKept(dir);
@@ -125,7 +125,7 @@ test('"up" starts what does not run, founds nothing twice, and an orderer that h
   expect(fourth.stderr).toMatch(/already exists.*never created twice/);
 }, 240_000);
 
-test('a port that is taken is named, with exit code 4, and nothing is started', async () => {
+test('a port that is in use is reported with exit code 4, and nothing is started', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   ends.push(() => new Promise((resolve) => server.close(resolve)));
@@ -138,7 +138,7 @@ test('a port that is taken is named, with exit code 4, and nothing is started', 
   expect((await cairnHere(['down', '--dir', dir])).stdout).toBe('Nothing was running.\n');
 }, 60_000);
 
-test('commands on a directory without a cluster say how to make one', async () => {
+test('commands on a directory without a cluster explain how to create one', async () => {
   const dir = temporaryHome();
   for (const words of [
     ['start', 'orderer1'],
@@ -151,7 +151,7 @@ test('commands on a directory without a cluster say how to make one', async () =
   }
 });
 
-test('an orderer without NATS ends with exit code 4 and one sentence', async () => {
+test('an orderer without NATS exits with code 4 and a short message', async () => {
   const dir = temporaryHome();
   await cairnHere(['init', '--dir', dir, '--orderers', '1', ...anyFreePorts]);
   const config = join(dir, 'orderers', 'orderer1.yaml');
@@ -160,7 +160,7 @@ test('an orderer without NATS ends with exit code 4 and one sentence', async () 
   expect(stderr).toMatch(/^cairn: No NATS server answers[^\n]*\n$/);
 }, 60_000);
 
-test('the tour orders real input, shows it, verifies it, and finds it again the second time', async () => {
+test('the tour orders, shows and verifies real input, and finds it again on a second run', async () => {
   const dir = temporaryHome();
   const words = ['tour', '--exit', '--dir', dir];
   const first = await cairn([...words, '--orderers', '3', ...anyFreePorts]);

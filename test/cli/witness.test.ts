@@ -1,4 +1,4 @@
-/** `cairn witness` as a process that is killed between its writes and its answers. */
+/** Kills `cairn witness` between its writes and its replies. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { orThrow, parseCheckpoint, type SignedCheckpoint } from '@cairn/ledger';
@@ -10,13 +10,13 @@ import { LOG_TOKEN, serving, startLog } from '../support/log-server.ts';
 import { answersOf, ModelChannel } from '../support/model-channel.ts';
 import { until } from '../support/until.ts';
 
-test('a witness that is killed goes on from what it signed, and never from less', async () => {
+test('a killed witness resumes from its last signature, and never from an earlier one', async () => {
   const folder = makeGuardedDirectory('cairn-witness-');
   onTestFinished(() => folder.remove());
   const channel = new ModelChannel();
   channel.timeS = Math.floor(Date.now() / 1000);
   const log = await startLog(channel);
-  // Each look at the channel finds a new block, so each one writes.
+  // Each poll finds a new block, so each poll causes a write.
   log.handle = (request, response) => {
     if (request.startsWith('update')) channel.grow(1);
     serving(answersOf(channel))(request, response);

@@ -1,6 +1,6 @@
 /**
- * The NATS server as the weak link: killed under load, and gone for ten seconds. What was acknowledged stays, submitting
- * goes on by itself, no orderer ends.
+ * Kills the NATS server under load, and keeps it down for ten seconds. Acknowledged transactions
+ * must persist, submissions must resume automatically, and no orderer may exit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
@@ -26,7 +26,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.close());
 
-/** Nothing is acknowledged any more, then something is: how long after the server came back. */
+/** Returns the time from the server's restart until the next receipt. */
 async function msUntilNextReceipt(): Promise<number> {
   const startMs = performance.now();
   await channel.submit('is anybody there', { timeoutMs: 30_000 });
@@ -36,7 +36,7 @@ async function msUntilNextReceipt(): Promise<number> {
 test('with a small max_payload every transaction of a bulk load gets its receipt', {
   timeout: 90_000,
 }, async () => {
-  // The client is back before the orderers are. It waits for a channel that it knows to exist.
+  // The client reconnects before the orderers do, and waits for a channel that it knows exists.
   await channel.submit('before the restart');
   await cluster.stopNats();
   await cluster.startNats('max_payload: 131072');
@@ -57,7 +57,7 @@ test('with a small max_payload every transaction of a bulk load gets its receipt
   expect(state.json.state).toBe('unknown');
 });
 
-test('a server that is killed twice and gone for ten seconds loses nothing', {
+test('nothing is lost when the server is killed twice and is down for ten seconds', {
   timeout: 90_000,
 }, async () => {
   const history = new History();

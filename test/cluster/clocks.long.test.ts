@@ -1,7 +1,7 @@
 /**
- * Orderers as processes whose clocks are wrong by months: blocks are dated right while one of three
- * is wrong, and ordering goes on whatever the clocks say. Debian's `faketime` gives a process another
- * clock; without it these are skipped.
+ * Runs orderers whose clocks are wrong by months. Timestamps must be correct while one of three
+ * clocks is wrong, and ordering must continue regardless. These tests are skipped without
+ * `faketime`.
  */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { until } from '../support/until.ts';
 const OFF_MS_MAX = 10_000;
 const DAY_MS = 86_400_000;
 
-/** What `faketime` preloads; null if it is not installed. */
+/** The library that `faketime` preloads, if it is installed. */
 const preload = /^LD_PRELOAD=(.+)$/m.exec(
   spawnSync('faketime', ['-f', '+0', 'env'], { encoding: 'utf8', timeout: 30_000 }).stdout ?? '',
 )?.[1];
@@ -25,7 +25,7 @@ describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', 
   let client: Client;
 
   const clockFile = (name: string) => join(cluster.directory, `${name}.clock`);
-  /** `+400d`, `-400d` or `+0`; a running process follows within a second. */
+  /** Sets an offset such as `+400d`, which a running process picks up within a second. */
   const setClock = (name: string, ahead: string) => writeFileSync(clockFile(name), `${ahead}\n`);
 
   beforeAll(async () => {
@@ -49,7 +49,7 @@ describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', 
 
   afterAll(() => cluster?.close());
 
-  /** How far the time of a block is off that holds one more transaction. */
+  /** Submits a transaction, and returns the error of its block's timestamp. */
   async function offMs(): Promise<number> {
     const channel = client.channel('mychannel');
     const receipt = await channel.submit('one more');
@@ -57,7 +57,7 @@ describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', 
     return timestampMs - Date.now();
   }
 
-  /** What the orderer says of its own clock is `ahead`. */
+  /** Waits until the orderer reports this offset for its own clock. */
   const untilClockIs = (name: string, aheadMs: number) =>
     until(`the clock of ${name} is ${aheadMs} ms ahead`, async () => {
       const offsets = await cluster.metricOfAll(
@@ -75,25 +75,28 @@ describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', 
     ['the leader', '-400d', -400],
     ['a follower', '+400d', 400],
     ['a follower', '-400d', -400],
-  ])('one of three, %s, by %s: no block is dated more than 10 s off', async (who, ahead, days) => {
-    const leader = await cluster.waitForLeader();
-    const name = who === 'the leader' ? leader : cluster.names.find((each) => each !== leader)!;
-    setClock(name, ahead);
-    for (let block = 0; block < 20; block++) {
+  ])(
+    'if one of three (%s) is off by %s, no timestamp is more than 10 s off',
+    async (who, ahead, days) => {
+      const leader = await cluster.waitForLeader();
+      const name = who === 'the leader' ? leader : cluster.names.find((each) => each !== leader)!;
+      setClock(name, ahead);
+      for (let block = 0; block < 20; block++) {
+        expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+      }
+      await untilClockIs(name, days * DAY_MS);
       expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-    }
-    await untilClockIs(name, days * DAY_MS);
-    expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-    const { problems } = await status();
-    expect(problems).toEqual([
-      { code: 'CLOCK_OFF', message: expect.stringContaining(`The clock of ${name} is 400 days`) },
-    ]);
-    setClock(name, '+0');
-    await untilClockIs(name, 0);
-    expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-  });
+      const { problems } = await status();
+      expect(problems).toEqual([
+        { code: 'CLOCK_OFF', message: expect.stringContaining(`The clock of ${name} is 400 days`) },
+      ]);
+      setClock(name, '+0');
+      await untilClockIs(name, 0);
+      expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+    },
+  );
 
-  test('two of three: ordering goes on, and the status says that the time is ahead', async () => {
+  test('if two of three are ahead, ordering continues and status reports it', async () => {
     for (const name of cluster.names.slice(0, 2)) setClock(name, '+400d');
     await until('a block is dated ahead', async () => (await offMs()) > 399 * DAY_MS);
     const codes = async () =>

@@ -1,6 +1,6 @@
 /**
- * One byte changed in a stopped orderer's file, and an old copy of a directory that is put back: with
- * processes, a NATS server and LMDB, seen as users and operators see it.
+ * Corrupts one byte in a stopped orderer's data file, and restores an old copy of a data directory.
+ * These tests use real processes, NATS and LMDB.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ async function blockFrom(nats: NatsConnection, subject: string, number: number) 
   }>();
 }
 
-/** What the shared subject answers for a block, asked again and again: its hashes, or error codes. */
+/** Fetches a block repeatedly from the shared subject, and returns the hashes or error codes. */
 async function answersFor(nats: NatsConnection, number: number): Promise<Set<string>> {
   const answers = new Set<string>();
   for (let turn = 0; turn < FETCHES; turn++) {
@@ -31,7 +31,7 @@ async function answersFor(nats: NatsConnection, number: number): Promise<Set<str
   return answers;
 }
 
-describe('A changed byte', () => {
+describe('A corrupted byte', () => {
   let cluster: TestCluster;
   let nats: NatsConnection;
   const payload = 'a payload that is found in the data file';
@@ -60,12 +60,12 @@ describe('A changed byte', () => {
 
   afterAll(() => cluster?.close());
 
-  test('costs no reader an answer', async () => {
+  test('causes no failed read', async () => {
     const sound = await blockFrom(nats, 'cairn.mychannel.fetch.orderer1', 2);
     expect(await answersFor(nats, 2)).toEqual(new Set([sound.block!.hash]));
   });
 
-  test('is repaired with the block of another orderer, and the log says so', async () => {
+  test('is repaired from another orderer, and the repair is logged', async () => {
     await until('block 2 is replaced', () =>
       cluster.log('orderer3').some(({ msg }) => /Block \[2\] was damaged .* replaced/.test(msg)),
     );
@@ -77,7 +77,7 @@ describe('A changed byte', () => {
   });
 });
 
-describe('An old copy of a directory that is put back', () => {
+describe('A restored old copy of a data directory', () => {
   let cluster: TestCluster;
 
   beforeAll(async () => {
@@ -86,7 +86,7 @@ describe('An old copy of a directory that is put back', () => {
 
   afterAll(() => cluster?.close());
 
-  test('makes a fork, which stops the channel on the orderer that has the lost block', async () => {
+  test('causes a fork, which stops the channel on the orderer that has the lost block', async () => {
     const alone = await cluster.waitForLeader();
     const [a, b] = cluster.names.filter((name) => name !== alone) as [string, string];
     const channel = (await cluster.sdk()).channel('mychannel');
@@ -96,7 +96,7 @@ describe('An old copy of a directory that is put back', () => {
     const { data } = cluster.place(a);
     const copy = join(cluster.directory, 'copy');
     copyData(data, copy);
-    // Otherwise it would recognise the copy.
+    // Otherwise, this orderer would detect the old copy.
     await cluster.stop(b);
     await cluster.start(a);
     expect((await channel.submit('lost')).block).toBe(2);

@@ -1,5 +1,5 @@
 /**
- * The door `deliver`, asked with a stock NATS client: order, pace, ends.
+ * Tests the order, flow control and termination of the `deliver` endpoint with a plain NATS client.
  */
 import { createInbox, type Msg, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -22,11 +22,11 @@ afterAll(() => cluster?.close());
 
 const submit = (payload: string) => askAnswered(nats, 'cairn.mychannel.submit', payload);
 
-/** Everything that comes for one request, acknowledged or not; ends at an empty message with a status other than 100. */
+/** Collects the messages of one stream. An empty message with a status other than 100 ends it. */
 class Delivery {
   readonly messages: Msg[] = [];
   readonly end: Promise<Msg>;
-  /** Acknowledge what comes. */
+  /** Whether to acknowledge messages. */
   acknowledges = true;
 
   constructor(request: unknown, connection: NatsConnection = nats) {
@@ -66,7 +66,7 @@ function isEnd({ data, headers }: Msg): boolean {
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i);
 
 describe('deliver', () => {
-  test('brings a range in order and ends with status 200', async () => {
+  test('sends a range in order and ends with status 200', async () => {
     const delivery = new Delivery({ start: 'oldest', stop: 30 });
     const end = await delivery.end;
     expect(end.headers?.get('Status')).toBe('200');
@@ -77,7 +77,7 @@ describe('deliver', () => {
     expect(block.number).toBe(7);
   });
 
-  test('brings canonical bytes that an independent verifier accepts', async () => {
+  test('sends canonical bytes that the independent verifier accepts', async () => {
     const delivery = new Delivery({ start: 0, stop: 'newest', content: 'bytes' });
     await delivery.end;
     const verifier = new IndependentVerifier();
@@ -86,7 +86,7 @@ describe('deliver', () => {
     expect(delivery.blocks[0]?.headers?.get('Content-Type')).toBe('application/octet-stream');
   });
 
-  test('brings headers without transactions', async () => {
+  test('sends headers without transactions', async () => {
     const delivery = new Delivery({ start: 1, stop: 2, content: 'header' });
     await delivery.end;
     const answers = delivery.blocks.map((message) => message.json<{ block: object }>());
@@ -97,7 +97,7 @@ describe('deliver', () => {
     }
   });
 
-  test('follows what is made, from the next block on', async () => {
+  test('follows new blocks, starting with the next one', async () => {
     const delivery = new Delivery({ start: 'next' });
     await nats.flush();
     await until('the stream is open', () => delivery.beats.length > 0, 5_000);
@@ -107,7 +107,7 @@ describe('deliver', () => {
     expect(delivery.numbers).toEqual([before, before + 1]);
   });
 
-  test('stops at 16 messages that are not acknowledged, and goes on when they are', async () => {
+  test('pauses at 16 unacknowledged messages, and resumes when they are acknowledged', async () => {
     const delivery = new Delivery({ start: 'oldest', stop: 35 });
     delivery.acknowledges = false;
     await until('16 messages came', () => delivery.messages.length === 16, 5_000);
@@ -119,13 +119,13 @@ describe('deliver', () => {
     expect(delivery.numbers).toEqual(upTo(36));
   });
 
-  test('beats while there is nothing to bring', async () => {
+  test('sends heartbeats while idle', async () => {
     const delivery = new Delivery({ start: 'next' });
     await until('it beats', () => delivery.beats.length >= 2, 8_000);
     expect(delivery.beats[0]!.data).toHaveLength(0);
   });
 
-  test('ends a stream at once when its reader is gone', async () => {
+  test('ends a stream immediately when its reader disconnects', async () => {
     const connection = await cluster.bare();
     const delivery = new Delivery({ start: 'next' }, connection);
     await until('the stream is open', () => delivery.beats.length > 0, 5_000);
@@ -140,7 +140,7 @@ describe('deliver', () => {
     ['a range that ends before it starts', { start: 5, stop: 3 }],
     ['a negative number', { start: -1 }],
     ['an unknown content', { start: 0, content: 'xml' }],
-  ])('refuses %s: 400', async (_, request) => {
+  ])('rejects %s with 400', async (_, request) => {
     const end = answerOf(await new Delivery(request).end);
     expect(end.headers['Nats-Service-Error-Code']).toBe('400');
     expect(end.json).toMatchObject({ status: 400, error: { code: 'MALFORMED_REQUEST' } });

@@ -1,6 +1,6 @@
 /**
- * What a stock NATS client finds: services by discovery, nobody where nothing is, and what the broker's permissions keep
- * from clients and from other orderers.
+ * Tests service discovery, missing responders, and the broker's permissions with a plain NATS
+ * client.
  */
 import { connect, createInbox, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -16,22 +16,22 @@ beforeAll(async () => {
   nats = await cluster.bare();
 });
 
-// Leadership may move at any time: a test that names the leader asks for today's.
+// Leadership can move at any time, so each test looks up the current leader.
 beforeEach(async () => {
   leader = await cluster.waitForLeader();
 });
 
 afterAll(() => cluster?.close());
 
-describe('What is not there', () => {
+describe('Unknown subjects', () => {
   test.each([['submit'], ['batch'], ['fetch'], ['deliver'], ['transaction'], ['info']])(
-    'a channel nobody has: no responders at %s',
+    'an unknown channel has no responders for %s',
     async (door) => {
       expect(await ask(nats, `cairn.nowhere.${door}`, 'newest')).toBe('no responders');
     },
   );
 
-  test('an orderer nobody has: no responders', async () => {
+  test('an unknown orderer has no responders', async () => {
     expect(await ask(nats, 'cairn.mychannel.info.orderer9')).toBe('no responders');
   });
 });
@@ -48,7 +48,7 @@ describe('Discovery', () => {
     return found;
   };
 
-  test('$SRV.PING finds each orderer, its service of the channel, and one more of the leader', async () => {
+  test("$SRV.PING finds each orderer, its channel service, and the leader's extra service", async () => {
     const all = await discover('PING');
     const found = all.filter(({ metadata }) => metadata.channel !== undefined);
     const ownNames = all
@@ -63,7 +63,7 @@ describe('Discovery', () => {
     }
   });
 
-  test('$SRV.INFO lists the doors, submit and batch at the leader only', async () => {
+  test('$SRV.INFO lists the endpoints, with submit and batch only on the leader', async () => {
     const found = await discover('INFO');
     const holding = (door: string) =>
       found
@@ -95,7 +95,7 @@ describe('Discovery', () => {
   };
 });
 
-/** What the server says about the last thing this connection did. */
+/** Runs an action, and returns the server's error for it. */
 async function violation(connection: NatsConnection, act: () => void): Promise<string> {
   const statuses = connection.status();
   act();
@@ -140,12 +140,12 @@ describe('Permissions', () => {
     ['cairn.mychannel.raft.orderer3.orderer2'],
     ['cairn.heartbeat.orderer3.orderer2'],
     ['cairn.admin.orderer2.stop'],
-  ])("an orderer cannot publish %s, which is another's", async (subject) => {
+  ])('an orderer cannot publish %s, which belongs to another orderer', async (subject) => {
     const orderer = await cluster.bare('orderer1');
     expect(await violation(orderer, () => orderer.publish(subject, 'x'))).toContain('PERMISSIONS');
   });
 
-  test('an orderer cannot hear what is addressed to another', async () => {
+  test("an orderer cannot subscribe to another orderer's messages", async () => {
     const orderer = await cluster.bare('orderer1');
     const said = await violation(orderer, () => {
       orderer.subscribe('cairn.*.raft.orderer2.*', { callback: () => {} });
@@ -153,7 +153,7 @@ describe('Permissions', () => {
     expect(said).toContain('PERMISSIONS');
   });
 
-  test('without a key nobody gets in', async () => {
+  test('a connection without a key is rejected', async () => {
     await expect(connect({ servers: cluster.natsUrl, reconnect: false })).rejects.toThrow(
       /[Aa]uthorization/,
     );

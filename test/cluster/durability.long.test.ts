@@ -1,5 +1,6 @@
 /**
- * The promise of a receipt, held to the disk; and every way to start an orderer that must be refused.
+ * Checks that acknowledgements follow disk syncs, and that invalid ways to start an orderer are
+ * rejected.
  */
 import {
   existsSync,
@@ -43,7 +44,7 @@ async function someFollower(): Promise<string> {
   return cluster.names.find((name) => name !== leader)!;
 }
 
-describe.skipIf(!hasStrace)('Held to the disk', () => {
+describe.skipIf(!hasStrace)('Durability', () => {
   test('a follower acknowledges a block only after it is synced', async () => {
     const leader = await cluster.waitForLeader();
     const follower = await someFollower();
@@ -76,7 +77,10 @@ describe.skipIf(!hasStrace)('Held to the disk', () => {
 
 const BLOCK_BYTES = 2_000;
 
-/** What happened between each append that carried a block and the next thing said to the leader on Raft's subject. */
+/**
+ * Returns the system calls between each append with a block and the next Raft message to the
+ * leader.
+ */
 function roundsOf(
   calls: readonly SystemCall[],
   { leader, follower }: { leader: string; follower: string },
@@ -98,7 +102,7 @@ function roundsOf(
   return rounds;
 }
 
-describe('What must not start says why in one sentence', () => {
+describe('An orderer that cannot start reports why', () => {
   let follower: string;
   let kept: string;
   let data: string;
@@ -111,7 +115,7 @@ describe('What must not start says why in one sentence', () => {
     kept = `${data}.kept`;
   });
 
-  /** Runs the orderer's own command; everything but log lines that it says. */
+  /** Runs the orderer, and returns its exit code and any output other than log lines. */
   async function attempt(environment: NodeJS.ProcessEnv = {}) {
     const parameters = ['orderer', '--config', cluster.place(follower).config];
     const { exitCode, stdout, stderr } = await cairn(parameters, { environment });
@@ -122,7 +126,7 @@ describe('What must not start says why in one sentence', () => {
     return { exitCode, sentence: stderr.trim() };
   }
 
-  test('a second orderer on the same directory: exit code 4', async () => {
+  test('a second orderer on the same directory exits with code 4', async () => {
     const { exitCode, sentence } = await attempt();
     expect(exitCode).toBe(4);
     expect(sentence).toContain(data);
@@ -130,7 +134,7 @@ describe('What must not start says why in one sentence', () => {
     expect(cluster.isRunning(follower)).toBe(true);
   });
 
-  test('a port in use: exit code 4, and the port is named', async () => {
+  test('a port in use causes exit code 4, and is reported', async () => {
     expect(await cluster.stop(follower)).toBe(0);
     const port = Number(new URL(cluster.place(follower).http).port);
     const squatter = createServer().listen(port, '127.0.0.1');
@@ -140,13 +144,13 @@ describe('What must not start says why in one sentence', () => {
     expect(sentence).toContain(`${port}`);
   });
 
-  test('no NATS server: exit code 4, and the address is named', async () => {
+  test('an unreachable NATS server causes exit code 4, and is reported', async () => {
     const { exitCode, sentence } = await attempt({ CAIRN_NATS_SERVERS: 'nats://127.0.0.1:9' });
     expect(exitCode).toBe(4);
     expect(sentence).toContain('127.0.0.1:9');
   });
 
-  test('a setting that is unknown, and one that is wrong: exit code 2, and the key is named', async () => {
+  test('an unknown or invalid setting causes exit code 2, and is reported', async () => {
     const { config } = cluster.place(follower);
     const text = readFileSync(config, 'utf8');
     writeFileSync(config, `${text}htpp: 3\n`);
@@ -162,7 +166,7 @@ describe('What must not start says why in one sentence', () => {
     writeFileSync(config, text);
   });
 
-  test('a data file that was cut short is set aside, and the blocks come from the others', async () => {
+  test('a truncated data file is set aside, and the blocks are fetched from the others', async () => {
     copyData(data, kept);
     const file = join(data, 'data.mdb');
     truncateSync(file, 20_000);
@@ -173,7 +177,7 @@ describe('What must not start says why in one sentence', () => {
     expect(readFileSync(join(data, aside)).equals(before)).toBe(true);
   });
 
-  test('a data file that is something else: exit code 5, and it is not touched', async () => {
+  test('a foreign data file causes exit code 5, and is not modified', async () => {
     const file = join(data, 'data.mdb');
     const foreign = Buffer.from('not a data file of ours '.repeat(10_000));
     writeFileSync(file, foreign);
@@ -183,7 +187,7 @@ describe('What must not start says why in one sentence', () => {
     expect(readFileSync(file).equals(foreign)).toBe(true);
   });
 
-  test('the directory of another orderer: exit code 2, and a sentence that names both', async () => {
+  test("another orderer's directory causes exit code 2, and both orderers are named", async () => {
     const other = cluster.names.find((name) => name !== follower && name !== leader)!;
     await cluster.stop(other);
     rmSync(data, { recursive: true });
@@ -194,7 +198,7 @@ describe('What must not start says why in one sentence', () => {
     expect(sentence).toMatch(new RegExp(`directory belongs to ${other}.*${follower}`));
   }, 60_000);
 
-  test('an empty directory: it receives the blocks from the others and votes again', async () => {
+  test('an orderer with an empty directory catches up and votes again', async () => {
     rmSync(data, { recursive: true });
     await cluster.start(follower);
     await until(`${follower} is ready`, async () => {
@@ -208,7 +212,7 @@ describe('What must not start says why in one sentence', () => {
     await cluster.kill(follower);
   }, 60_000);
 
-  test('with the directory it had, it starts and catches up', async () => {
+  test('an orderer with its original directory starts and catches up', async () => {
     rmSync(data, { recursive: true, force: true });
     renameSync(kept, data);
     await cluster.start(follower);

@@ -1,8 +1,7 @@
 /**
- * Submissions that end without a known outcome, because the followers hang, and are submitted again
- * under their ids until something is known: through the library, the REST API, and a bare NATS
- * client, at the leader and at a follower. No refusal that they get is contradicted by a block,
- * whether the same leader goes on or another one takes over.
+ * Pauses the followers so that submissions end with an unknown outcome, and retries them until the
+ * outcome is known. It uses the library, REST and plain NATS, against both the leader and a
+ * follower. No block may contradict a rejection, whether or not the leader changes.
  */
 import type { Client } from '@cairn/client';
 import type { CairnError } from '@cairn/transport';
@@ -16,7 +15,7 @@ interface Reply {
   readonly error?: { readonly code: string };
 }
 
-/** `unknown`, `receipt`, or the code of a refusal. */
+/** `unknown`, `receipt`, or an error code. */
 type Told = string;
 
 const SUBMISSIONS = 5;
@@ -68,7 +67,7 @@ describe.sequential('after an unknown outcome', () => {
   }
 
   function codeOf(answer: Reply | null): Told {
-    // A lost connection tells nothing either.
+    // A lost connection also leaves the outcome unknown.
     if (answer === null) return 'OUTCOME_UNKNOWN';
     return answer.status === 200 ? 'receipt' : (answer.error?.code ?? 'nonsense');
   }
@@ -77,7 +76,7 @@ describe.sequential('after an unknown outcome', () => {
     ['the same leader goes on', false],
     ['another leader takes over', true],
   ])(
-    'no refusal is contradicted: %s',
+    'no rejection is contradicted: %s',
     async (name, isReplaced) => {
       const leader = await cluster.waitForLeader();
       const followers = cluster.names.filter((each) => each !== leader);

@@ -1,8 +1,9 @@
 /**
- * Thousands of random messages to every endpoint of living orderers. Afterwards they all live, none has met a bug, their
- * memory is where it was, and an honest client is served.
+ * Sends thousands of random messages to every endpoint. Afterward, all orderers must be running
+ * without internal errors or memory growth, and must serve a well-behaved client.
  *
- * Longer: CAIRN_FUZZ_MESSAGES=500000, with three orderers. The same messages again: CAIRN_SEED, as the test's name says it.
+ * Set CAIRN_FUZZ_MESSAGES=500000 for a longer run with three orderers. To repeat a run, set
+ * CAIRN_SEED to the value in the test's name.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { errorsInLogs } from '../chaos/collect.ts';
@@ -28,7 +29,7 @@ async function memoryOf(name: string): Promise<number> {
   return (await cluster.metrics(name))?.get('process_resident_memory_bytes') ?? 0;
 }
 
-/** What was answered with a status of 500, which means a bug. */
+/** Returns the replies with status 500, each of which indicates a bug. */
 async function sendAll(): Promise<Set<string>> {
   const [server, inbox] = [cluster.natsUrl, '_INBOX.client'];
   const nats = await connectHostile({ server, seed: cluster.seed('client'), inbox });
@@ -47,7 +48,7 @@ async function sendAll(): Promise<Set<string>> {
   return bugs;
 }
 
-test(`${messages} random messages (CAIRN_SEED=${seed}) harm nobody`, {
+test(`${messages} random messages (CAIRN_SEED=${seed}) cause no harm`, {
   timeout: 60_000 + messages * 20,
 }, async () => {
   const before = await Promise.all(cluster.names.map(memoryOf));

@@ -1,6 +1,4 @@
-/**
- * `cairn gateway`: the REST API in a process of its own. Its NATS user may only submit and read.
- */
+/** Tests `cairn gateway`, the standalone REST API. Its NATS user may only submit and read. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -51,7 +49,7 @@ const submit = (id: string) =>
   });
 
 describe('cairn gateway', () => {
-  test('submits, fetches and describes the cluster, without an orderer of its own', async () => {
+  test('submits, fetches and describes the cluster without an embedded orderer', async () => {
     const receipt = await submit('gateway-1');
     expect(receipt).toMatchObject({ status: 200, body: { id: 'gateway-1', duplicate: false } });
     const { body } = await json(`/channels/mychannel/blocks/${receipt.body.block}`);
@@ -62,7 +60,7 @@ describe('cairn gateway', () => {
     expect(await json('/channels/nowhere')).toMatchObject({ status: 404 });
   });
 
-  test('gets a submission through the loss of the leader, under the same id', async () => {
+  test('retries a submission under the same id across a leader failure', async () => {
     const leader = await cluster.waitForLeader();
     const killed = cluster.kill(leader);
     const answers = await Promise.all(['a', 'b', 'c'].map((name) => submit(`failover-${name}`)));
@@ -71,7 +69,7 @@ describe('cairn gateway', () => {
     await cluster.start(leader);
   });
 
-  test('says which port is taken', async () => {
+  test('reports a port that is in use', async () => {
     const { port } = new URL(url);
     const words = ['gateway', '--dir', cluster.directory, '--port', port];
     const { exitCode, stderr } = await cairn(words);
@@ -80,7 +78,7 @@ describe('cairn gateway', () => {
     expect(stderr).toContain('"--port"');
   });
 
-  test('ends in good order at SIGTERM', async () => {
+  test('stops gracefully on SIGTERM', async () => {
     gateway.signal('SIGTERM');
     expect(await gateway.ended).toBe(0);
     expect(readFileSync(logFile(), 'utf8')).toContain('Stopped');

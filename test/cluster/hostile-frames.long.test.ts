@@ -1,6 +1,6 @@
 /**
- * Ten thousand frames of each kind, sent with one orderer's NATS login to another one by somebody who
- * lacks the signing key, or as the broker could send them: none counts, each is counted as dropped.
+ * Sends ten thousand frames of each kind with an orderer's NATS login but without its signing key,
+ * as a thief or the broker could. The receiver must drop and count all of them.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,10 +16,10 @@ import { until } from '../support/until.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
 const COPIES = 10_000;
-/** Sent before the receiver has to have counted them, so that no connection overflows. */
+/** The limit on frames that the receiver has not counted yet, so that no connection overflows. */
 const AHEAD = 20_000;
 
-describe('frames of every kind without the signing key of their sender', () => {
+describe("frames of every kind without their sender's signing key", () => {
   let cluster: TestCluster;
   let login: NatsConnection;
   let target: Omit<Target, 'newest' | 'term'>;
@@ -37,7 +37,7 @@ describe('frames of every kind without the signing key of their sender', () => {
   };
   const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
 
-  /** The newest frame that the orderer itself has sent, as its receiver sees it. */
+  /** Captures the latest genuine frame from the orderer. */
   async function newest(): Promise<AuthenticatedFrame> {
     const receiver = await cluster.bare(to);
     for await (const { data } of receiver.subscribe(target.subjects.heartbeat({ to, from }))) {
@@ -56,8 +56,13 @@ describe('frames of every kind without the signing key of their sender', () => {
       channelId: string;
     };
     target = {
-      ...{ from, to, signer: keyOf(from), directory: 1, subjects: subjectsOf('cairn') },
-      ...{ toKey: keyOf(to).publicKey, thirdKey: keyOf(third).publicKey },
+      from,
+      to,
+      signer: keyOf(from),
+      directory: 1,
+      subjects: subjectsOf('cairn'),
+      toKey: keyOf(to).publicKey,
+      thirdKey: keyOf(third).publicKey,
       channelId: fromHex(info.channelId),
       below: (limit) => Math.floor(Math.random() * limit),
     };
@@ -66,7 +71,7 @@ describe('frames of every kind without the signing key of their sender', () => {
   afterAll(() => cluster?.close());
 
   test.each(Object.keys(attacks))(
-    '%s change nothing, and are counted',
+    '%s have no effect, and are counted',
     async (name) => {
       const [before, droppedBefore] = [await terms(), await dropped()];
       const term = before.get(to)!;

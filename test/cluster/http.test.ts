@@ -1,5 +1,5 @@
 /**
- * The REST APIs as `curl` sees them: every route, at the leader's and at a follower's, for a channel and against bad input.
+ * Tests every REST route with plain HTTP, on the leader and a follower, including invalid input.
  */
 import { checkProof, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -18,7 +18,7 @@ const channels = { mychannel: 'channel: mychannel\n', audit: 'channel: audit\n' 
 
 beforeAll(async () => {
   cluster = await startCluster({ orderers: 3, channels });
-  // An orderer that leads both channels hands one over within seconds.
+  // An orderer that leads both channels transfers one of them within seconds.
   await until('the channels have different leaders', async () => {
     const [one, other] = await Promise.all(Object.keys(channels).map((c) => cluster.leader(c)));
     return one !== null && other !== null && one !== other;
@@ -28,7 +28,7 @@ beforeAll(async () => {
   channelId = verifier.channelId;
 });
 
-// Leadership may move at any time: a test that names the leader asks for today's.
+// Leadership can move at any time, so each test looks up the current leader.
 beforeEach(async () => {
   leader = await cluster.waitForLeader();
   follower = cluster.names.find((name) => name !== leader)!;
@@ -61,7 +61,7 @@ function expectRefusal(reply: Reply, status: number, code: string): void {
 }
 
 describe('Submitting over HTTP', () => {
-  test("at a follower's door gets the leader's receipt", async () => {
+  test("to a follower returns the leader's receipt", async () => {
     const { status, json } = await post('over http', { 'Idempotency-Key': 'http-1' });
     expect(status).toBe(200);
     expect(json).toEqual({
@@ -79,11 +79,11 @@ describe('Submitting over HTTP', () => {
     expect(again.json).toEqual({ ...json, duplicate: true });
   });
 
-  test('without a key makes one', async () => {
+  test('without an idempotency key generates an id', async () => {
     expect((await post('no key')).json.id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-7/);
   });
 
-  test('refuses what cannot be ordered, with the status that NATS clients see', async () => {
+  test('rejects invalid transactions with the same status as NATS', async () => {
     await post('one', { 'Idempotency-Key': 'http-2' });
     expectRefusal(await post('two', { 'Idempotency-Key': 'http-2' }), 409, 'ID_CONFLICT');
     expectRefusal(await post(''), 400, 'EMPTY_TRANSACTION');
@@ -96,7 +96,7 @@ describe('Submitting over HTTP', () => {
     expectRefusal(await http(nowhere, { method: 'POST', body: 'x' }), 404, 'CHANNEL_NOT_FOUND');
   });
 
-  test('takes bytes that are no text', async () => {
+  test('accepts binary payloads', async () => {
     const body = Buffer.from([0, 255, 128, 13, 10, 0]);
     const path = '/v1/channels/mychannel/transactions';
     const { json } = await http(path, { method: 'POST', body });
@@ -105,16 +105,16 @@ describe('Submitting over HTTP', () => {
   });
 });
 
-describe('Submitting many over HTTP', () => {
+describe('Submitting a batch over HTTP', () => {
   const postMany = (body: unknown, path = '/v1/channels/mychannel/batches') =>
     http(path, {
       method: 'POST',
       body: typeof body === 'string' ? body : JSON.stringify(body),
-      // Patient, because other tests may keep this machine busy.
+      // The timeout is long, because other tests may keep the machine busy.
       headers: { 'Cairn-Timeout-Ms': '60000' },
     });
 
-  test('gives each its own outcome, and the same again when it is repeated', async () => {
+  test('returns an outcome for each transaction, and the same outcomes when repeated', async () => {
     await post('one', { 'Idempotency-Key': 'many-taken' });
     const transactions = [
       { id: 'many-1', text: 'größer' },
@@ -150,7 +150,7 @@ describe('Submitting many over HTTP', () => {
     expect(json.outcomes).toMatchObject([{ duplicate: true }, { duplicate: true }]);
   });
 
-  test('of which no orderer knows the channel may have been ordered earlier', async () => {
+  test('to an unknown channel reports that the transactions may have been ordered earlier', async () => {
     const transactions = [{ id: 'many-1', text: 'x' }];
     const { json } = await postMany({ transactions }, '/v1/channels/nowhere/batches');
     expect(json.outcomes).toMatchObject([
@@ -177,16 +177,16 @@ describe('Submitting many over HTTP', () => {
       /use "text" for plain text/,
     ],
     ['an unknown field', { transactions: [{ id: 'a', text: 'x', author: 'b' }] }, /author/],
-  ])('is refused as a whole with %s, before anything is ordered', async (_, body, sentence) => {
+  ])('with %s is rejected as a whole, before anything is ordered', async (_, body, sentence) => {
     const reply = await postMany(body);
     expectRefusal(reply, 400, 'MALFORMED_REQUEST');
     expect(reply.json.error.message).toMatch(sentence);
   });
 
-  test('takes at most 2,000', async () => {
+  test('accepts at most 2,000 transactions', async () => {
     const transactions = Array.from({ length: 2_001 }, (_, i) => ({ id: `much-${i}`, text: 'x' }));
     expectRefusal(await postMany({ transactions }), 413, 'BATCH_TOO_LARGE');
-    // Each element of a long list would have a fault of its own.
+    // Without the limit, each element of a long list would produce its own error.
     const numbers = { transactions: new Array(400_000).fill(1) };
     expectRefusal(await postMany(numbers), 413, 'BATCH_TOO_LARGE');
     const { json } = await postMany({ transactions: transactions.slice(1) });
@@ -197,7 +197,7 @@ describe('Submitting many over HTTP', () => {
 });
 
 describe('Reading over HTTP', () => {
-  test('a block, as JSON and as bytes, is the same everywhere, and caches ask before they use it', async () => {
+  test('a block is the same on every orderer, as JSON and as bytes, and caches must revalidate it', async () => {
     const { block: number, blockHash } = (await post('to read')).json;
     const path = `/v1/channels/mychannel/blocks/${number}?channelId=${channelId}`;
     const first = await http(path);
@@ -214,7 +214,7 @@ describe('Reading over HTTP', () => {
     }
   });
 
-  test('a transaction is proved offline, by a file that any orderer gives', async () => {
+  test('any orderer returns a transaction proof that verifies offline', async () => {
     const { id, block } = (await post('to prove')).json;
     const path = `/v1/channels/mychannel/transactions/${id}/proof`;
     const genesis = cluster.genesis();
@@ -233,13 +233,13 @@ describe('Reading over HTTP', () => {
     );
   });
 
-  test.each(['newest', 'config'])('the block %s can be asked for', async (name) => {
+  test.each(['newest', 'config'])('the %s block can be requested', async (name) => {
     const { status, json } = await http(`/v1/channels/mychannel/blocks/${name}`);
     expect(status).toBe(200);
     expect(json.block.channel).toBe('mychannel');
   });
 
-  test('a block beyond the height is 404 with the height; no number is 400', async () => {
+  test('a block beyond the height returns 404 with the height, and an invalid number returns 400', async () => {
     const beyond = await http('/v1/channels/mychannel/blocks/999999');
     expectRefusal(beyond, 404, 'BLOCK_NOT_FOUND');
     expect(beyond.json.height ?? beyond.json.error.height).toEqual(expect.any(Number));
@@ -247,7 +247,7 @@ describe('Reading over HTTP', () => {
     expectRefusal(await http('/v1/channels/mychannel/blocks/-1'), 400, 'BAD_NUMBER');
   });
 
-  test('pages lead through the whole chain', async () => {
+  test('pagination covers the whole chain', async () => {
     for (let i = 0; i < 5; i++) await post(`page ${i}`);
     const numbers: number[] = [];
     let next: number | null = 0;
@@ -263,7 +263,7 @@ describe('Reading over HTTP', () => {
     expectRefusal(await http('/v1/channels/mychannel/blocks?from=x'), 400, 'BAD_NUMBER');
   });
 
-  test('a transaction, a channel, all channels, the cluster', async () => {
+  test('a transaction, a channel, the channel list and the cluster can be read', async () => {
     const { block, index } = (await post('where', { 'Idempotency-Key': 'a/b?c' })).json;
     // A follower may learn of the commit a moment after the client.
     const one = await until('it is committed everywhere', async () => {
@@ -275,7 +275,7 @@ describe('Reading over HTTP', () => {
     const info = await http('/v1/channels/mychannel');
     expect(info.json).toMatchObject({ channel: 'mychannel', channelId, leader });
     for (const name of cluster.names) {
-      // A follower does not know how far the other members are: the leader does.
+      // Only the leader knows the other members' progress.
       await until(`${name} shows the members as the leader sees them`, async () => {
         const { members, height }: InfoReply = (await http('/v1/channels/mychannel', {}, name))
           .json;
@@ -296,7 +296,7 @@ describe('Reading over HTTP', () => {
     expect(mine).toMatchObject({ leader, voters: 3, up: 3, quorum: 2, problems: [] });
   });
 
-  test('events come as they are made, and after Last-Event-ID none is skipped', async () => {
+  test('events stream live, and none is skipped after Last-Event-ID', async () => {
     const { block } = (await post('before the events')).json;
     const abort = new AbortController();
     const path = `${cluster.place(follower).http}/v1/channels/mychannel/events`;
@@ -317,7 +317,7 @@ describe('Reading over HTTP', () => {
     expect(text).toContain('event: block');
   });
 
-  test('what is not there is 404, in JSON', async () => {
+  test('an unknown route returns 404 in JSON', async () => {
     expectRefusal(await http('/v2/nothing'), 404, 'NOT_FOUND');
     const paths = Object.keys((await http('/openapi.json')).json.paths);
     expect(paths).toContain('/v1/channels/{channel}/transactions');
@@ -331,7 +331,7 @@ describe('The operations listener', () => {
     return { status: response.status, text: await response.text() };
   };
 
-  test('says that it lives and is ready', async () => {
+  test('reports liveness and readiness', async () => {
     expect((await operations('/livez')).status).toBe(200);
     const { status, text } = await operations('/readyz');
     expect(status).toBe(200);
@@ -353,7 +353,7 @@ describe('The operations listener', () => {
     ).toBe(400);
   });
 
-  /** One scrape for all rows: the next one would wait for a new page. */
+  /** All cases share one scrape, because another would wait for a new page. */
   let page: Promise<string> | undefined;
 
   test.each([

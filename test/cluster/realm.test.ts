@@ -1,6 +1,6 @@
 /**
- * The whole library inside a vm context, which has arrays, errors and promises of its own, as programs under test in jest
- * have: everything that comes from Node.js there is of another realm.
+ * Runs the whole library in a vm context, as Jest does. The context has its own arrays, errors and
+ * promises, so every object from Node.js belongs to another realm.
  */
 import { createRequire } from 'node:module';
 import { createContext, runInContext } from 'node:vm';
@@ -16,7 +16,7 @@ interface Library {
   readonly verifyProof: typeof verifyProof;
 }
 
-/** What such an environment takes over from Node.js; all other names are those of the context. */
+/** The globals that such an environment shares with Node.js. */
 const shared = { Buffer, process, setTimeout, clearTimeout, setImmediate, clearImmediate };
 const web = { TextEncoder, TextDecoder, URL, AbortController, AbortSignal, Event, EventTarget };
 
@@ -24,7 +24,11 @@ async function libraryInContext(): Promise<Library> {
   const contents = `export * from '@cairn/client'; export * from '@cairn/client/verification';`;
   const built = await esbuild.build({
     stdin: { contents, resolveDir: `${checkout}/test` },
-    ...{ bundle: true, write: false, platform: 'node', format: 'cjs', logLevel: 'error' },
+    bundle: true,
+    write: false,
+    platform: 'node',
+    format: 'cjs',
+    logLevel: 'error',
   });
   const context = createContext({ ...shared, ...web, queueMicrotask, performance, DOMException });
   context.global = context;

@@ -1,6 +1,4 @@
-/**
- * A password in the address of a NATS server is used and never shown: not in answers, logs, output or errors.
- */
+/** A password in a NATS address must never appear in replies, logs, output or errors. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';

@@ -1,6 +1,6 @@
 /**
- * The disk of the leader stands still: `fdatasync` does not return, by a preloaded library. Another
- * orderer leads after a moment, and the process ends itself after 30 s although its write never ends.
+ * Stalls the leader's disk with a preloaded library that blocks `fdatasync`. Another orderer must
+ * take over quickly, and the process must exit after 30 s although its write never finishes.
  */
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ const SIGKILLED = 128 + 9;
 const source = fileURLToPath(new URL('../support/stalling-disk.c', import.meta.url));
 const hasCompiler = spawnSync('gcc', ['--version'], { timeout: 30_000 }).status === 0;
 
-describe.skipIf(!hasCompiler || process.platform !== 'linux')('a disk that stands still', () => {
+describe.skipIf(!hasCompiler || process.platform !== 'linux')('a stalled disk', () => {
   let cluster: TestCluster;
   const stallFile = (name: string) => join(cluster.directory, `${name}.stall`);
 
@@ -35,7 +35,7 @@ describe.skipIf(!hasCompiler || process.platform !== 'linux')('a disk that stand
 
   afterAll(() => cluster?.close());
 
-  test('stops ordering for a moment, and its own process for good', async () => {
+  test('pauses ordering briefly, and stops its own process', async () => {
     const leader = await cluster.waitForLeader();
     const channel = (await cluster.sdk()).channel('mychannel');
     await channel.submit('before');

@@ -1,4 +1,7 @@
-/** NATS servers that accept only TLS and certified clients: orderers, commands, the gateway and the library. */
+/**
+ * Tests orderers, the CLI, the gateway and the library against NATS servers that require mutual
+ * TLS.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CairnError, type ConnectOptions, connect } from '@cairn/client';
@@ -52,8 +55,8 @@ async function submitted(options: ConnectOptions): Promise<number | string> {
   }
 }
 
-describe('with certificates of an own authority', () => {
-  test('a command takes them as options', async () => {
+describe('with certificates from a private CA', () => {
+  test('the CLI accepts them as options', async () => {
     const { certFile, keyFile } = client;
     const files = ['--tls-cert-file', certFile, '--tls-key-file', keyFile];
     const words = ['submit', '-c', 'mychannel', 'x', '--dir', cluster.directory, ...files];
@@ -61,7 +64,7 @@ describe('with certificates of an own authority', () => {
     expect([exitCode, stdout]).toEqual([0, expect.stringContaining('✓')]);
   });
 
-  test('the library takes them as options, or from a context of the nats tool', async () => {
+  test('the library accepts them as options, or from a context of the nats tool', async () => {
     const tls = { caFile: authority.caFile, ...client };
     expect(await submitted({ servers, tls })).toBe(200);
     mkdirSync(inside('nats', 'context'));
@@ -73,7 +76,7 @@ describe('with certificates of an own authority', () => {
     expect([found.exitCode, found.stdout]).toEqual([0, expect.stringContaining('orderer1')]);
   });
 
-  test('the gateway takes them from variables', async () => {
+  test('the gateway accepts them from environment variables', async () => {
     const outputFile = inside('logs', 'gateway.log');
     const gateway = await startGuarded({
       command: process.execPath,
@@ -91,14 +94,14 @@ describe('with certificates of an own authority', () => {
     expect(await gateway.ended).toBe(0);
   });
 
-  test('the doctor examines an orderer with its certificates', async () => {
+  test('doctor checks an orderer with its certificates', async () => {
     const words = ['doctor', '--config', cluster.place('orderer1').config];
     const { stdout, stderr } = await cairnHere(words, { environment });
     expect(stdout + stderr).toContain('NATS accepts its login.');
   });
 });
 
-describe('a connection is refused with its cause', () => {
+describe('a failed connection reports its cause', () => {
   test.each<[string, () => ConnectOptions, RegExp]>([
     [
       'without the authority',
@@ -135,7 +138,7 @@ describe('a connection is refused with its cause', () => {
     expect(await submitted({ servers, ...options() })).toMatch(sentence);
   });
 
-  test('also by a client that insists on TLS, if the server has none', async () => {
+  test('including a client that requires TLS from a server without it', async () => {
     await cluster.stopNats();
     await cluster.startNats();
     expect(await submitted({ servers })).toMatch(/^NATS_NOT_TRUSTED: .*the server offers no TLS/);

@@ -1,6 +1,6 @@
 /**
- * The configuration directives: `simple`, `enter-joint`, `leave-joint` on a configuration that begins
- * empty, with the index at which each member's progress began.
+ * Implements the `simple`, `enter-joint` and `leave-joint` directives. It starts with an empty
+ * configuration, and tracks the index at which each member's progress began.
  */
 
 import {
@@ -47,7 +47,7 @@ export function parseOperations(input: string): EtcdOperation[] {
     }));
 }
 
-/** A handler with the state of one file. */
+/** Returns a handler that holds the state of one file. */
 export function confChangeRunner(): (test: Case) => string {
   let conf: ConfState = EMPTY_CONF;
   let lastIndex = 0;

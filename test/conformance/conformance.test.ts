@@ -7,7 +7,7 @@ const root = fileURLToPath(new URL('../data/raft', import.meta.url));
 describe("etcd's data-driven Raft suite", () => {
   const files = findFiles(root);
 
-  test('the data is there', () => {
+  test('the data files exist', () => {
     expect(files.length).toBeGreaterThan(20);
   });
 

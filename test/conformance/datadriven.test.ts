@@ -3,7 +3,7 @@ import { parseDirective, parseFile } from './datadriven.ts';
 import { comparable } from './runner.ts';
 
 describe('the grammar of data-driven files', () => {
-  test('cases are separated by blank lines, comments stand between them', () => {
+  test('cases are separated by blank lines, and may have comments between them', () => {
     const cases = parseFile('# a comment\n\nfirst 1\ninput\n\nmore\n----\nout\n\nsecond\n----\n');
     expect(cases).toEqual([
       {
@@ -41,7 +41,7 @@ describe('the grammar of data-driven files', () => {
     });
   });
 
-  test('log lines are left out of a comparison, and nothing reads ok', () => {
+  test('comparisons ignore log lines, and treat empty output as ok', () => {
     expect(comparable('INFO 1 became leader\n  DEBUG x\n> 1 handling Ready\n')).toBe(
       '> 1 handling Ready',
     );

@@ -1,8 +1,8 @@
 /**
- * The grammar of cockroachdb/datadriven: a file is a list of cases, a case is a directive with
- * arguments, an optional input, `----`, and the output expected of it.
+ * Parses the format of cockroachdb/datadriven. A file is a list of cases. Each case has a directive
+ * with arguments, optional input, `----`, and the expected output.
  *
- * Pure. Blank lines end the expected output unless it is fenced by a second `----`.
+ * A blank line ends the expected output, unless the output is fenced by a second `----`.
  */
 
 export interface Argument {
@@ -153,7 +153,7 @@ function splitTopLevel(list: string): string[] {
   return values.map((value) => value.trim());
 }
 
-/** The values of argument `key`, or none. */
+/** Returns the values of the argument `key`, or an empty list. */
 export function valuesOf(args: readonly Argument[], key: string): readonly string[] {
   return args.find((arg) => arg.key === key)?.values ?? [];
 }

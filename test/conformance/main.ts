@@ -1,7 +1,8 @@
 /**
- * `npm run conformance -- DIR`: every data-driven Raft file below DIR, one line each, then a summary.
+ * `npm run conformance -- DIR`: runs every data-driven Raft file under DIR, and prints a summary.
  *
- * Exit codes: 0 all pass, 1 a file differs, 2 the directory is missing, unreadable or empty.
+ * Exits with 0 if all pass, 1 if a file differs, and 2 if the directory is missing, unreadable or
+ * empty.
  */
 
 import { relative, resolve } from 'node:path';

@@ -1,6 +1,4 @@
-/**
- * The quorum directives: `committed` and `vote`, answered by the functions the core counts with.
- */
+/** Implements the `committed` and `vote` directives with the core's quorum functions. */
 
 import {
   type Ballot,
@@ -14,7 +12,7 @@ import { type Case, valuesOf } from './datadriven.ts';
 
 interface Sets {
   readonly incoming: readonly number[];
-  /** Null: not a joint configuration. */
+  /** Null unless the configuration is joint. */
   readonly outgoing: readonly number[] | null;
   readonly all: readonly number[];
 }
@@ -47,7 +45,7 @@ function setsOf(test: Case): Sets {
 const idsOf = (values: readonly string[]): number[] =>
   values.length === 1 && values[0] === 'zero' ? [] : values.map(Number);
 
-/** Values belong to voters in order of first mention; `_` says nothing is known. */
+/** Assigns values to voters in order of first mention. `_` means unknown. */
 function assign(sets: Sets, values: readonly string[]): Map<number, string> | null {
   if (values.length !== sets.all.length) return null;
   return new Map(sets.all.map((id, at) => [id, values[at] as string]));
@@ -59,7 +57,7 @@ function mismatch(sets: Sets, values: readonly string[]): string {
   return `${what} map[${ids.join(' ')}]: [${values.map(codeOf).join(' ')}]`;
 }
 
-/** How the reference's harness stores a value: votes as 1 and 2, nothing known as 0. */
+/** Encodes a value as etcd's harness does: 0 for unknown, 1 for no, and 2 for yes. */
 function codeOf(value: string): string {
   const codes: Readonly<Record<string, string>> = { _: '0', n: '1', y: '2' };
   return codes[value] ?? value;

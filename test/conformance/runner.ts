@@ -1,10 +1,9 @@
 /**
- * Runs data-driven files of etcd's Raft suite against this core and compares transcripts.
+ * Runs the data-driven files of etcd's Raft suite against this core, and compares the transcripts.
  *
- * Log lines are left out of the comparison on both sides: they are etcd's wording, not Raft. What
- * remains (messages, writes, commits, progress) is compared to the letter.
- *
- * What follows the first snapshot of a file is not played: see `needsSnapshots`.
+ * Log lines are ignored on both sides, because they are not part of the protocol. Messages, writes,
+ * commits and progress must match exactly. A file is run only up to its first snapshot (see
+ * `needsSnapshots`).
  */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
@@ -29,7 +28,7 @@ export interface FileReport {
 
 const notTests = new Set(['LICENSE', 'README', 'SOURCE.txt']);
 
-/** Every data file below `directory`, sorted. */
+/** Returns every data file under `directory`, sorted. */
 export function findFiles(directory: string): string[] {
   return readdirSync(directory)
     .sort()
@@ -41,13 +40,13 @@ export function findFiles(directory: string): string[] {
 }
 
 /**
- * Whether a case needs a log that is shortened, or a member that joins by a snapshot. This core has neither, because its
- * log is the ledger: new members get all of it. Five files of etcd come to such a case.
+ * Returns whether a case needs compaction or a snapshot. This core has neither, because its log is
+ * the ledger and new members receive all of it. Five of etcd's files have such a case.
  */
 const needsSnapshots = ({ command, expected }: Case): boolean =>
   command === 'compact' || expected.includes('MsgSnap');
 
-/** Stops at the first difference: later cases build on earlier ones. */
+/** Stops at the first difference, because later cases depend on earlier ones. */
 export function runFile(path: string): FileReport {
   const all = parseFile(readFileSync(path, 'utf8'));
   const end = all.findIndex(needsSnapshots);
@@ -63,7 +62,7 @@ export function runFile(path: string): FileReport {
   return { path, cases: cases.length, failure: null };
 }
 
-/** The first directive tells which suite a file belongs to. */
+/** The first directive determines which suite a file belongs to. */
 function runnerFor(cases: readonly Case[]): (test: Case) => string {
   const run = handlerFor(cases[0]?.command ?? '');
   return (test) => {
@@ -91,7 +90,7 @@ function handlerFor(command: string): (test: Case) => string {
 
 const logLine = /^\s*(DEBUG|INFO|WARN|ERROR|FATAL) /;
 
-/** Without log lines; a transcript of nothing reads `ok`. */
+/** Removes log lines, and turns an empty transcript into `ok`. */
 export function comparable(transcript: string): string {
   const lines = transcript.split('\n').filter((line) => line !== '' && !logLine.test(line));
   return lines.length === 0 ? 'ok' : lines.join('\n');

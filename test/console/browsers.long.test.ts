@@ -1,5 +1,5 @@
 /**
- * The console in browsers that can do less than ours, or whose extensions change the page while it is open.
+ * Tests the console in browsers with fewer features, and with extensions that modify the open page.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,17 +12,19 @@ const hasChromium = existsSync(program);
 if (!hasChromium) process.stderr.write(`SKIPPED: browsers.long.test.ts needs ${program}\n`);
 
 const WINDOWS = 10;
-/** Much longer than an answer takes, also on a busy machine, and much shorter than a stream is open. */
+/**
+ * Much longer than a response takes on a busy machine, and much shorter than a stream stays open.
+ */
 const REQUEST_MS_MAX = 10_000;
 const PATIENCE_MS = 60_000;
 
-/** What blocked cookies do to a page, and what an old browser lacks. */
+/** Simulates blocked cookies, and the missing APIs of an old browser. */
 const withoutMemory = `for (const name of ['sessionStorage', 'localStorage', 'indexedDB', 'caches']) {
   Object.defineProperty(window, name, { get() { throw new DOMException('denied', 'SecurityError'); } });
 }
 for (const name of ['navigation', 'BroadcastChannel', 'SharedWorker']) delete window[name];`;
 
-/** As translators do: each text gets elements of its own, except what is marked. */
+/** Simulates a page translator, which wraps all text in new elements unless it is marked. */
 const translate = `(() => {
   const texts = [];
   const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
@@ -35,7 +37,7 @@ const translate = `(() => {
   }
 })()`;
 
-/** As readers and assistants do: they put frames around elements, and their own beside them. */
+/** Simulates reading aids, which wrap elements and insert their own. */
 const wrap = `for (const element of document.querySelectorAll('.health, table, .ribbon > li, .beside > *')) {
   const frame = document.createElement(element.localName === 'li' ? 'li' : 'div');
   frame.style.display = 'contents';
@@ -80,7 +82,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
   const health = (page: Page, text: string) =>
     page.getByRole('status').filter({ hasText: text }).first().waitFor();
 
-  test('ten windows are live, and none keeps one of the six connections to a host', async () => {
+  test('ten windows stay live without holding any of the six connections to a host', async () => {
     const context = await newContext();
     const begun = new Map<object, number>();
     let longestMs = 0;
@@ -104,7 +106,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     expect(longestMs).toBeLessThan(REQUEST_MS_MAX);
   }, 240_000);
 
-  test('without any storage, the keys last while its pages are visited', async () => {
+  test('without any storage, keys are remembered while navigating between pages', async () => {
     const context = await newContext();
     await context.addInitScript(withoutMemory);
     const key = readFileSync(join(cluster.dir, 'keys', 'console.key'), 'utf8').trim();
@@ -144,7 +146,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     ['framed by an assistant', wrap],
     ['both', `${translate};${wrap}`],
   ])(
-    '%s, it goes on showing what an untouched one shows',
+    '%s, it keeps showing the same content as an unmodified page',
     async (_, change) => {
       const context = await newContext({ viewport: { width: 1280, height: 900 } });
       const [touched, untouched] = [
@@ -174,7 +176,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     120_000,
   );
 
-  test('with elements that somebody has removed, the others go on', async () => {
+  test('other elements keep updating after some are removed', async () => {
     const { page, complaints } = await open(await newContext(), '/channels/mychannel/cluster');
     await health(page, '3 of 3 up');
     await page.evaluate(

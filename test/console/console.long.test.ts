@@ -1,6 +1,4 @@
-/**
- * The web console as people use it: real Chromium, three real orderers, and clicks.
- */
+/** Tests the web console in real Chromium against three real orderers. */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
@@ -40,7 +38,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await cluster?.close();
   }, 60_000);
 
-  /** With what the browser complains of. */
+  /** Also collects the browser's errors. */
   async function open(path: string, options: Parameters<Browser['newContext']>[0] = {}) {
     const context: BrowserContext = await browser.newContext(options);
     onTestFinished(() => context.close());
@@ -54,7 +52,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     return { page, complaints, show };
   }
 
-  test('shows an election after a click has killed the leader, and the chain goes on', async () => {
+  test('shows an election after a click kills the leader, and the chain keeps growing', async () => {
     const { page, complaints, show } = await open(`/channels/mychannel/cluster#${key}`);
     await show();
     const leader = page.locator('tr.leader th[scope=row]');
@@ -68,7 +66,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       .filter({ hasText: `${former} is no longer the leader` })
       .waitFor({ timeout: ELECTION_TIMEOUT_MS });
     const elected = happened.filter({ hasText: /orderer\d leads in term \d+/ });
-    // On a busy machine, another can follow the first one.
+    // On a busy machine, a second election can follow the first.
     const isShown = async (): Promise<boolean> => {
       const [text = ''] = await elected.allTextContents();
       const [next] = /orderer\d/.exec(text) ?? [former];
@@ -89,7 +87,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(complaints).toEqual([]);
   }, 90_000);
 
-  test('is well again soon after its connections have died without a word', async () => {
+  test('recovers soon after its connections are silently dropped', async () => {
     const { page } = await open('/');
     const relay = await startRelay(url);
     onTestFinished(() => relay.close());
@@ -100,12 +98,12 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.getByText('certified by a majority').waitFor();
     await page.locator('.block.verified a[href$="/blocks/0"]').waitFor({ state: 'attached' });
     relay.hold();
-    // Nothing is said of the orderers, which are well.
+    // The page must not blame the orderers, which are healthy.
     await page.locator('.health.quiet', { hasText: 'Waiting for the gateway' }).waitFor();
     await well.waitFor({ timeout: 30_000 });
   }, 60_000);
 
-  test('has no buttons without the key of the cluster', async () => {
+  test("has no buttons without the cluster's key", async () => {
     const { page, complaints, show } = await open('/channels/mychannel/cluster');
     await show();
     await page.locator('tr.leader').waitFor();
@@ -115,7 +113,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(complaints).toEqual([]);
   }, 30_000);
 
-  test('asks for a token in words for people, and says when no user has it', async () => {
+  test('asks for a token in plain language, and reports an unknown token', async () => {
     const { page, show } = await open('/');
     await page.route('**/v1/channels', async (route) => {
       const isGiven = (await route.request().headerValue('authorization')) !== null;
@@ -135,7 +133,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await alert.filter({ hasText: 'The token does not belong to any user.' }).waitFor();
   }, 30_000);
 
-  test('names what the figures of all channels count, on a phone too', async () => {
+  test('labels the totals of all channels, even on a phone', async () => {
     const { page, show } = await open('/channels', { viewport: { width: 1280, height: 800 } });
     await show();
     await page.getByRole('columnheader', { name: 'blocks per second (last minute)' }).waitFor();
@@ -143,7 +141,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const row = page.getByRole('row', { name: 'mychannel' });
     const read = () => row.ariaSnapshot();
     await expect.poll(read).toMatch(/blocks: \d+.* [\d.]+ blocks per second/s);
-    // The figure is that of the minute, not of its last seconds.
+    // The figure covers the whole minute, not only its last seconds.
     for (let number = 0; number < 5; number++) {
       await cluster.run(['submit', '-c', 'mychannel', `block ${number}`]);
     }
@@ -152,7 +150,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(await read()).not.toMatch(/ 0\.0 blocks per second/);
   }, 30_000);
 
-  test('shows the longest role inside the circle of its orderer', async () => {
+  test("fits the longest role name inside its orderer's circle", async () => {
     const { page, show } = await open('/channels/mychannel/cluster');
     await show();
     await page.locator('.orderer.follower').first().waitFor();
@@ -168,7 +166,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(text).toBeLessThan(room);
   }, 30_000);
 
-  test('shows a block that does not verify in red, and says what does not match', async () => {
+  test('shows a block that fails verification in red, with the reason', async () => {
     const { page, show } = await open('/channels/mychannel/blocks/1');
     await page.route(/\/blocks\/1\?/, async (route) => {
       const response = await route.fetch();
@@ -215,7 +213,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(complaints).toEqual([]);
   }, 60_000);
 
-  test('shows when a transaction was ordered, and finds what another channel has', async () => {
+  test('shows when a transaction was ordered, and finds transactions in other channels', async () => {
     const there = ['submit', '-c', 'audit', 'y', '--id', 'a-2', '--json'];
     const { block, blockHash } = JSON.parse((await cluster.run(there)).stdout);
     const { page, complaints, show } = await open('/channels/mychannel/transactions/a-2');
@@ -233,7 +231,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(complaints).toEqual([]);
   }, 60_000);
 
-  test('does not go on denying a transaction that was ordered while its page is open', async () => {
+  test('updates the page of a missing transaction once it is ordered', async () => {
     const { page, show } = await open('/channels/audit/transactions/late');
     await show();
     await page.getByText('audit has no transaction with this id').waitFor();
@@ -262,7 +260,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       }
     }, 60_000);
 
-    test('that is dropped on a page is verified there, without a connection', async () => {
+    test('that is dropped on a page is verified offline', async () => {
       const { page, show } = await open('/channels/mychannel');
       await show();
       await page.getByRole('link', { name: 'Verify a proof' }).click();
@@ -276,14 +274,14 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       );
       await page.dispatchEvent('body', 'drop', { dataTransfer: dropped });
       await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();
-      // As the command numbers them.
+      // The numbering matches the CLI's.
       await page.getByText(/^transaction 0 of block \d+$/).waitFor();
       const certified = page.getByRole('row').filter({ hasText: 'Signed by' });
       expect(await certified.textContent()).toMatch(/orderer\d.* and orderer\d/);
       await page.getByText('pay 5 to alice').first().waitFor();
     }, 60_000);
 
-    test('that is false or of another channel is called that', async () => {
+    test('that is invalid or belongs to another channel is reported as such', async () => {
       const { page, show, complaints } = await open('/channels/mychannel/proof');
       await show();
       const choose = async (buffer: Buffer, heading: string): Promise<void> => {
@@ -300,14 +298,14 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       expect(complaints).toEqual([]);
     }, 60_000);
 
-    test('is saved on the page of its transaction', async () => {
+    test("can be saved from its transaction's page", async () => {
       const { page, show } = await open('/channels/mychannel/transactions/payment-17');
       await show();
       const download = page.waitForEvent('download');
       await page.getByRole('button', { name: 'Save the proof' }).click();
       const saved = await download;
       expect(saved.suggestedFilename()).toBe(name);
-      // In the code page of Windows.
+      // Simulate a file that was saved in the Windows code page.
       const text = readFileSync(await saved.path(), 'utf8').replaceAll('—', '\u0097');
       const buffer = Buffer.from(text, 'latin1');
       const genesis = page.waitForEvent('download');
@@ -324,7 +322,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     }, 60_000);
   });
 
-  test('shows the certified height, and none that no majority has signed', async () => {
+  test('shows the certified height, and never one that a majority has not signed', async () => {
     const { page, show } = await open('/channels/mychannel/cluster');
     await show();
     const blocks = page.getByRole('heading', { name: /^Blocks/ });
@@ -340,7 +338,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(await blocks.textContent()).toContain(`, ${height} certified by a majority`);
   }, 60_000);
 
-  test('recovers by itself when the gateway reaches NATS again', async () => {
+  test('recovers automatically when the gateway reconnects to NATS', async () => {
     const { page, show } = await open('/channels/mychannel/cluster');
     const refusal = { code: 'DISCONNECTED', message: 'The connection to NATS is down.' };
     const refuse = (pattern: string) =>
@@ -360,7 +358,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.getByRole('status').filter({ hasText: '3 of 3 up' }).waitFor();
   }, 60_000);
 
-  test('works below a path of a reverse proxy', async () => {
+  test('works under a path prefix behind a reverse proxy', async () => {
     const proxy = createServer((incoming, outgoing) => {
       const { method, headers } = incoming;
       const target = url + incoming.url!.replace('/ledger', '');
@@ -396,7 +394,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     ['/channels/mychannel/blocks/0', ['Verified by this browser', 'batch.timeoutMs']],
     ['/channels/mychannel/blocks/2', ['to alice']],
   ])(
-    'opens %s directly, readable for everybody',
+    'opens %s directly, and is accessible',
     async (path, texts) => {
       const { page, complaints, show } = await open(path);
       await show();

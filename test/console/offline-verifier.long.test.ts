@@ -48,7 +48,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
     return { channel, proof: proveTransaction(source, channel.blocks[1]!, 0, []) };
   }
 
-  test('judges every test vector correctly', async () => {
+  test('gives the right verdict on every test vector', async () => {
     const verdicts = await judgeVectors(await open());
     expect(verdicts).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
   }, 180_000);

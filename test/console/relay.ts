@@ -1,9 +1,12 @@
-/** A proxy of connections that can forget those it has, as a NAT does: they stay open, and nothing passes. */
+/**
+ * A TCP proxy that can silently drop its connections, as a NAT does: they stay open but pass no
+ * data.
+ */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export interface Relay {
   readonly url: string;
-  /** Nothing passes any more on the connections that are open now. New ones work. */
+  /** Stops forwarding on the current connections. New connections still work. */
   hold(): void;
   close(): void;
 }

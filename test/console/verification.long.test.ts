@@ -1,4 +1,4 @@
-/** Proofs and light clients in real Chromium, built from the packed library as users build a page. */
+/** Runs proofs and light clients in real Chromium, bundled from the packed library. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { chromiumProgram, hasChromium, pagesOf } from '../support/page-bundles.t
 if (!hasChromium)
   process.stderr.write(`SKIPPED: verification.long.test.ts needs ${chromiumProgram}\n`);
 
-/** The packed library, unpacked where npm would put it. Its dependencies are those of this checkout. */
+/** Unpacks the library where npm would install it. It uses this checkout's dependencies. */
 function installPacked(project: string): void {
   const modules = join(project, 'node_modules');
   mkdirSync(join(modules, '@cairn', 'client'), { recursive: true });
@@ -28,7 +28,7 @@ function installPacked(project: string): void {
   }
 }
 
-/** What the bundle defines in the page. */
+/** The global that the bundle defines. */
 declare const cairn: typeof import('@cairn/client/verification');
 
 describe.skipIf(!hasChromium)('in a page', () => {
@@ -58,7 +58,7 @@ describe.skipIf(!hasChromium)('in a page', () => {
   }
 
   test.each(['esbuild', 'Vite'])(
-    'built with %s, a proof verifies, and a false one does not',
+    'built with %s, a valid proof verifies and an invalid one does not',
     async (bundler) => {
       const page = await pageBuiltWith(bundler);
       const text = proveTransaction({ crypto, read, checkpoint }, channel.blocks[4]!, 1, []);

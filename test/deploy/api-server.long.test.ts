@@ -15,13 +15,18 @@ const [, loop = ''] = /^### Kubernetes$[\s\S]*?^```sh\n([\s\S]*?)^```$/m.exec(pa
 
 /** Accepts any content. kubernetes.test.ts validates these kinds against the operator's schemas. */
 const definitionOf = (kind: string, plural = `${kind.toLowerCase()}s`) => ({
-  ...{ apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition' },
+  apiVersion: 'apiextensions.k8s.io/v1',
+  kind: 'CustomResourceDefinition',
   metadata: { name: `${plural}.monitoring.coreos.com` },
   spec: {
-    ...{ group: 'monitoring.coreos.com', scope: 'Namespaced', names: { kind, plural } },
+    group: 'monitoring.coreos.com',
+    scope: 'Namespaced',
+    names: { kind, plural },
     versions: [
       {
-        ...{ name: 'v1', served: true, storage: true },
+        name: 'v1',
+        served: true,
+        storage: true,
         schema: {
           openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },
         },
@@ -148,7 +153,8 @@ describe.skipIf(missingPrograms.length > 0)(
 
     /** The first zone has much larger nodes, which the scheduler would otherwise prefer. */
     const nodeOf = (zone: string, index: number) => ({
-      ...{ apiVersion: 'v1', kind: 'Node' },
+      apiVersion: 'v1',
+      kind: 'Node',
       metadata: {
         name: `node-${zone}${index}`,
         labels: {
@@ -171,9 +177,12 @@ describe.skipIf(missingPrograms.length > 0)(
     async function schedule(zones: string): Promise<Record<string, string[]>> {
       const pods = [...(await podsOf('cairn', 'orderer')), ...(await podsOf('cairn', 'nats'))];
       const copies = pods.map(({ metadata: { name, labels }, spec }) => ({
-        ...{ apiVersion: 'v1', kind: 'Pod', metadata: { name, labels } },
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { name, labels },
         spec: {
-          ...{ affinity: spec.affinity, topologySpreadConstraints: spec.topologySpreadConstraints },
+          affinity: spec.affinity,
+          topologySpreadConstraints: spec.topologySpreadConstraints,
           containers: [{ name: 'main', image: 'none', resources: spec.containers[0].resources }],
           // The API server taints a new node until its kubelet reports.
           tolerations: [{ key: 'node.kubernetes.io/not-ready', operator: 'Exists' }],

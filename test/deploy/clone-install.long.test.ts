@@ -1,6 +1,6 @@
 /**
- * This repository, installed into an empty project from a git URL and from the path of a clone: the
- * command starts a cluster there, and programs use the library in every form of module.
+ * Installs this repository into an empty project from a git URL and from a local clone. The CLI
+ * must start a cluster there, and the library must work in every module format.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -42,7 +42,7 @@ describe.each([
   ['a git URL', `git+file://${checkout.replace(/\/$/, '')}`],
   ['the path of a clone', checkout],
 ])('installed from %s', (name, source) => {
-  test('the command and the library work', { timeout: INSTALL_MS }, async () => {
+  test('the CLI and the library work', { timeout: INSTALL_MS }, async () => {
     const project = join(guarded.path, name.replaceAll(' ', '-'));
     mkdirSync(project);
     writeFileSync(join(project, 'package.json'), '{}');

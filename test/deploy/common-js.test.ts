@@ -1,4 +1,4 @@
-/** `require` of the library, also with a Node.js that cannot load ES modules that way. */
+/** Tests `require` of the library, including on Node.js versions that cannot require ES modules. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 
-/** What `npm run pack` writes for the library. */
+/** The manifest that `npm run pack` writes for the library. */
 const packed = JSON.parse(
   spawnSync(
     process.execPath,
@@ -19,7 +19,7 @@ const packed = JSON.parse(
   ).stdout,
 ) as { readonly exports: object; readonly written: Readonly<Record<string, string>> };
 
-test('says which Node.js it needs where `require` loads no ES modules', () => {
+test('reports the required Node.js version if `require` cannot load ES modules', () => {
   const guarded = makeGuardedDirectory('cairn-common-js-');
   const fileOf = (name: string) => join(guarded.path, name);
   writeFileSync(fileOf('package.json'), '{"type":"module"}');

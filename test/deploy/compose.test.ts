@@ -36,19 +36,19 @@ describe('the compose file', () => {
     );
   });
 
-  test('names every image by an exact version', () => {
+  test('pins every image to an exact version', () => {
     const images = Object.values(services).map(({ image }) => image);
     const foreign = images.filter((image) => image !== 'cairn:local');
     expect(foreign.filter((image) => !/:v?\d+\.\d+\.\d+(-[a-z]+)?$/.test(image))).toEqual([]);
   });
 
-  test('builds its own image once, from this repository, before anybody needs it', () => {
+  test('builds its own image once from this repository, before any service needs it', () => {
     const builders = Object.entries(services).filter(([, { build }]) => build !== undefined);
     expect(builders.map(([name]) => name)).toEqual(['init']);
     expect(join(folder, builders[0]![1].build!.context, '/')).toBe(join(checkout, '/'));
   });
 
-  test('opens no port beyond this machine', () => {
+  test('publishes ports only on the loopback address', () => {
     const ports = Object.values(services).flatMap((service) => service.ports ?? []);
     expect(ports.length).toBeGreaterThan(10);
     expect(ports.filter((port) => !port.startsWith('127.0.0.1:'))).toEqual([]);
@@ -56,7 +56,7 @@ describe('the compose file', () => {
     expect(new Set(published).size).toBe(published.length);
   });
 
-  test('has another service wait for each that ends, because "up --wait" fails on the others', () => {
+  test('makes another service depend on each one-off service, because "up --wait" fails otherwise', () => {
     const started = Object.entries(services).filter(([, { profiles }]) => profiles === undefined);
     const ending = started.filter(([, { restart }]) => restart !== 'unless-stopped');
     expect(ending.map(([name]) => name).sort()).toEqual(['founding', 'init']);
@@ -90,7 +90,7 @@ describe('the compose file', () => {
     expect(services.prometheus?.command?.filter((flag) => /^--web\.enable/.test(flag))).toEqual([]);
   });
 
-  test('has no port that the manual does not list', () => {
+  test('publishes only ports that the manual lists', () => {
     const page = readFileSync(join(checkout, 'docs', 'operations', 'deploy.md'), 'utf8');
     const listed = [...page.matchAll(/^\| (\d{4}) /gm)].map(([, port]) => port);
     const published = Object.values(services).flatMap(({ ports = [] }) => ports);
@@ -127,14 +127,14 @@ describe('the compose file', () => {
     ]);
   });
 
-  test('mounts only what is there', () => {
+  test('mounts only paths that exist', () => {
     const mounted = Object.values(services).flatMap((service) => service.volumes ?? []);
     const paths = mounted.map((mount) => mount.split(':')[0]!).filter((path) => /^\./.test(path));
     expect(paths.length).toBeGreaterThan(3);
     expect(paths.filter((path) => !existsSync(join(folder, path)))).toEqual([]);
   });
 
-  test('gives Prometheus every orderer by its name', () => {
+  test('lists every orderer by name as a Prometheus target', () => {
     const targets = readFileSync(join(folder, 'targets', 'cairn.json'), 'utf8');
     const named = JSON.parse(targets).map(
       (entry: { targets: string[]; labels: { instance: string } }) => ({
@@ -145,7 +145,7 @@ describe('the compose file', () => {
   });
 
   test.skipIf(!hasPromtool)(
-    'gives Prometheus a configuration that it takes, as the container sees it',
+    'gives Prometheus a configuration that is valid inside its container',
     () => {
       const laidOut = makeGuardedDirectory('cairn-prometheus-');
       try {
@@ -166,7 +166,7 @@ describe('the compose file', () => {
     },
   );
 
-  test('gives Grafana its dashboards, where its provisioning looks for them', () => {
+  test("mounts Grafana's dashboards where its provisioning expects them", () => {
     const mounts = services.grafana?.volumes ?? [];
     const provisioning = join(checkout, 'grafana', 'provisioning');
     const provider = readFileSync(join(provisioning, 'dashboards', 'cairn.yaml'), 'utf8');
@@ -180,7 +180,7 @@ describe('the compose file', () => {
   });
 });
 
-describe('what its services are told', () => {
+describe('the service settings', () => {
   let directory: GuardedDirectory;
   beforeAll(async () => {
     directory = makeGuardedDirectory('cairn-compose-');
@@ -192,10 +192,10 @@ describe('what its services are told', () => {
   });
   afterAll(() => directory?.remove());
 
-  /** A path in the container's volume as one in what init made here. */
+  /** Maps a path in the container's volume to the local output of init. */
   const here = (path: string): string => path.replace('/etc/cairn', directory.path);
 
-  test.each(ordererNames)('makes a configuration for %s that can be started', (name) => {
+  test.each(ordererNames)('form a valid configuration for %s', (name) => {
     const { command, environment, ports } = services[name]!;
     const [verb, flag, path = ''] = command!;
     expect([verb, flag]).toEqual(['orderer', '--config']);
@@ -218,13 +218,13 @@ describe('what its services are told', () => {
     expect(ports?.map((port) => port.split(':').at(-1))).toEqual(['8080', '9100']);
   });
 
-  test('uses no variable that is not a setting', () => {
+  test('use only variables that are settings', () => {
     const known = ordererSettings.map(({ variable }) => variable);
     const used = ordererNames.flatMap((name) => Object.keys(services[name]!.environment!));
     expect(used.filter((variable) => !known.includes(variable))).toEqual([]);
   });
 
-  test('names keys and users that init makes', () => {
+  test('refer to keys and users that init creates', () => {
     const users = readFileSync(here('/etc/cairn/nats/users.conf'), 'utf8');
     for (const { environment } of [services.cairn!, services.founding!]) {
       const { CAIRN_NKEY = '', CAIRN_USER, CAIRN_INBOX_PREFIX } = environment!;

@@ -13,7 +13,7 @@ const textsOf = (name: string): string[] =>
   instructions.filter((each) => each.name === name).map(({ text }) => text);
 
 describe('the Dockerfile', () => {
-  test('names one base image, by an exact version', () => {
+  test('pins one base image to an exact version', () => {
     expect(textsOf('ARG')).toEqual([
       expect.stringMatching(/^NODE_IMAGE=node:\d+\.\d+\.\d+-\w+-slim$/),
     ]);
@@ -23,14 +23,14 @@ describe('the Dockerfile', () => {
     expect(others).toEqual([]);
   });
 
-  test('runs as nobody special, says where it listens, and how its health is asked', () => {
+  test('runs as an unprivileged user, exposes its ports, and has a health check', () => {
     expect(textsOf('USER')).toEqual(['1000:1000']);
     expect(textsOf('EXPOSE')).toEqual(['8080 9100']);
     expect(textsOf('HEALTHCHECK')[0]).toContain('"/opt/cairn/health.js"');
     expect(textsOf('ENTRYPOINT')).toEqual(['["cairn"]']);
   });
 
-  test('copies the manifest of every package, so that none is forgotten when one is added', () => {
+  test('copies the manifest of every package', () => {
     const copied = textsOf('COPY').flatMap(
       (text) => /^(packages\/\w+)\/package\.json /.exec(text)?.[1] ?? [],
     );
@@ -39,7 +39,7 @@ describe('the Dockerfile', () => {
     expect(copied.toSorted()).toEqual(packages.filter(isNeeded).sort());
   });
 
-  test('is sent nothing but what it reads', () => {
+  test('gets only the files that it needs in its build context', () => {
     const isIgnored = ignoredBy(readFileSync(join(checkout, '.dockerignore'), 'utf8'));
     const kept = [
       'package.json',
@@ -64,7 +64,7 @@ describe('its steps, executed in a clean directory', () => {
   }, 300_000);
   afterAll(() => directory?.remove());
 
-  /** The entry point of the image, with this machine's Node.js. */
+  /** Runs the image's entry point with this machine's Node.js. */
   async function cairn(...words: string[]) {
     const program = join(image, 'opt', 'cairn', 'bin', 'cairn');
     try {
@@ -76,14 +76,14 @@ describe('its steps, executed in a clean directory', () => {
     }
   }
 
-  test('make a command that runs', async () => {
+  test('produce a working CLI', async () => {
     expect(await cairn('version')).toMatchObject({
       exitCode: 0,
       stdout: expect.stringMatching(/^cairn \d/),
     });
   });
 
-  test('make an image without sources, tests and the tools that built it', () => {
+  test('produce an image without sources, tests or build tools', () => {
     const inImage = (path: string): boolean => existsSync(join(image, 'opt', 'cairn', path));
     expect(inImage('packages/orderer/dist/index.js')).toBe(true);
     expect(inImage('channels/mychannel.yaml')).toBe(true);
@@ -94,7 +94,7 @@ describe('its steps, executed in a clean directory', () => {
     expect(existsSync(join(image, 'var', 'lib', 'cairn'))).toBe(true);
   });
 
-  test('make everything an orderer loads: it starts, and misses nothing but NATS', async () => {
+  test('include everything that an orderer loads, so that only NATS is missing', async () => {
     const home = join(directory.path, 'home');
     mkdirSync(home);
     const made = await cairn('init', '--dir', home, '--orderers', '1', '--nats-port', '9');

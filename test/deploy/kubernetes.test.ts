@@ -23,14 +23,14 @@ const written = [
   'overlays/production/namespace.yaml',
 ];
 
-describe('the manifests as they are written', () => {
-  test.each(written)('%s says only what the schemas of Kubernetes know', (path) => {
+describe('the source manifests', () => {
+  test.each(written)('%s matches the Kubernetes schemas', (path) => {
     const manifests = source(path);
     expect(manifests.length).toBeGreaterThan(0);
     expect(manifests.flatMap(faultsOf)).toEqual([]);
   });
 
-  test('are all of those there are', () => {
+  test('are all covered by these tests', () => {
     const folder = join(checkout, 'deploy', 'kubernetes');
     const found = readdirSync(folder, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.yaml') && !path.includes('/cluster/'))
@@ -44,13 +44,13 @@ describe('the manifests as they are written', () => {
     ['a number that is a word', 'replicas: 3', 'replicas: three'],
     ['a kind that does not exist', 'kind: PodDisruptionBudget', 'kind: DisruptionBudget'],
     ['a value that is not allowed', 'Parallel', 'AllAtOnce'],
-  ])('would not pass with %s', (_what, from, to) => {
+  ])('would fail validation with %s', (_what, from, to) => {
     const text = readFileSync(join(checkout, 'deploy/kubernetes/base/orderer.yaml'), 'utf8');
     expect(text).toContain(from);
     expect(manifestsIn(text.replace(from, to)).flatMap(faultsOf)).not.toEqual([]);
   });
 
-  test('let nothing run as root, with privileges, or on a file system it may write', () => {
+  test('run nothing as root, with privileges, or with a writable root file system', () => {
     const files = ['base/nats.yaml', 'base/orderer.yaml', 'base/founding.yaml'];
     const pods = files.flatMap(source).flatMap((manifest) => podOf(manifest) ?? []);
     expect(pods).toHaveLength(3);
@@ -72,7 +72,9 @@ describe('the manifests as they are written', () => {
   });
 });
 
-/** In one order, without the hashes, which are computed in different ways, and without line breaks in base64. */
+/**
+ * Sorts the manifests, and removes name hashes and base64 line breaks, which differ between tools.
+ */
 function comparable(manifests: readonly Manifest[]): unknown[] {
   const text = (manifest: Manifest): string =>
     JSON.stringify(manifest, (_key, value) =>
@@ -111,7 +113,7 @@ describe.each([
   });
   afterAll(() => directory?.remove());
 
-  test.skipIf(!hasKubectl)('is what kubectl makes of it', () => {
+  test.skipIf(!hasKubectl)('matches the output of kubectl', () => {
     const place = join(directory.path, 'deploy', 'kubernetes', 'overlays', overlay);
     const text = execFileSync('kubectl', ['kustomize', place], {
       encoding: 'utf8',
@@ -120,7 +122,7 @@ describe.each([
     expect(comparable(manifests)).toEqual(comparable(manifestsIn(text)));
   });
 
-  /** Kustomize puts a hash behind the names of what it has made. */
+  /** Kustomize appends a hash to the names of generated resources. */
   const find = (kind: string, name: string): Manifest => {
     const found = manifests.find(
       (manifest) =>
@@ -131,11 +133,11 @@ describe.each([
     return found;
   };
 
-  test('says only what the schemas of Kubernetes know', () => {
+  test('matches the Kubernetes schemas', () => {
     expect(manifests.flatMap(faultsOf)).toEqual([]);
   });
 
-  test('names nothing that is not there, and everything in one namespace', () => {
+  test('refers only to resources that exist, all in one namespace', () => {
     const names = new Set(manifests.map(({ kind, metadata }) => `${kind}/${metadata.name}`));
     const sets = manifests.filter(({ kind }) => kind === 'StatefulSet').map(({ spec }) => spec);
     const volumes = manifests.flatMap((manifest) => podOf(manifest)?.volumes ?? []);
@@ -156,7 +158,7 @@ describe.each([
     );
   });
 
-  /** What the container of one pod would find under /etc/cairn, laid out here; and its variables. */
+  /** Recreates one pod's /etc/cairn locally, and returns it with the pod's environment. */
   function layOut(number: number): { root: string; environment: Record<string, string> } {
     const { metadata, spec } = find('StatefulSet', 'orderer');
     const [container] = spec.template.spec.containers;
@@ -201,7 +203,7 @@ describe.each([
     return loadOrdererConfig(file, Object.fromEntries(inRoot));
   };
 
-  test('gives every pod a configuration and keys it can start with', () => {
+  test('gives every pod a valid configuration and keys', () => {
     expect(find('StatefulSet', 'orderer').spec).toMatchObject({
       replicas: count,
       ordinals: { start: 1 },
@@ -227,7 +229,7 @@ describe.each([
     }
   });
 
-  test('founds the channels when it is told to, with every orderer', () => {
+  test('creates the channels on all orderers on request', () => {
     const { spec } = find('CronJob', 'found-channels');
     expect(spec).toMatchObject({ suspend: true });
     const [{ args, env }] = spec.jobTemplate.spec.template.spec.containers;
@@ -238,7 +240,7 @@ describe.each([
     expect(Object.keys(definitions)).toEqual(['audit.yaml', 'mychannel.yaml']);
     const keys = find('Secret', 'administrator-key').data;
     expect(Object.keys(keys)).toEqual(['admin.nk', 'administrators.pub']);
-    // Two, so that no stolen seed of an orderer is enough for a second history.
+    // Two administrators ensure that one stolen orderer seed cannot start a second history.
     const administrators = Buffer.from(keys['administrators.pub'], 'base64').toString();
     expect(administrators).toMatch(/^(U[A-Z2-7]{55}\n){2}$/);
     expect(args).toContain('--dir=/var/lib/cairn');
@@ -248,13 +250,13 @@ describe.each([
     );
   });
 
-  test('keeps a majority while machines are taken away one by one', () => {
+  test('keeps a majority while nodes are drained one at a time', () => {
     expect(find('PodDisruptionBudget', 'orderer').spec.maxUnavailable).toBe(1);
     expect(find('PodDisruptionBudget', 'nats').spec.maxUnavailable).toBe(1);
     expect(count).toBeGreaterThanOrEqual(3);
   });
 
-  test('restarts no orderer by itself, because that could stop a majority', () => {
+  test('restarts no orderer automatically, because that could stop a majority', () => {
     expect(find('StatefulSet', 'orderer').spec).toMatchObject({
       podManagementPolicy: 'Parallel',
       updateStrategy: { type: 'OnDelete' },
@@ -286,7 +288,7 @@ describe.each([
     );
   });
 
-  test('has monitoring where the Prometheus operator is expected, with every dashboard', () => {
+  test('includes monitoring and all dashboards if it expects the Prometheus operator', () => {
     const kinds = new Set(manifests.map(({ kind }) => kind));
     const isProduction = overlay === 'production';
     expect(kinds.has('ServiceMonitor') && kinds.has('PrometheusRule')).toBe(isProduction);

@@ -1,6 +1,6 @@
 /**
- * The pages about machines of one's own, command by command: three machines with an orderer and a
- * NATS server each, and the administrator's.
+ * Runs the manual's commands for self-managed machines: three machines with an orderer and a NATS
+ * server each, and one for the administrator.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ const hasPrometheus = spawnSync('prometheus', ['--version']).status === 0;
 const orderers = ['orderer1', 'orderer2', 'orderer3'];
 const administrator = 'administrator';
 
-/** The shell commands of a page between this text and the next section, block by block. */
+/** Returns a page's shell blocks between this text and the next section. */
 function commandsAfter(page: string, text: string): string[] {
   const markdown = readFileSync(join(checkout, 'docs', page), 'utf8');
   const [, rest] = markdown.split(`\n${text}`);
@@ -33,10 +33,10 @@ const [, rotateKey] = commandsAfter('operations/maintain.md', '## Rotate a signi
 const [replaceDisk] = commandsAfter('operations/recover.md', '## Replace a failed disk');
 const [moveData] = commandsAfter('operations/maintain.md', '## Move an orderer');
 const [fetchCopy, putBack] = commandsAfter('operations/recover.md', '### Back up a remote orderer');
-/** The administrator stays in one shell; here each block has its own. */
+/** An administrator uses one shell, but each block here gets its own, so repeat the variables. */
 const variables = channels.match(/^export .*$/gm)?.join('\n');
 
-/** Submits until /tmp/over exists. The first error ends it. */
+/** Submits until /tmp/over exists, and stops at the first error. */
 const trickle = `
 import { existsSync } from 'node:fs';
 import { connect } from '/opt/cairn/packages/client/dist/index.js';
@@ -82,17 +82,18 @@ describe.skipIf(obstacle !== null)(
         return exitCode === 0 && output.match(/3 of 3 voters up, 2 needed$/gm)?.length === 2;
       });
 
-    test('the commands of the page start a cluster', async () => {
+    test('the documented commands start a cluster', async () => {
       for (const commands of [keys, addresses, start]) await administer(commands);
-      // It goes on scraping until the end of the tests.
+      // Prometheus keeps scraping until the tests end.
       if (hasPrometheus) void machines.run(administrator, `${prometheus}`);
-      // The members of a new channel may stand for election at the same moment, and then again.
+      // The members of a new channel may split the vote repeatedly, so the status can fail at
+      // first.
       await administer(channels.replace(/^cairn status$/m, ''));
       await untilWell();
       expect(await administer('cairn status')).toContain('3 of 3 orderers up');
     });
 
-    test('each signing seed is on the machine of its orderer alone', async () => {
+    test("each signing seed exists only on its orderer's machine", async () => {
       await administer(destroySeeds);
       const left = await administer('ls cluster/keys | grep signing');
       expect(left.trim().split('\n')).toEqual([
@@ -104,7 +105,7 @@ describe.skipIf(obstacle !== null)(
       ]);
     });
 
-    test('the ports are open to whom the page says', async () => {
+    test('the ports are reachable as documented', async () => {
       const { output } = await machines.run(
         'orderer1',
         'ss --listening --tcp --numeric --no-header',
@@ -131,20 +132,20 @@ describe.skipIf(obstacle !== null)(
       }
     });
 
-    test('the upgrade loop refuses no transaction', async () => {
+    test('the upgrade loop causes no rejected transaction', async () => {
       const submitting = administer(`node --input-type=module - <<'END'${trickle}END`);
       await administer(upgrade);
       await administer('touch /tmp/over');
       expect(Number(await submitting)).toBeGreaterThan(20);
     });
 
-    test('an orderer gets another signing key, and keeps its blocks', async () => {
+    test('an orderer rotates its signing key, and keeps its blocks', async () => {
       const seedFile = '/etc/cairn/keys/orderer3.signing.nk';
       const seed = (await machines.run('orderer3', `cat ${seedFile}`)).output.trim();
       const output = await administer(rotateKey);
       const [, key] = output.match(/The signing key is (U\w+)/) ?? [];
       expect(output).toMatch(`orderer3 signs with ${key}`);
-      // The old one is no longer found.
+      // No copy of the old seed remains.
       expect(await administer(`! grep -r ${seed} cluster`)).toBe('');
       const { exitCode } = await machines.run('orderer3', `! grep -r ${seed} /etc/cairn`);
       expect(exitCode).toBe(0);
@@ -152,7 +153,7 @@ describe.skipIf(obstacle !== null)(
     });
 
     test('a NATS server sends its clients to the others before it stops', async () => {
-      // Each takes half a minute.
+      // Upgrade only one server, because each takes half a minute.
       const one = upgradeNats?.replace(orderers.join(' '), 'orderer1');
       expect(one).not.toBe(upgradeNats);
       await administer(one);
@@ -169,7 +170,7 @@ describe.skipIf(obstacle !== null)(
       await untilWell();
     });
 
-    test('an orderer gets its data and its vote back on a new disk', async () => {
+    test('an orderer regains its data and its vote on a new disk', async () => {
       const lose = 'systemctl stop cairn@orderer3 && rm -r /var/lib/cairn/orderer3';
       expect(await machines.run('orderer3', lose)).toMatchObject({ exitCode: 0 });
       expect(await administer(replaceDisk)).toContain('3 of 3 orderers up');
@@ -189,7 +190,7 @@ describe.skipIf(obstacle !== null)(
       },
     );
 
-    test('a new user is known to all servers, also if their certificates were renewed', async () => {
+    test('a new user is known to all servers, even after their certificates were renewed', async () => {
       const renew = keys?.match(/^openssl [^\n]*\n[^\n]*CN=nats (?:[^\n]*\\\n)*[^\n]*/m)?.[0];
       expect(renew).toContain('cluster/tls/nats.key');
       const send = `tar -C cluster -c tls/nats.pem tls/nats.key |
@@ -198,7 +199,7 @@ describe.skipIf(obstacle !== null)(
       expect(await administer(user)).toContain('Added user billing');
     });
 
-    test('a copy is fetched, verified and put back', async () => {
+    test('a backup is fetched, verified and restored', async () => {
       expect(await administer(fetchCopy)).toMatch(/mychannel: [\d,]+ blocks verified/);
       await administer(putBack);
       await untilWell();

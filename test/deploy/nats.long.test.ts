@@ -34,7 +34,7 @@ beforeAll(async () => {
   places = natsPlaces(Number(new URL(cluster.natsUrl).port));
   options = { directory: directory.path, generated: join(cluster.directory, 'nats'), places };
   servers = await startNatsCluster(options);
-  // Each orderer at first with another server, so that what they say crosses the routes.
+  // Each orderer starts on a different server, so that their traffic crosses the routes.
   await Promise.all(
     cluster.names.map((name, at) =>
       cluster.start(name, { CAIRN_NATS_SERVERS: natsUrls(rotated(places, at)) }),
@@ -55,7 +55,7 @@ const rotated = <T>(list: readonly T[], by: number): T[] => [
   ...list.slice(0, by % list.length),
 ];
 
-/** A stock client at one of the servers, with nothing but a login key, and what the server refused it. */
+/** Connects a plain client with a login key to one server, and records its permission errors. */
 async function connectAt(server: number, user: string) {
   const nats = await connect({
     servers: natsUrls([places[server]!]),
@@ -97,7 +97,7 @@ async function connectThroughRoute(login: string) {
 const routePassword = (): string => readFileSync(join(options.generated, 'route.password'), 'utf8');
 
 describe('three clustered servers with the configuration that compose uses', () => {
-  test('carry a submission at one server to a block at another', async () => {
+  test('carry a submission on one server to a block on another', async () => {
     const first = await connectAt(1, 'client');
     const receipt = await ask(first.nats, 'cairn.mychannel.submit', 'hello');
     expect(receipt).toMatchObject({ json: { status: 200 } });
@@ -108,7 +108,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     await Promise.all([first.nats.close(), second.nats.close()]);
   });
 
-  test('let nobody in without a key', async () => {
+  test('reject a connection without a key', async () => {
     const refusal = await connect({ servers: natsUrls(places), reconnect: false }).catch(
       (error: unknown) => error,
     );
@@ -140,7 +140,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     await until('the route is rejected', () => server.log().includes('Authorization Violation'));
   });
 
-  test('refuse an unknown login at once, although each names the others', async () => {
+  test('reject an unknown login immediately, although each server advertises the others', async () => {
     const login = { nkeySeed: createNkey().seed };
     const servers = natsUrls([places[1]!]);
     await expect(connectClient({ servers, credentials: login })).rejects.toMatchObject({
@@ -148,7 +148,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     });
   });
 
-  test('let a client ask, and never speak as an orderer', async () => {
+  test('let a client send requests, but never publish as an orderer', async () => {
     for (const subject of [
       'cairn.mychannel.raft.orderer1.orderer2',
       'cairn.heartbeat.orderer1.orderer2',
@@ -161,14 +161,14 @@ describe('three clustered servers with the configuration that compose uses', () 
     }
   });
 
-  test('let no client listen where orderers speak', async () => {
+  test("let no client subscribe to the orderers' subjects", async () => {
     for (const subject of ['cairn.*.raft.>', 'cairn.heartbeat.>', 'cairn.mychannel.submit', '>']) {
       const refused = await refusedTo('client', (nats) => void nats.subscribe(subject));
       expect(refused).toEqual([`subscription ${subject}`]);
     }
   });
 
-  test('let an orderer speak as itself and as nobody else', async () => {
+  test('let an orderer publish only as itself', async () => {
     const own = ['cairn.mychannel.raft.orderer3.orderer2', 'cairn.heartbeat.orderer3.orderer2'];
     const speaking = (subjects: readonly string[]) => (nats: NatsConnection) => {
       for (const subject of subjects) nats.publish(subject);
@@ -178,7 +178,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     expect(refused).toEqual(others.map((subject) => `publish ${subject}`));
   });
 
-  test('serve an upgrade: each orderer in turn, when the one before is ready, and nobody is refused', async () => {
+  test('support a rolling restart of the orderers without rejected submissions', async () => {
     const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
     let submitted = 0;
     let isOver = false;
@@ -241,7 +241,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     await annotate(`${blocks.size} transactions, the slowest in ${Math.round(slowestMs)} ms`);
   });
 
-  test('are more than one: with a server gone ordering goes on', async () => {
+  test('keep ordering when one server is down', async () => {
     const atFirst = await connectClient({
       servers: natsUrls([places[0]!]),
       credentials: { nkeySeed: cluster.seed('client') },
@@ -256,7 +256,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     });
     expect(ordered).toBe(true);
     await nats.close();
-    // It was told only the address of the server that is gone.
+    // The client was given only the address of the server that is down.
     expect(await atFirst.channel('mychannel').submit('elsewhere')).toMatchObject({ status: 200 });
     await atFirst.close();
   });

@@ -1,4 +1,4 @@
-/** Whoever ends npm ends what it runs: a shell between them would keep the signal for itself. */
+/** Stopping npm must stop its script. An intermediate shell would swallow the signal. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -20,8 +20,8 @@ function isRunning(pid: number): boolean {
   }
 }
 
-/** The scripts that run until they are ended, with a program in the place of theirs. */
-test.each(['start', 'watch', 'chaos'])('npm run %s ends with npm', async (name) => {
+/** Tests the long-running scripts, with a stub in place of the real program. */
+test.each(['start', 'watch', 'chaos'])('npm run %s exits with npm', async (name) => {
   const folder = makeGuardedDirectory('cairn-npm-');
   onTestFinished(() => folder.remove());
   const place = /exec node (\S+)/.exec(scripts[name])![1]!;

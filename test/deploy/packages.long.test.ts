@@ -1,6 +1,6 @@
 /**
- * The published packages, installed into an empty project: the command starts a cluster there, and the code of the READMEs
- * runs against it, as TypeScript and as JavaScript.
+ * Installs the published packages into an empty project. The CLI must start a cluster there, and
+ * the code in the READMEs must run against it as TypeScript and as JavaScript.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ let directory: GuardedDirectory;
 let project: string;
 let up: GuardedProcess;
 
-/** Without the variables of npm and of whoever runs the tests. */
+/** Excludes npm's variables and the developer's own settings. */
 const environment = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^(CAIRN_|NATS_URL|npm_|NODE_ENV)/.test(name)),
 );
@@ -43,7 +43,7 @@ function done(command: string, ...words: readonly string[]): string {
 
 const install = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--fetch-retries=0'];
 
-/** It is in no cache of ours: the registry may be out of reach. */
+/** This version is not cached locally, and the registry may be unreachable. */
 const oldCompiler = ['typescript@5.0.4', '@types/node@20.19.25'];
 let hasOldCompiler: boolean;
 
@@ -108,7 +108,7 @@ test('the offline verifier is written next to the packages', () => {
   expect(html).toContain('<title>Cairn proof verifier</title>');
 });
 
-test('beside each package stands its bill of materials', () => {
+test('each package has a software bill of materials', () => {
   const files = readdirSync(directory.path).filter((name) => name.endsWith('.cdx.json'));
   expect(files).toHaveLength(3);
   for (const file of files) {
@@ -121,7 +121,8 @@ test('beside each package stands its bill of materials', () => {
 
 describe('in an empty project', () => {
   test.each(snippets.map(({ name }, i) => [name, i] as const))('%s runs', (_name, i) => {
-    // A program that follows a channel ends with Ctrl-C. Without `--foreground`, it may get a second one, which kills it.
+    // A program that follows a channel stops on Ctrl-C. Without `--foreground`, a second one may
+    // kill it.
     const isEndless = snippets[i]!.code.includes('SIGINT');
     const program = [process.execPath, `snippet${i}.js`];
     const [command, ...words] = isEndless
@@ -132,13 +133,13 @@ describe('in an empty project', () => {
     expect(output).not.toMatch(/error|warning|[A-Z]+_[A-Z]+/i);
   });
 
-  test('the types are those of the present TypeScript', () => {
+  test('the types compile with the current TypeScript', () => {
     const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
     const types = ['--typeRoots', join(checkout, 'node_modules', '@types'), '--types', 'node'];
     done(process.execPath, compiler, '--noEmit', ...strict, ...types, ...sources);
   });
 
-  test('the types are those of TypeScript 5.0, and what it makes runs', (context) => {
+  test('the types compile with TypeScript 5.0, and its output runs', (context) => {
     if (!hasOldCompiler) context.skip('the registry cannot be reached');
     done(
       process.execPath,
@@ -172,7 +173,7 @@ connect(options).then(isUp, (error) => console.log(error instanceof CairnError &
     expect(done(process.execPath, 'common/index.js')).toBe('0 0\nNO_NATS\n');
   });
 
-  test('proofs are verified in a browser bundle, without anything of Node', async () => {
+  test('proofs verify in a browser bundle without Node.js APIs', async () => {
     const input = join(project, 'browser.js');
     writeFileSync(
       input,
@@ -200,7 +201,7 @@ connect(options).then(isUp, (error) => console.log(error instanceof CairnError &
     }
   });
 
-  test('every source map leads to a source that is there, and every package has a licence', () => {
+  test('every source map refers to an existing source, and every package has a license', () => {
     for (const name of ['client', 'cli', 'testing']) {
       const folder = join(project, 'node_modules', '@cairn', name);
       expect(existsSync(join(folder, 'LICENSE'))).toBe(true);

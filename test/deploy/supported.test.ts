@@ -1,4 +1,6 @@
-/** The versions that deployments pin: those of the dated table, which a release looks at. */
+/**
+ * Checks the versions that deployments pin against the table of support dates that a release uses.
+ */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,11 +22,11 @@ function lookOn(today: string) {
   return { status, stdout };
 }
 
-test('all pins are those of the table, and had security fixes on the day it was checked', () => {
+test('all pins match the table, and were supported on the day it was checked', () => {
   expect(lookOn(table.checked)).toEqual({ status: 0, stdout: '' });
 });
 
-test('a program whose support has ended stops a release, which names it, its source and its pins', () => {
+test('an unsupported program blocks a release, and is reported with its source and pins', () => {
   const { status, stdout } = lookOn('2099-01-01');
   expect(status).toBe(1);
   const lines = stdout.trim().split('\n');

@@ -26,27 +26,27 @@ function analyze(...parameters: string[]) {
   return { status, output: stdout + stderr };
 }
 
-/** Every value of a key, in order. */
+/** Returns every value of a key, in order. */
 const valuesOf = (key: string): string[] =>
   [...unit.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value = '']) => value);
 
 describe.skipIf(!hasSystemd)('a unit', () => {
-  test.each(units)('is one that systemd takes without a word: %s', (file) => {
+  test.each(units)('is accepted by systemd without warnings: %s', (file) => {
     expect(analyze('verify', file)).toEqual({ status: 0, output: '' });
   });
 
-  test('would not be taken so with a directive that does not exist', () => {
+  test('would be reported if it had an unknown directive', () => {
     const changed = join(directory.path, 'cairn@.service');
     writeFileSync(changed, unit.replace('NoNewPrivileges', 'NoMorePrivileges'));
     expect(analyze('verify', changed).output).toMatch(/Unknown key .*NoMorePrivileges/);
   });
 
-  test.each(units)('gives the process little: systemd rates %s below 2 of 10', (file) => {
+  test.each(units)('is sandboxed: systemd rates the exposure of %s below 2 of 10', (file) => {
     const { status, output } = analyze('security', '--offline=true', '--threshold=20', file);
     expect(status, output).toBe(0);
   });
 
-  test('runs as a user that the other file makes', () => {
+  test('runs as a user that sysusers.conf creates', () => {
     const users = join(folder, 'sysusers.conf');
     const made = spawnSync('systemd-sysusers', ['--dry-run', users], {
       encoding: 'utf8',
@@ -64,7 +64,7 @@ test.each([...units, join(checkout, 'docs', 'operations', 'deploy.md')])(
   },
 );
 
-test('the NATS server reads certificates and key from copies of one moment', () => {
+test('the NATS server reads its certificates and key from one consistent snapshot', () => {
   const text = readFileSync(join(folder, 'nats-server.service'), 'utf8');
   const files = [...text.matchAll(/^Environment=NATS_(?:CA|CERT|KEY)_FILE=(.*)$/gm)];
   const paths = files.map(([, path]) => path);
@@ -73,7 +73,7 @@ test('the NATS server reads certificates and key from copies of one moment', () 
     expect(text).toMatch(`LoadCredential=${path?.slice(3)}:/etc/cairn/tls/`);
 });
 
-describe('a NATS server takes the name of its machine as a text', () => {
+describe('a NATS server treats its host name as a string', () => {
   const text = readFileSync(join(folder, 'nats-server.service'), 'utf8');
   const settingOf = (variable: string, host: string): string =>
     new RegExp(`^Environment=${variable}=(.*)$`, 'm')
@@ -94,7 +94,7 @@ describe('a NATS server takes the name of its machine as a text', () => {
   );
 });
 
-test('the unit starts an orderer on the files that init makes', async () => {
+test('the unit starts an orderer with the files that init creates', async () => {
   const etc = join(directory.path, 'etc');
   const credentials = join(directory.path, 'credentials');
   mkdirSync(credentials);
@@ -114,8 +114,10 @@ test('the unit starts an orderer on the files that init makes', async () => {
   expect(start).toContain('/opt/cairn/packages/cli/bin/cairn.js orderer --config ');
   const config = loadOrdererConfig(start.split(' ').at(-1)!, environment);
   expect(config).toMatchObject({
-    ...{ name: 'orderer2', directory: '/var/lib/cairn/orderer2' },
-    ...{ http: { port: 8080 }, operations: { port: 9100 } },
+    name: 'orderer2',
+    directory: '/var/lib/cairn/orderer2',
+    http: { port: 8080 },
+    operations: { port: 9100 },
   });
   expect(config.log.file).toBeUndefined();
   expect(config.keys.signingSeedFile).toBe(join(credentials, 'signing.nk'));

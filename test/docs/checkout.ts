@@ -1,4 +1,4 @@
-/** Where the checkout is, for the same file as source and as built. */
+/** The repository root, whether this file runs from source or from the build. */
 import { fileURLToPath } from 'node:url';
 
 export const isBuilt = import.meta.url.includes('/dist/');

@@ -36,7 +36,7 @@ function optionRow(option: Option): string[] {
   return [name, option.variables.map(code).join(', '), sentence(option.description ?? '')];
 }
 
-/** The options of one command are few, so they are a list. */
+/** A command has few options of its own, so they are formatted as a list. */
 function optionLine(option: Option): string {
   const [name, variables, meaning] = optionRow(option);
   return `- ${name}${variables === '' ? '' : ` (${variables})`}: ${meaning}\n`;
@@ -45,7 +45,7 @@ function optionLine(option: Option): string {
 const shown = commands.filter(({ hidden }) => !hidden);
 const textOf = (option: Option): string => optionRow(option).join('\n');
 
-/** An option that so many commands have is described once. */
+/** An option that at least this many commands share is described only once. */
 const SHARED_BY = 4;
 const uses = shown.flatMap(({ options }) => options.map(textOf));
 const isShared = (option: Option): boolean =>
@@ -55,7 +55,7 @@ const shared = new Map(
 );
 const isConnection = (flag: string): boolean =>
   !['json', 'dir', 'channel', 'sign-with', 'dry-run', 'out', 'state'].includes(flag);
-/** What every command that connects to NATS has. */
+/** The options of every command that connects to NATS. */
 const connection = ['dir', ...[...shared.keys()].filter(isConnection)];
 
 const sharedSection = `
@@ -66,7 +66,7 @@ Several commands accept the following options, and each command's section lists 
 
 ${table(['Option', 'Environment variable', 'Description'], inOrder([...shared.values()]).map(optionRow))}`;
 
-/** Those for the connection last. */
+/** Puts the connection options last. */
 function inOrder(options: readonly Option[]): readonly Option[] {
   const [first, last] = [false, true].map((is) =>
     options.filter(({ flag }) => isConnection(flag) === is),
@@ -74,7 +74,7 @@ function inOrder(options: readonly Option[]): readonly Option[] {
   return [...(first ?? []), ...(last ?? [])];
 }
 
-/** The shared options of a command, as a sentence. */
+/** Lists a command's shared options in one sentence. */
 function sharedText({ options }: Command): string {
   const names = options.filter(isShared).map(({ flag }) => flag);
   if (names.length === 0) return '';
@@ -87,7 +87,7 @@ function sharedText({ options }: Command): string {
 
 const titleOf = ({ name, positionals }: Command): string => `cairn ${name} ${positionals}`.trim();
 
-/** What only this command has, or a few. An argument that the title describes is left out. */
+/** Returns the options that few commands share, except arguments that the title describes. */
 const ownOf = ({ options }: Command): Option[] =>
   options.filter((each) => !isShared(each) && each.description !== 'Name of the orderer');
 
@@ -96,7 +96,7 @@ interface Likeness {
   readonly alike: readonly Option[];
 }
 
-/** The earlier command that has most of these options, too. */
+/** Finds an earlier command that has most of the same options. */
 function likenessOf(command: Command): Likeness | null {
   const found = shown.slice(0, shown.indexOf(command)).map((twin) => {
     const texts = new Set(ownOf(twin).map(textOf));
@@ -124,7 +124,7 @@ ${sentence(command.summary)}${sharedText(command)}
 ${own.map(optionLine).join('')}${last}`;
 }
 
-/** What has no options of its own needs one line. */
+/** A command without options of its own needs only one line. */
 const isPlain = (command: Command): boolean => ownOf(command).length === 0;
 
 function plainLine({ examples: [example], summary }: Command): string {

@@ -1,4 +1,4 @@
-/** The programs of the client's page, in the cases for which readers copy them: a second run, a crash, a refusal. */
+/** Runs the programs in the client's README through a second run, a crash and a rejection. */
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -20,7 +20,7 @@ beforeAll(async () => {
 }, 90_000);
 afterAll(() => cluster?.close(), 60_000);
 
-/** Runs the one program that has these words, changed as a reader would change it. */
+/** Runs the program that contains these words, optionally modified as a reader might. */
 async function run(words: string, change = (code: string): string => code) {
   const found = programs.filter((code) => code.includes(words));
   expect(found).toHaveLength(1);
@@ -30,7 +30,7 @@ async function run(words: string, change = (code: string): string => code) {
   return await cairn([], { program, directory, environment, timeoutMs: 30_000 });
 }
 
-test('the import can be repeated, and a refusal changes its exit code', async () => {
+test('the import can be repeated, and a rejection changes its exit code', async () => {
   const words = 'const invoices';
   for (let times = 0; times < 2; times++) expect(await run(words)).toMatchObject({ exitCode: 0 });
   const refused = await run(words, (code) => code.replace('pay: 6', 'pay: 7'));
@@ -53,7 +53,7 @@ test('the follower starts from an empty position file, and saves a complete posi
   expect(readdirSync(directory)).not.toContain('position.new');
 });
 
-test('the proof of bytes that are no text is printed without "undefined"', async () => {
+test('the proof of a binary payload is printed without "undefined"', async () => {
   const bytes = (code: string) => code.replace("'pay 4 to bob'", 'new Uint8Array([0xff])');
   const { exitCode, stdout } = await run('verifyProof(', bytes);
   expect([exitCode, stdout]).toEqual([0, expect.stringMatching(/^no text: block \d+/)]);

@@ -10,14 +10,14 @@ const linked = Array.from(
   ([, path = '']) => path,
 );
 
-test('docs/internals/code-tour.md has 16 files to read, with fewer than 4,000 lines together', () => {
+test('docs/internals/code-tour.md lists 16 files to read, with fewer than 4,000 lines in total', () => {
   const files = new Set(linked.filter((path) => path.endsWith('.ts')));
   expect(files.size).toBe(16);
   const lines = Array.from(files, (path) => textOf(path).split('\n').length - 1);
   expect(lines.reduce((sum, each) => sum + each)).toBeLessThan(4_000);
 });
 
-test('docs/internals/code-tour.md says of every other package and folder of the orderer why it can wait', () => {
+test('docs/internals/code-tour.md describes every other package and orderer directory', () => {
   const foldersIn = (folder: string): string[] =>
     readdirSync(join(checkout, folder), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())

@@ -18,7 +18,7 @@ const pages = [
     readdirSync(join(checkout, folder)).map((name) => join(checkout, folder, name)),
   )
   .filter((path) => path.endsWith('.md'));
-/** Those that only add --json show nothing new. */
+/** Examples that only add --json need no separate test. */
 const examples = commands
   .filter(({ hidden }) => !hidden)
   .flatMap((command) => command.examples)
@@ -35,7 +35,7 @@ const played = play
 const isElsewhere = (command: string): boolean =>
   elsewhere.some(({ commands }) => commands.some((pattern) => pattern.test(command)));
 
-test('every shell command of the manual and of --help is run by a test, or needs what no test has', () => {
+test('every shell command in the manual and in --help is tested, or has a listed reason why not', () => {
   expect(shown.size).toBeGreaterThan(100);
   const nowhere = [...shown].filter(
     (command) => !played.includes(command) && !isElsewhere(command),
@@ -43,7 +43,7 @@ test('every shell command of the manual and of --help is run by a test, or needs
   expect(nowhere).toEqual([]);
 });
 
-test('the list of commands has none that the manual no longer shows', () => {
+test('the list of tested commands has none that the manual no longer shows', () => {
   expect(played.filter((command) => !shown.has(command))).toEqual([]);
   const unused = elsewhere
     .flatMap(({ commands }) => commands)
@@ -53,7 +53,7 @@ test('the list of commands has none that the manual no longer shows', () => {
   expect(tests.filter((path) => !existsSync(join(checkout, path)))).toEqual([]);
 });
 
-test('remarks are no part of a command, and a loop is one command', () => {
+test('comments are not part of a command, and a loop is one command', () => {
   const page =
     '```sh\ncairn up   # starts it\n# a remark\n```\n```sh\nfor a in b; do\n  c\ndone\n```\n';
   expect(shellCommandsIn(page)).toEqual(['cairn up', 'for a in b; do\n  c\ndone']);

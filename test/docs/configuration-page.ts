@@ -1,4 +1,7 @@
-/** `docs/reference/configuration.md`: the file of an orderer and the definition of a channel, from their schemas. */
+/**
+ * Generates `docs/reference/configuration.md` from the schemas of orderer settings and channel
+ * definitions.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ordererFileSchema, variableName } from '@cairn/orderer/settings';
@@ -6,7 +9,7 @@ import { z } from 'zod';
 import { checkout } from './checkout.ts';
 import { code, generatedNote, sentence, table } from './markdown.ts';
 
-/** As much of JSON Schema as our schemas use. */
+/** The subset of JSON Schema that these schemas use. */
 interface Node {
   readonly type?: string;
   readonly description?: string;
@@ -69,14 +72,14 @@ const common = (leaf: Leaf): string[] => [
   sentence(leaf.node.description ?? ''),
 ];
 
-/** The channels come from the file alone: a list of objects has no variable. */
+/** Channels can be set only in the file, because a list of objects has no environment variable. */
 function ordererRow(leaf: Leaf): string[] {
   const { path } = leaf;
   const variable = path[0]?.startsWith('channels') ? '' : code(variableName(path));
   return [code(path.join('.')), variable, ...common(leaf)];
 }
 
-/** Both listeners have some settings with the same meaning: one row has both names. */
+/** Settings that both listeners share are merged into one row with both names. */
 function merged(rows: readonly string[][]): string[][] {
   const found = new Map<string, string[]>();
   for (const [key = '', variable = '', ...same] of rows) {

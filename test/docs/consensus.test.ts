@@ -6,7 +6,7 @@ import { withExcerpts } from './excerpts.ts';
 
 const path = join(checkout, 'docs/internals/consensus.md');
 
-test('the pictures of docs/internals/consensus.md are pieces of the stories', () => {
+test('the traces in docs/internals/consensus.md match the stories', () => {
   const page = readFileSync(path, 'utf8');
   const now = withExcerpts(page, (story) => readFileSync(join(checkout, story), 'utf8'));
   if (process.env.CAIRN_UPDATE === '1') writeFileSync(path, now);
@@ -19,7 +19,7 @@ test('docs/internals/consensus.md shows at least one trace per chapter', () => {
   expect(chapters.filter((text) => !text.includes('<!-- test/stories'))).toEqual([]);
 });
 
-test('an excerpt of what no story says is an error', () => {
+test('an excerpt of a command that is not in the story is an error', () => {
   const page = '<!-- test/stories/any.txt: fly -->\n```text\n```\n';
   expect(() => withExcerpts(page, () => '> start\n')).toThrow('"fly" occurs 0 times');
 });

@@ -1,4 +1,4 @@
-/** `docs/reference/errors.md`: the one public table of errors, for people. */
+/** Generates `docs/reference/errors.md` from the table of public error codes. */
 import { cairnError, errorCodes, errorRow, exitCodeOfError } from '@cairn/transport';
 import { code, generatedNote, table } from './markdown.ts';
 

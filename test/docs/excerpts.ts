@@ -1,15 +1,15 @@
 /**
- * Pieces of stories in a page: what stands between a marker and the end of the fence below it comes from a story.
+ * Fills in a page's story excerpts. Each one is a code block after a marker such as this:
  *
  *   <!-- test/stories/start-up-election.txt: start all | show logs 2 -->
  *
- * names commands of a story, each with what it shows; the number says which one of several.
+ * The marker lists the commands whose output to include. A number selects among repeated commands.
  */
 import { pieceOf } from '../stories/script.ts';
 
 const excerpt = /(<!-- (test\/stories\/[\w-]+\.txt): (.+) -->\n```text\n)[^`]*(```)/g;
 
-/** The page with its excerpts as the stories have them now. */
+/** Returns the page with its excerpts updated from the stories. */
 export function withExcerpts(page: string, storyAt: (path: string) => string): string {
   return page.replace(excerpt, (_, head: string, path: string, commands: string, end: string) => {
     const pieces = commands.split(' | ').map((each) => {

@@ -5,7 +5,7 @@ import { checkout } from './checkout.ts';
 
 const textOf = (path: string): string => readFileSync(join(checkout, path), 'utf8');
 
-test('the messages between orderers in docs/reference/nats.md are the frames of the code, with their numbers', () => {
+test('the frame kinds and numbers in docs/reference/nats.md match the code', () => {
   const source = textOf('packages/orderer/src/frames/envelope.ts');
   const [, list = ''] = /^const kinds = \[([^\]]+)\]/m.exec(source) ?? [];
   const frames = [...list.matchAll(/'(\w+)'/g)].map(([, kind], at) => `${at + 1} ${kind}`);

@@ -1,10 +1,10 @@
-/** `docs/reference/http.md`: the routes of the REST API, from the table that also makes /openapi.json. */
+/** Generates `docs/reference/http.md` from the same route table as /openapi.json. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { checkout, isBuilt } from './checkout.ts';
 import { code, generatedNote, sentence, table } from './markdown.ts';
 
-/** What this page shows of a route. */
+/** The fields of a route that this page shows. */
 interface ShownRoute {
   readonly method: string;
   readonly path: string;
@@ -161,7 +161,7 @@ batch** with \`text\` or a base64 \`payload\`, and check each outcome. With \`op
 
 `;
 
-/** The introduction names them. */
+/** The introduction lists these statuses. */
 const OF_ANY_ROUTE = [400, 401, 403, 421, 429];
 
 const routeRow = ({ method, path, summary, body, answer, refusals }: ShownRoute): string[] => [
@@ -181,7 +181,7 @@ function routeRows(routes: readonly ShownRoute[]): string[][] {
   return [...names].map(([key, all]) => [all.join(', '), ...key.split('\n')]);
 }
 
-/** Each parameter once: most routes share them. */
+/** Lists each parameter once, because most routes share them. */
 function parameterRows(routes: readonly ShownRoute[]): string[][] {
   const rows = routes
     .flatMap(({ parameters = [] }) => parameters)

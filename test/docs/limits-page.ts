@@ -1,8 +1,8 @@
 /**
- * `docs/reference/limits.md`: the fixed numbers, as the code has them.
+ * Generates `docs/reference/limits.md` from the constants in the code.
  *
- * A row is an exported constant: its value from the module, its meaning from here, where people read it. A constant that
- * is renamed or gone makes the page fail, not silently wrong.
+ * Each row takes its value from an exported constant, and its description from this file.
+ * Generation fails if a constant is renamed or removed.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -10,7 +10,7 @@ import { checkout, isBuilt } from './checkout.ts';
 import { code, generatedNote, table } from './markdown.ts';
 
 interface LimitSource {
-  /** Below `packages/`, without `src/` and `.ts`. */
+  /** The path under `packages/`, without `src/` and `.ts`. */
   readonly file: readonly [room: string, name: string];
   readonly limits: readonly (readonly [constant: string, meaning: string])[];
 }

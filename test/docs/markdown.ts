@@ -1,9 +1,9 @@
-/** The few pieces of Markdown that generated pages are made of. Pure. */
+/** Markdown helpers for the generated pages. */
 
 export const generatedNote = (source: string): string =>
   `<!-- Generated from ${source} by "npm run docs". Do not edit: a test checks that this page is up to date. -->\n\n`;
 
-/** Text in a cell: a bar would end the cell, a line break the table. */
+/** Escapes the characters that would end a table cell or row. */
 const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('\n', ' ');
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {

@@ -1,4 +1,4 @@
-/** `docs/reference/metrics.md`: the table of the metrics. */
+/** Generates `docs/reference/metrics.md` from the table of metrics. */
 
 import { metricNames, metricTable, metricType } from '@cairn/orderer/settings';
 import { postgresMetrics } from '@cairn/postgres';
@@ -32,7 +32,7 @@ export function metricsPage(): string {
 
 const head = '| Metric | Type | Labels | Description |\n|---|---|---|---|\n';
 
-/** Another process serves them. */
+/** These metrics are served by a separate process. */
 function ofPostgres(): string {
   const rows = postgresMetrics.map(
     ({ name, help }) => `| \`${name}\` | gauge | \`channel\` | ${help} |\n`,

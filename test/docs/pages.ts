@@ -1,4 +1,4 @@
-/** Every generated page of the documentation, what else is made the same way, and where it stands. */
+/** Lists every generated documentation page and other generated file, with its path. */
 import { cliPage } from './cli-page.ts';
 import { configurationPage } from './configuration-page.ts';
 import { errorsPage } from './errors-page.ts';

@@ -42,7 +42,10 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
   async function shell(script: string): Promise<string> {
     const env = {
       ...environmentWithoutSettings(),
-      ...{ CAIRN_DIR: cluster.dir, PGHOST: '127.0.0.1', PGPORT: `${server.port}`, PGUSER: 'cairn' },
+      CAIRN_DIR: cluster.dir,
+      PGHOST: '127.0.0.1',
+      PGPORT: `${server.port}`,
+      PGUSER: 'cairn',
       PATH: [join(project, 'bin'), server.programs, process.env.PATH].join(delimiter),
     };
     return (await promisify(execFile)('bash', ['-ec', script], { cwd: project, env })).stdout;
@@ -130,7 +133,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     await expect.poll(() => after(shift)).toBe('payment-20|modified');
   });
 
-  test('erases a person, also after a restore, and everything still verifies', async () => {
+  test('erases a person, even after a restore, and everything still verifies', async () => {
     sql('CREATE TABLE backup AS TABLE erasable');
     sql(erase);
     expect([sql(read), sql(audit)]).toEqual(['payment-17|5|', 'payment-17|missing']);

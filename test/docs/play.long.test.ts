@@ -1,6 +1,6 @@
 /**
- * The commands of the manual, as the pages show them, on one local cluster. `cairn` runs in this
- * process, which takes a tenth of the time; what needs a shell runs in one.
+ * Runs the manual's commands verbatim on one local cluster. `cairn` runs in this process, which is
+ * ten times faster, unless the command needs a shell.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ afterAll(async () => {
   await cluster?.close();
 });
 
-/** What stands for a name or a place of the reader's own. */
+/** Replaces the placeholders for the reader's own names and paths. */
 function asHere(command: string): string {
   const { console, orderers } = cluster.clusterJson();
   const places: readonly (readonly [string | RegExp, string])[] = [
@@ -70,7 +70,7 @@ async function typed(command: string) {
   return { exitCode, output: `${stdout}${stderr}` };
 }
 
-/** Ctrl-C after a second ends what runs until then. */
+/** Runs a command that never exits by itself, and sends Ctrl-C after a second. */
 async function interrupted(command: string) {
   if (needsShell(command))
     return await inShell(`timeout --signal INT 5 ${command} || [ $? = 124 ]`);
@@ -83,6 +83,6 @@ test.each(steps)('%s', { timeout: 120_000 }, async (step) => {
   const [, mark, command = ''] = /^([+~] )?([\s\S]*)$/.exec(step) ?? [];
   const { exitCode, output } = await (mark === '~ ' ? interrupted : typed)(asHere(command));
   expect(exitCode, output).toBe(0);
-  // One that writes a file, or waits for a block, may say nothing.
+  // A command that writes a file or waits for a block may print nothing.
   if (mark === undefined && !command.includes('>')) expect(output).not.toBe('');
 });

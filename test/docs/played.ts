@@ -1,11 +1,11 @@
 /**
- * Where each shell command of the manual, and each example of `--help`, is run: in `play.long.test.ts`, in another test, or nowhere,
- * because it needs what no test has.
+ * Records where each shell command in the manual and in `--help` is tested: in `play.long.test.ts`,
+ * in another test, or nowhere, with the reason.
  */
 
 /**
- * Commands of the pages in an order in which they can be run, on a local cluster with five orderers.
- * `+` begins a step between them that no page shows, `~` a command that runs until Ctrl-C.
+ * The manual's commands, in an order that works on a local cluster of five orderers. `+` marks an
+ * extra step that no page shows, and `~` marks a command that runs until Ctrl-C.
  */
 export const play = `
 cairn submit -c mychannel 'hello'
@@ -118,7 +118,7 @@ cairn --version
 `;
 
 interface Elsewhere {
-  /** A test, or the reason why there is none. */
+  /** The test that runs the command, or the reason why there is none. */
   readonly where: string;
   readonly commands: readonly RegExp[];
 }

@@ -39,7 +39,7 @@ describe("the README's transcript", () => {
     await cluster?.close();
   });
 
-  /** Blocks on their way would show as "1 behind". */
+  /** Otherwise, blocks in flight would show as "1 behind". */
   const everybodyIsLevel = () =>
     until('all orderers have the same height', async () => {
       const heights = await cluster.metricOfAll('cairn_ledger_height{channel="mychannel"}');
@@ -50,7 +50,9 @@ describe("the README's transcript", () => {
     expect(steps.length).toBeGreaterThan(3);
   });
 
-  test('is what a new cluster answers, command by command', { timeout: 120_000 }, async () => {
+  test('matches the output of a new cluster, command by command', {
+    timeout: 120_000,
+  }, async () => {
     for (const { command, words, output } of steps) {
       await everybodyIsLevel();
       const { stdout, stderr } = await cairnHere(words);
@@ -59,7 +61,7 @@ describe("the README's transcript", () => {
   });
 });
 
-test('the block that the README prints has the hash that it prints', () => {
+test('the block in the README matches the hash that is printed with it', () => {
   const { output } = steps.find(({ words }) => words[0] === 'fetch')!;
   const field = (name: string): string => new RegExp(`^${name} +(.+)$`, 'm').exec(output)![1]!;
   const hashIn = (name: string) => asHash(fromHex(field(name)));
@@ -83,7 +85,7 @@ test('the block that the README prints has the hash that it prints', () => {
   expect(toHex(blockHash(nodeCrypto, header))).toBe(field('hash'));
 });
 
-test('a command of a transcript is split as a shell would', () => {
+test("a transcript's command is split into words as a shell would split it", () => {
   expect(wordsOf("cairn submit -c a 'two words' ''")).toEqual([
     ...['cairn', 'submit', '-c', 'a', 'two words', ''],
   ]);

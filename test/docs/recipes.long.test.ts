@@ -1,6 +1,4 @@
-/**
- * Pages whose commands and programs a reader copies one after the other: run as they stand there, on one cluster.
- */
+/** Runs the step-by-step guides verbatim on one cluster. */
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -27,7 +25,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.close(), 60_000);
 
-/** In the directory of the cluster, without the settings of the person who runs the tests. */
+/** Runs a program in the cluster's directory, without the developer's own settings. */
 function outputOf(program: string, ...words: readonly string[]) {
   const others = Object.entries(process.env).filter(([name]) => !/^(CAIRN_|NATS_)/.test(name));
   const path = [join(project, 'bin'), process.env.PATH].join(delimiter);
@@ -45,7 +43,7 @@ const fencesIn = (page: string, language: string): string[] =>
     ([, code = '']) => code,
   );
 
-/** Runs the programs of a page in their order; returns what each prints. One that follows gets a Ctrl-C. */
+/** Runs a page's programs in order, and returns their output. A follower is stopped with Ctrl-C. */
 async function programsOf(page: string): Promise<string[]> {
   const outputs: string[] = [];
   for (const [at, code] of fencesIn(page, 'ts').entries()) {
@@ -67,7 +65,7 @@ if (!hasAge)
 describe('docs/guides/secrets.md', () => {
   const page = pageAt('guides/secrets.md');
 
-  test.skipIf(!hasAge)('decrypts with its commands what they have submitted', async () => {
+  test.skipIf(!hasAge)('has commands that decrypt the payload that they submitted', async () => {
     const [commands = ''] = fencesIn(page, 'sh');
     expect(await run('bash', '-ec', commands)).toMatch(/\n\{"pay":5\}\n$/);
   });
@@ -111,7 +109,7 @@ test.each([
   expect(await witness.ended).toBe(0);
 });
 
-test('every program in the README of the client library runs as it is printed', async () => {
+test("every program in the client library's README runs as printed", async () => {
   const page = readFileSync(join(checkout, 'packages', 'client', 'README.md'), 'utf8');
   const outputs = await programsOf(page);
   expect(outputs).toEqual([
@@ -127,7 +125,7 @@ test('every program in the README of the client library runs as it is printed', 
   ]);
 }, 60_000);
 
-/** Last: from here on the channel takes only what its writers sign. */
+/** This runs last, because the channel then accepts only signed transactions. */
 describe('docs/guides/writers.md', () => {
   const page = pageAt('guides/writers.md');
   const steps = transcriptIn(page);
@@ -138,7 +136,7 @@ describe('docs/guides/writers.md', () => {
       .replace(/\bU[A-Z2-7]{55}\b/g, 'UBILLING')
       .replace(/of block \d+/, 'of block 2');
 
-  test('leads from the first key to the first refusal', async () => {
+  test('leads from the first key to the first rejection', async () => {
     expect(steps.length).toBe(4);
     for (const { command, words, output } of steps) {
       const { stdout, stderr } = await cluster.run(words);

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { checkout } from './checkout.ts';
 import { generatedPages } from './pages.ts';
 
-test('the generated pages of the documentation are what the code says; "npm run docs" writes them', async () => {
+test('the generated documentation is up to date (run "npm run docs" to update it)', async () => {
   for (const [path, text] of await generatedPages()) {
     expect(readFileSync(join(checkout, path), 'utf8'), path).toBe(text);
   }

@@ -1,6 +1,4 @@
-/**
- * The rules of deploy/prometheus in the form that the Prometheus operator takes: one resource with all groups.
- */
+/** Converts the rules in deploy/prometheus into one resource for the Prometheus operator. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';

@@ -31,7 +31,7 @@ function linesOf({ language, text }: Block): string[] {
   const lines = text.split('\n');
   if (language === 'sh') return lines.map((line) => line.replace(/ +# .*$/, ''));
   if (language === 'console') return lines.flatMap((line) => /^\$ (.*)/.exec(line)?.[1] ?? []);
-  // A list of commands, each with what it does.
+  // A block without a language lists commands with their descriptions.
   const listed = language === '' ? lines : [];
   return listed
     .filter((line) => /^(npm|nats) /.test(line))

@@ -1,19 +1,21 @@
 /**
- * A transcript in a Markdown page: lines that begin with `$ ` are commands, the lines below each are what it prints.
+ * Parses a transcript in a Markdown page. Lines that start with `$ ` are commands, and the lines
+ * after them are their output.
  *
- * What differs from run to run (hashes, times, terms, who led, how the command is started) is made the same on both sides before they are compared.
+ * Values that vary between runs, such as hashes, times, terms and the leader, are normalized before
+ * comparison.
  */
 
 export interface TranscriptStep {
   readonly command: string;
-  /** The words after `cairn`. */
+  /** The arguments after `cairn`. */
   readonly words: readonly string[];
   readonly output: string;
 }
 
 const fence = /^```console\n([\s\S]*?)^```$/m;
 
-/** Words as a shell would split them, as far as a transcript needs: blanks and single quotes. */
+/** Splits words as a shell does, supporting only spaces and single quotes. */
 export function wordsOf(command: string): string[] {
   return [...command.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, bare]) => quoted ?? bare ?? '');
 }

@@ -1,8 +1,8 @@
 /**
- * The bytes of each stored record and of each frame between orderers, one file for each format number.
+ * Compares the bytes of each stored record and frame with a golden file for its format version.
  *
- * Old data and neighbouring releases are read by these numbers, so other bytes need another number. A
- * file is written when its number is new, and never changed.
+ * Old data and other releases rely on these versions, so any change to the bytes needs a new
+ * version. A golden file is written once, and never changed.
  */
 
 import { createHash } from 'node:crypto';
@@ -29,7 +29,7 @@ type Samples = Readonly<Record<string, string>>;
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
-/** `number` is the format number that a version has for these bytes. */
+/** `number` is the format version of these samples. */
 function expectKept(what: 'store' | 'frames', number: number | string, samples: Samples): void {
   const path = fileURLToPath(new URL(`formats/${what}-${number}.json`, import.meta.url));
   if (!existsSync(path)) {
@@ -60,7 +60,7 @@ function downgrade(disk: MemoryDisk): void {
   for (const { operations } of downgradeSteps(disk)) disk.commit(operations, () => {});
 }
 
-/** Every record that a store has ever put, by the key under which it was. */
+/** Returns every record that the store wrote, by key. */
 function storedRecords(): Samples {
   const disk = new MemoryDisk({ schedule: (action) => action() });
   const found: Record<string, string> = {};
@@ -75,7 +75,9 @@ function storedRecords(): Samples {
   store.notePeerStart('orderer2', { directory: 77, starts: 5, nonce: 6, seal, key: null }, done);
   store.storeGrowth({ emptyBytes: 1, blockBytes: 2, sinceMs: 3, hours: [[4, 5]] });
   const named = (name: string, first: number) => ({
-    ...{ name, channelId: bytesOf(32, first), genesis: bytesOf(40, first + 1) },
+    name,
+    channelId: bytesOf(32, first),
+    genesis: bytesOf(40, first + 1),
   });
   store.prepareChannel(named('later', 9), done);
   store.createChannel(named('orders', 1), done);
@@ -83,7 +85,9 @@ function storedRecords(): Samples {
   note();
   const channel = store.channel(bytesOf(32, 1));
   const entry = (index: number, kind: Entry['kind'], number: number | null): EntryToWrite => ({
-    ...{ index: index as Index, term: 2 as Term, kind },
+    index: index as Index,
+    term: 2 as Term,
+    kind,
     block: number === null ? null : { number, bytes: bytesOf(50, number) },
   });
   const entries = [entry(2, 'noop', null), entry(3, 'data', 1), entry(4, 'config', 2)];
@@ -108,7 +112,7 @@ function storedRecords(): Samples {
   return found;
 }
 
-/** A channel with this many blocks behind block 0, and the root of the first 256. */
+/** Creates a channel with this many blocks after block 0, and the root of the first 256. */
 function withBlocks(count: number) {
   const disk = new MemoryDisk({ schedule: (action) => action() });
   const store = Store.open(disk, {
@@ -130,7 +134,10 @@ function withBlocks(count: number) {
   return { disk, store, channel, done };
 }
 
-/** Records of the tree: releases without one read the first as a number record, and ignore the rest. */
+/**
+ * Returns the tree's records. Older releases read the first as a number record, and ignore the
+ * rest.
+ */
 function treeRecords(): Samples {
   const { disk, channel, done } = withBlocks(256);
   channel.tree.keepHandover(2, bytesOf(5, 4), done);
@@ -142,7 +149,7 @@ function treeRecords(): Samples {
   return Object.fromEntries(samples.map(({ key, value }) => [hex(key), hex(value)]));
 }
 
-/** What is only in data whose old blocks have left. */
+/** Returns the records that exist only after pruning. */
 function cutRecords(): Samples {
   const { disk, channel, done } = withBlocks(512);
   channel.cut(done);
@@ -183,26 +190,29 @@ const sha256 = (bytes: Uint8Array): string =>
 const frames = (): readonly Uint8Array[] =>
   frameOfEachKind({
     origin: { channelId: bytesOf(32, 5), node: 3, directory: 0x1_0000_0002 },
-    ...{ directory: 5, term: 9, heartbeatOf: bytesOf(32, 6), members: [4, 5] },
+    directory: 5,
+    term: 9,
+    heartbeatOf: bytesOf(32, 6),
+    members: [4, 5],
   });
 
-test('stored records have the bytes of their format number', () => {
+test('stored records match their format version', () => {
   expectKept('store', FORMAT_VERSION, storedRecords());
 });
 
-test('records of the tree have the bytes of their format number', () => {
+test('tree records match their format version', () => {
   expectKept('store', `${FORMAT_VERSION}-tree`, treeRecords());
 });
 
-test('records of cut data have the bytes of their format number', () => {
+test('pruning records match their format version', () => {
   expectKept('store', FORMAT_VERSION_CUT, cutRecords());
 });
 
-test('records of the id index have the bytes of their format number', () => {
+test('id index records match their format version', () => {
   expectKept('store', FORMAT_VERSION_RUNS, indexRecords());
 });
 
-test('frames have the bytes of their version', () => {
+test('frames match their version', () => {
   const all = frames().map((bytes) => {
     const frame = openFrame(bytes);
     if (typeof frame === 'string') throw new Error(`a frame is refused: ${frame}`);

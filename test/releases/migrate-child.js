@@ -1,4 +1,7 @@
-/** Migrates a data directory of the first release, and says when it begins; the test kills it. */
+/**
+ * Migrates a data directory from the first release. It reports when it starts, so that the test can
+ * kill it.
+ */
 import { openDataDirectory } from '@cairn/store';
 
 const [directory, known] = process.argv.slice(2);

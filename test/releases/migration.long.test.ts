@@ -1,9 +1,9 @@
-/** Fifty migrations are killed at random moments: no receipt, id or block is lost. */
+/** Kills fifty migrations at random moments, and checks that no receipt, id or block is lost. */
 import { expect, test } from 'vitest';
 import { killMigrations } from './migration.ts';
 import { releases, unpack } from './support.ts';
 
-test('fifty kills of a migration lose nothing', async () => {
+test('killing a migration fifty times loses nothing', async () => {
   const data = unpack(process.env.RELEASE_DATA === undefined ? 'ff68859' : releases[0]!);
   try {
     const from = data.data('orderer1');

@@ -1,4 +1,4 @@
-/** Migrations that are killed: the next start finishes them, or begins again. */
+/** Kills migrations, which the next start must finish or repeat. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
@@ -6,17 +6,17 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { openDataDirectory, Store } from '@cairn/store';
-import { type Noted, requireWhole } from './whole.ts';
+import { type Noted, requireIntact } from './intact.ts';
 
 const child = fileURLToPath(new URL('migrate-child.js', import.meta.url));
 
 export interface Kills {
-  /** Migrations that the killed process had not finished: the next start did all of it. */
+  /** The number of migrations that the next start had to repeat. */
   readonly unfinished: number;
   readonly finished: number;
 }
 
-/** Each time a copy of the data is migrated by a process that is killed up to `spreadMs` after it began. */
+/** Migrates a fresh copy each time, and kills the process within `spreadMs` of its start. */
 export async function killMigrations(
   noted: Noted,
   {
@@ -33,14 +33,14 @@ export async function killMigrations(
     copyFileSync(join(from, 'data.mdb'), join(directory, 'data.mdb'));
     await migrateAndKill(directory, Math.random() * spreadMs);
     if (await migrateHere(directory)) unfinished += 1;
-    await requireWhole(noted, directory);
+    await requireIntact(noted, directory);
     rmSync(directory, { recursive: true });
   }
   return { unfinished, finished: times - unfinished };
 }
 
 async function migrateAndKill(directory: string, afterMs: number): Promise<void> {
-  // The child ends when this process does: its standard input closes.
+  // The child exits with this process, when its standard input closes.
   const migrating = spawn(process.execPath, [child, directory, '77'], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
@@ -52,7 +52,7 @@ async function migrateAndKill(directory: string, afterMs: number): Promise<void>
   if (signal !== 'SIGKILL') throw new Error(`the migration ended with ${code}`);
 }
 
-/** The next start. Returns whether it had to migrate. */
+/** Opens the directory as the next start would. Returns whether it had to migrate. */
 export async function migrateHere(directory: string): Promise<boolean> {
   let isMigrated = false;
   const fatal = (error: Error): never => {

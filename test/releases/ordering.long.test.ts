@@ -1,4 +1,6 @@
-/** A cluster of each release is started by today's `cairn up`, and ordering goes on. */
+/**
+ * Starts each release's cluster with the current `cairn up`, and checks that ordering continues.
+ */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type Client, connect, isReceipt } from '@cairn/client';
@@ -10,7 +12,7 @@ import { type ReleaseData, releases, unpack } from './support.ts';
 
 const PATIENT = { timeoutMs: 60_000 };
 
-/** Reads every block from block 0 on, verified, and submits each transaction again. */
+/** Reads and verifies every block, and resubmits each transaction. */
 async function expectKept(client: Client, data: ReleaseData, name: string): Promise<void> {
   const channel = client.channel(name, { channelId: data.channels[name]!.channelId });
   const submissions = [];
@@ -25,7 +27,7 @@ async function expectKept(client: Client, data: ReleaseData, name: string): Prom
   for await (const { id, outcome } of channel.submitMany(submissions, PATIENT)) {
     const { receipt, sha256 } = receipts.get(id)!;
     const { payload } = submissions[count]!;
-    // On a busy machine an outcome can stay unknown: the same id gets it later.
+    // On a busy machine the outcome may be unknown, so retry under the same id.
     const again = isReceipt(outcome) ? outcome : await channel.submit(payload, { id, ...PATIENT });
     if (
       again.blockHash !== receipt.blockHash ||
@@ -48,7 +50,7 @@ describe.each(releases)('a cluster of release %s', (release) => {
     await data.remove();
   }, 120_000);
 
-  test('is started, keeps every receipt, and orders', async () => {
+  test('starts, keeps every receipt, and orders new transactions', async () => {
     const up = await run(
       'up',
       '--detach',
@@ -70,7 +72,7 @@ describe.each(releases)('a cluster of release %s', (release) => {
     } finally {
       await client.close();
     }
-    // The orderer that has lost its data gets its blocks and its votes back.
+    // The orderer that lost its data must catch up and become a voter again.
     await until('orderer3 is whole again', async () => {
       const { channels } = JSON.parse((await run('status', '--json')).stdout);
       return channels.every(({ problems }: { problems: object[] }) => problems.length === 0);

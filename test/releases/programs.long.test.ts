@@ -1,11 +1,11 @@
 /**
- * Programs written against each release run with today's service, with today's library and with the
- * library of their release, also where the NATS users are still those of the first release.
+ * Runs each release's programs against the current service, with both the current library and the
+ * release's own. They also run with the NATS users of the first release.
  *
- * The library of the first release verifies only channels that were made then, because it refuses
- * configurations with fields that it does not know. So `verification.mjs` runs with today's alone.
- * A login without an inbox prefix gets no replies from today's NATS users, so that it cannot read
- * those of others: its programs run with the users of then.
+ * The first release's library rejects configurations with unknown fields, so it can verify only
+ * channels from that time. `verification.mjs` therefore runs only with the current library. The
+ * current NATS users get no replies without an inbox prefix, so programs that lack one run only
+ * with the old users.
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
 
 const programsOf = (folder: string) => readdirSync(folder).filter((file) => file.endsWith('.mjs'));
 
-/** `ff68859` did not tell users of an inbox prefix. */
+/** Release `ff68859` did not document an inbox prefix. */
 const hasOldUsers = (folder: string) => readdirSync(folder).includes('users.conf');
 
 let cluster: TestCluster;
@@ -46,12 +46,12 @@ afterAll(async () => {
 
 /** Creates a project that has installed the given released library, or else the current one. */
 function makeProject(name: string, folder: string, releasedLibrary?: string): string {
-  const isToday = releasedLibrary === undefined;
-  const project = join(guarded.path, `${name}-${isToday ? 'today' : 'then'}`);
+  const isCurrent = releasedLibrary === undefined;
+  const project = join(guarded.path, `${name}-${isCurrent ? 'today' : 'then'}`);
   const modules = join(project, 'node_modules');
   const library = join(modules, '@cairn', 'client');
-  mkdirSync(isToday ? join(modules, '@cairn') : library, { recursive: true });
-  if (isToday) symlinkSync(join(checkout, 'packages', 'client'), library);
+  mkdirSync(isCurrent ? join(modules, '@cairn') : library, { recursive: true });
+  if (isCurrent) symlinkSync(join(checkout, 'packages', 'client'), library);
   else {
     const manifest = { type: 'module', exports: './library.js' };
     writeFileSync(join(library, 'package.json'), JSON.stringify(manifest));
@@ -65,7 +65,7 @@ function makeProject(name: string, folder: string, releasedLibrary?: string): st
   return project;
 }
 
-/** Throws with the output of a program that fails. */
+/** Runs the programs, and throws with the output of any that fails. */
 async function run(project: string, ...files: readonly string[]): Promise<void> {
   const others = Object.entries(process.env).filter(([name]) => !/^(CAIRN_|NATS_)/.test(name));
   const path = [join(guarded.path, 'bin'), process.env.PATH].join(delimiter);
@@ -76,7 +76,7 @@ async function run(project: string, ...files: readonly string[]): Promise<void> 
 }
 
 describe.each(releases)('programs written against $name', ({ name, folder }) => {
-  test("run with today's library", async () => {
+  test('run with the current library', async () => {
     const needsPrefix = (file: string) => file === 'nats.mjs' && hasOldUsers(folder);
     const files = programsOf(folder).filter((file) => !needsPrefix(file));
     await run(makeProject(name, folder), ...files);
@@ -92,13 +92,15 @@ describe.each(releases)('settings of $name', ({ name, folder }) => {
   test('are read from a file and from variables', () => {
     const lines = readFileSync(join(folder, 'settings.env'), 'utf8').trim().split('\n');
     const environment = Object.fromEntries(lines.map((line) => line.split('=')));
-    // Only its presence is checked here.
+    // The test needs only the file to exist.
     writeFileSync(join(cluster.directory, 'channels', 'mychannel.genesis'), '', { flag: 'a' });
     const path = join(cluster.directory, 'orderers', `${name}.yaml`);
     writeFileSync(path, readFileSync(join(folder, 'orderer.yaml')));
     expect(loadOrdererConfig(path, {})).toMatchObject({ name: 'orderer1', http: { port: 8081 } });
     expect(loadOrdererConfig(path, environment)).toMatchObject({
-      ...{ name: 'orderer2', prefix: 'ledger', log: { level: 'warn' } },
+      name: 'orderer2',
+      prefix: 'ledger',
+      log: { level: 'warn' },
       nats: { servers: ['nats://nats1:4222', 'nats://nats2:4222'] },
     });
   });
@@ -106,13 +108,13 @@ describe.each(releases)('settings of $name', ({ name, folder }) => {
 
 const blockOfUser = /\{ # (\w+)\s+nkey: (\w+)/g;
 
-/** The file as it was written then, with the keys of this cluster. */
+/** Returns the old users file with this cluster's keys. */
 function withKeysOf(today: string, then: string): string {
   const keys = new Map([...today.matchAll(blockOfUser)].map(([, name, key]) => [name, key]));
   return then.replace(blockOfUser, (_, name) => `{ # ${name}\n nkey: ${keys.get(name)}`);
 }
 
-test('all of them run with the NATS users of the first release', async ({ skip }) => {
+test('programs of all releases run with the NATS users of the first release', async ({ skip }) => {
   const [oldest] = releases.filter(({ folder }) => hasOldUsers(folder));
   const library = await releasedCode(oldest!.name, 'library', skip);
   const users = readFileSync(join(oldest!.folder, 'users.conf'), 'utf8');

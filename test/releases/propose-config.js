@@ -1,6 +1,6 @@
 /**
- * Loaded into the orderers of the first release, which had no command that changes a channel: the leader
- * proposes what the file says, as its own tests did. Other processes are left alone.
+ * Loaded into orderers of the first release, which had no command to change a channel. The leader
+ * proposes the changes in a file, as that release's own tests did. Other processes are unaffected.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,10 +1,11 @@
 /**
- * What a release said of a block holds for ever.
+ * Checks that all releases reach the same verdict on every block.
  *
- * Followers, clients and auditors judge blocks that a leader of another release has cut. If they were stricter, a channel
- * of both releases would stop, and an old one could not be read any more. If they allowed more, the other release would
- * stop at the first block that makes use of it. So a new rule for blocks needs a new field of the configuration: without
- * the field every release judges as before, and a release that does not know the field refuses to see it set.
+ * Followers, clients and auditors validate blocks from leaders of other releases. A stricter rule
+ * would stop a mixed cluster and make old chains unreadable. A more lenient rule would stop the
+ * other release at the first block that relies on it. A new block rule therefore needs a new
+ * configuration field. Without the field, all releases agree, and a release that does not know the
+ * field prevents it from being set.
  */
 import { readdirSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
@@ -20,17 +21,17 @@ import {
 } from '@cairn/ledger';
 import { describe, expect, type TestContext, test } from 'vitest';
 import { releasedCode } from './released-code.ts';
-import { compare, type Difference, type Judge } from './same-rules.ts';
+import { compare, type Difference, type Validator } from './same-rules.ts';
 
 const folder = import.meta.dirname;
-/** The first release reads only configurations that nobody writes any more. */
+/** The first release is excluded, because it reads only obsolete configurations. */
 const releases = readdirSync(folder).filter((name) => /^(4d049dd|\d+\.\d+\.\d+)$/.test(name));
 const newest = releases
   .filter((name) => name.includes('.'))
   .toSorted((one, other) => one.localeCompare(other, 'en', { numeric: true }))
   .at(-1)!;
 
-async function judgeOf(release: string, skip: TestContext['skip']): Promise<Judge> {
+async function validatorOf(release: string, skip: TestContext['skip']): Promise<Validator> {
   const file = await releasedCode(release, 'rules', skip);
   return (await import(pathToFileURL(file).href)).verifyNext;
 }
@@ -41,25 +42,23 @@ const messagesOf = (found: readonly Difference[]): string[] =>
   found.slice(0, 5).map(({ message }) => message);
 
 describe.each(releases)('blocks that release %s accepts', (release) => {
-  test('are valid for ever', async ({ skip }) => {
-    const { differences, valid } = compare(await judgeOf(release, skip), verifyNext, 40);
+  test('are still valid', async ({ skip }) => {
+    const { differences, valid } = compare(await validatorOf(release, skip), verifyNext, 40);
     const stricter = differences.filter(({ kind }) => kind === 'stricter');
     expect(messagesOf(stricter), remedy).toEqual([]);
     expect(valid).toBeGreaterThan(400);
   });
 });
 
-/** Body bytes that the header does not count are malformed already. */
+/** A block whose header miscounts its body is already rejected as malformed. */
 const ofOtherCallers = ['BODY_BYTES'];
 
-test(`release ${newest} accepts what this one accepts, because both order together`, async ({
-  skip,
-}) => {
-  const { differences } = compare(await judgeOf(newest, skip), verifyNext, 60);
+test(`release ${newest} accepts every block that the current code accepts`, async ({ skip }) => {
+  const { differences } = compare(await validatorOf(newest, skip), verifyNext, 60);
   expect(messagesOf(differences), remedy).toEqual([]);
 });
 
-test('the drawn blocks reach every rule', () => {
+test('the random blocks exercise every rule', () => {
   const { reasons } = compare(verifyNext, verifyNext, 100);
   const unseen = blockFaults.filter((reason) => !reasons.has(reason));
   expect(unseen, 'Draw blocks for it in random-blocks.ts').toEqual(ofOtherCallers);
@@ -68,7 +67,7 @@ test('the drawn blocks reach every rule', () => {
 const payloadsOf = ({ body }: Block): Uint8Array[] =>
   idsOf(body).map((_, at) => transactionAt(body, at).payload);
 
-/** Rules as somebody could add them tomorrow. */
+/** Examples of rules that a developer might add by mistake. */
 const newRules: readonly [string, (block: Block, before: ChainState) => boolean][] = [
   ['a payload has two bytes', (block) => payloadsOf(block).every(({ length }) => length > 1)],
   [
@@ -90,8 +89,8 @@ const newRules: readonly [string, (block: Block, before: ChainState) => boolean]
   ],
 ];
 
-test.each(newRules)('a new rule for every block is noticed: %s', (_, isKept) => {
-  const stricter: Judge = (crypto, state, bytes) => {
+test.each(newRules)('a new unconditional block rule is detected: %s', (_, isKept) => {
+  const stricter: Validator = (crypto, state, bytes) => {
     const verdict = verifyNext(crypto, state, bytes);
     if (!verdict.ok || state === null) return verdict;
     if (isKept(orThrow(decodeBlock(crypto, bytes)), state)) return verdict;

@@ -1,4 +1,4 @@
-/** Compares what two releases say of the same blocks. */
+/** Compares the verdicts of two releases on the same blocks. */
 import {
   type ChainState,
   type ChainVerdict,
@@ -15,20 +15,25 @@ import { keyedHashCrypto, signerOf } from '../simulation/world/crypto.ts';
 import { createRng } from '../simulation/world/random.ts';
 import { RandomBlocks } from './random-blocks.ts';
 
-export type Judge = (crypto: Crypto, state: ChainState | null, bytes: Uint8Array) => ChainVerdict;
+export type Validator = (
+  crypto: Crypto,
+  state: ChainState | null,
+  bytes: Uint8Array,
+) => ChainVerdict;
 
-/** Fast, and the same in every run. */
+/** Fast and deterministic. */
 export const crypto = keyedHashCrypto;
 
 export const randomBlocks = (seed: number): RandomBlocks =>
   new RandomBlocks(crypto, createRng(seed, 'blocks'));
 
 const member = (number: number, role: 'voter' | 'learner') => ({
-  ...{ name: parseOrdererName(`orderer${number}`), role },
+  name: parseOrdererName(`orderer${number}`),
+  role,
   key: encodeKey(signerOf(crypto, number).publicKey),
 });
 
-/** Its limits are small, so that blocks reach them. */
+/** The limits are small, so that random blocks reach them. */
 export const genesis = genesisBlock(
   initialConfig(
     {
@@ -50,17 +55,17 @@ export interface Difference {
 
 export interface Comparison {
   readonly differences: readonly Difference[];
-  /** Blocks that both accept. */
+  /** The number of blocks that both releases accept. */
   readonly valid: number;
   readonly reasons: ReadonlySet<string>;
 }
 
-/** Members that do not know a field keep it from being set (`orderer/src/release.ts`). */
+/** Members that do not know a field prevent it from being set (see `orderer/src/release.ts`). */
 const hasNewField = (then: ChainVerdict): boolean =>
   !then.ok && / has an unknown field /.test(then.message);
 
-/** Judges the same blocks twice. A chain goes on only with what both accept. */
-export function compare(before: Judge, now: Judge, seeds: number, blocks = 60): Comparison {
+/** Validates each block with both releases. The chain grows only by blocks that both accept. */
+export function compare(before: Validator, now: Validator, seeds: number, blocks = 60): Comparison {
   const differences: Difference[] = [];
   const reasons = new Set<string>();
   let valid = 0;

@@ -1,44 +1,44 @@
-/** Data that each release has written opens, whole. */
+/** Checks that the data of every release opens intact. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openLmdbDisk, returnToFirstRelease, Store } from '@cairn/store';
 import { afterAll, describe, expect, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';
+import { requireIntact } from './intact.ts';
 import { killMigrations, migrateHere } from './migration.ts';
 import { releases, unpack } from './support.ts';
-import { requireWhole } from './whole.ts';
 
-/** Members of every channel that have all its blocks. */
-const WHOLE = ['orderer1', 'orderer4'];
+/** The orderers that have all blocks of every channel. */
+const COMPLETE = ['orderer1', 'orderer4'];
 
 describe.each(releases)('data of release %s', (release) => {
   const data = unpack(release);
   afterAll(() => data.remove());
 
-  test('is verified from its bytes, before anything of it is changed', async () => {
-    for (const name of [...WHOLE, 'orderer2', 'orderer3']) {
+  test('verifies before it is modified', async () => {
+    for (const name of [...COMPLETE, 'orderer2', 'orderer3']) {
       const { exitCode, stderr } = await cairnHere(['verify', '--data', data.data(name)]);
       expect([exitCode, stderr], name).toEqual([0, '']);
     }
   });
 
   test('has every receipt, id and block file', async () => {
-    for (const name of WHOLE) {
-      expect(await requireWhole(data, data.data(name))).toBeGreaterThan(1_000);
+    for (const name of COMPLETE) {
+      expect(await requireIntact(data, data.data(name))).toBeGreaterThan(1_000);
     }
   });
 
-  test('is restored from a backup', async () => {
+  test('can be restored from a backup', async () => {
     const backup = join(data.path, 'backup');
     const from = existsSync(backup) ? backup : data.data('orderer1');
     const to = join(data.path, 'restored');
     const { exitCode, stderr } = await cairnHere(['restore', from, '--to', to]);
     expect([exitCode, stderr]).toEqual([0, '']);
-    await requireWhole(data, to);
+    await requireIntact(data, to);
   });
 });
 
-test('a migration that is killed is finished, or begun again, by the next start', async () => {
+test('the next start finishes or repeats a killed migration', async () => {
   const data = unpack('ff68859');
   try {
     const scratch = data.path;
@@ -50,7 +50,7 @@ test('a migration that is killed is finished, or begun again, by the next start'
   }
 });
 
-/** Every record, in the order of the keys. */
+/** Returns every record, in key order. */
 async function recordsIn(directory: string): Promise<string[]> {
   const fatal = (error: Error): never => {
     throw error;
@@ -64,7 +64,7 @@ async function recordsIn(directory: string): Promise<string[]> {
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
-test('migrated data goes back to the first release, with every byte as it was', async () => {
+test('migrated data can be downgraded to the first release, byte for byte', async () => {
   const data = unpack('ff68859');
   try {
     const directory = data.data('orderer1');
@@ -79,7 +79,7 @@ test('migrated data goes back to the first release, with every byte as it was', 
   }
 });
 
-test('data votes under its known number only if it was never lost', async () => {
+test('a migrated directory keeps its voting identity only if it never lost data', async () => {
   const data = unpack('ff68859');
   try {
     for (const [name, directory] of [

@@ -1,4 +1,4 @@
-/** What each release wrote: `README.md` says what is in its archive. */
+/** Unpacks the data that each release wrote. `README.md` describes the contents of the archives. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 
 const archiveOf = (release: string): string => join(folder, release, 'data', 'cluster.tar.gz');
 
-/** Folders that `write-data.js --keep` has left, instead of the archives here: for larger clusters. */
+/** Overrides the archives with larger clusters from `write-data.js --keep`. */
 const given = process.env.RELEASE_DATA?.split(',');
 
 export const releases: readonly string[] =
@@ -18,7 +18,7 @@ export const releases: readonly string[] =
 
 export interface KeptReceipt {
   readonly channel: string;
-  /** Of the payload, in hex. */
+  /** The payload's hash, in hex. */
   readonly sha256: string;
   readonly receipt: Receipt;
 }
@@ -31,7 +31,7 @@ export interface KeptChannel {
 }
 
 export interface ReleaseData extends GuardedDirectory {
-  /** The state directory of its cluster. */
+  /** The cluster directory. */
   readonly cluster: string;
   readonly receipts: readonly KeptReceipt[];
   readonly channels: Readonly<Record<string, KeptChannel>>;
@@ -43,7 +43,7 @@ export interface ReleaseData extends GuardedDirectory {
   data(orderer: string): string;
 }
 
-/** A copy that the test may change. Its processes end with the test. */
+/** Unpacks a copy that the test may modify. Processes that use it exit with the test. */
 export function unpack(release: string): ReleaseData {
   const directory = makeGuardedDirectory('cairn-release-', { hasDetached: true });
   const [command, ...words] =

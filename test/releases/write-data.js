@@ -1,10 +1,11 @@
 /**
- * Writes `data/` of a release: a small cluster, made by the commands and the library of that release.
+ * Generates a release's `data/`: a small cluster, created with that release's CLI and library.
  *
  *   node test/releases/write-data.js --from CHECKOUT --to test/releases/NAME/data
- *   node test/releases/write-data.js ... --transactions 100000 --keep      also leaves the folder unpacked
+ *   node test/releases/write-data.js ... --transactions 100000 --keep   also keep it unpacked
  *
- * CHECKOUT is a clone at the release, installed and built. Needs `nats-server` (NATS_SERVER_BIN) and `tar`.
+ * CHECKOUT is an installed and built clone of the release. Requires `nats-server` (or
+ * NATS_SERVER_BIN) and `tar`.
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -43,7 +44,7 @@ const transactions = Number(values.transactions);
 const scratch = mkdtempSync(join(tmpdir(), 'cairn-release-'));
 const folder = join(scratch, 'data');
 const home = join(folder, 'cluster');
-/** The first release had no command that changes a channel: its orderers do it when this file appears. */
+/** The first release had no command to change a channel, so its orderers watch for this file. */
 const proposals = join(scratch, 'proposals.json');
 
 const definitions = {
@@ -83,7 +84,7 @@ function cairn(...words) {
   return { status, stdout, text: `${stdout}${stderr}` };
 }
 
-/** On a busy machine a command can fail to connect in time: it is tried again. */
+/** Retries, because a command can time out while connecting on a busy machine. */
 function mustRun(...words) {
   process.stdout.write(`cairn ${words.join(' ')}\n`);
   let { status, stdout, text } = cairn(...words);
@@ -100,11 +101,11 @@ const LONG = { timeoutMs: 60_000 };
 
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
-/** A text of this length that compresses well and is another one for each name. */
+/** Returns compressible text of this length that is unique to the name. */
 const textOf = (name, length) =>
   `${name} `.repeat(Math.ceil(length / (name.length + 1))).slice(0, length);
 
-/** Submits with the library of the release and notes each receipt. */
+/** Submits with the release's library, and records each receipt. */
 async function submitAll(client, receipts) {
   // Up to 0.5, nodeCrypto is in the transport package.
   const owner = existsSync(join(checkout, 'packages/platform')) ? 'platform' : 'transport';
@@ -129,7 +130,7 @@ async function submitAll(client, receipts) {
   const channel = client.channel('orders');
   for await (const { id, outcome } of channel.submitMany(orders(), LONG)) {
     const payload = payloads.get(id);
-    // On a busy machine an outcome can stay unknown: the same id gets it later.
+    // On a busy machine the outcome may be unknown, so retry under the same id.
     const known =
       outcome?.block === undefined ? await channel.submit(payload, { id, ...LONG }) : outcome;
     note('orders', id, payload, known);
@@ -178,7 +179,7 @@ async function proposeFirst(client, proposal) {
   throw new Error(`The change of ${proposal.channel} did not happen.`);
 }
 
-/** Settings, a new voter, and a member that leaves. */
+/** Changes the settings, adds a voter, and removes a member. */
 async function changeChannels(client) {
   if (isFirst) {
     await proposeFirst(client, { channel: 'orders', change: 'batch' });
@@ -193,7 +194,7 @@ async function changeChannels(client) {
   mustRun('member', 'remove', 'orderer2', '-c', 'audit');
 }
 
-/** `orderer3` starts with an empty directory. Later releases give it its blocks and its vote back. */
+/** Restarts `orderer3` with an empty directory. Later releases restore its blocks and its vote. */
 function loseData() {
   mustRun('stop', 'orderer3');
   rmSync(join(home, 'data', 'orderer3'), { recursive: true });

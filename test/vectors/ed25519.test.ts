@@ -1,4 +1,4 @@
-/** Both implementations give the same, fixed verdict on every edge case of Ed25519. */
+/** Both implementations must give the expected verdict on every Ed25519 edge case. */
 import { readFileSync } from 'node:fs';
 import {
   type Crypto,
@@ -34,7 +34,7 @@ const implementations: [string, Crypto][] = [
 describe.each(implementations)('%s', (_, crypto) => {
   const verifier = crypto.createVerifier(signerKey);
 
-  test('derives the key of the seed', () => {
+  test('derives the public key from the seed', () => {
     const signer = crypto.createSigner(fromHex(vectors.seed));
     expect(toHex(signer.publicKey)).toBe(vectors.keys[0]!.publicKey);
   });

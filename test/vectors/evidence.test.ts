@@ -1,4 +1,4 @@
-/** The library and the command give the same verdicts on evidence. */
+/** The library and the CLI must give the same verdicts on evidence. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { verifyEvidence } from '@cairn/client/verification';
@@ -16,7 +16,7 @@ if (process.env.UPDATE_VECTORS === '1') writeFileSync(file, `${JSON.stringify(ma
 const vectors = JSON.parse(readFileSync(file, 'utf8')) as typeof made;
 const genesis = fromHex(vectors.genesis);
 
-test('evidence.json is what the model makes', () => {
+test('evidence.json matches the generated vectors', () => {
   expect(vectors).toEqual(made);
 });
 

@@ -1,4 +1,6 @@
-/** Ledgers of honest and of false blocks, the trees over them, and proofs that anybody can sign. */
+/**
+ * Builds ledgers with valid and invalid blocks, their trees, and proofs signed by arbitrary keys.
+ */
 import {
   type Block,
   blockLeaf,
@@ -34,7 +36,7 @@ type TransactionContent = Extract<ProofFile['content'], { kind: 'transaction' }>
 
 export interface Ledger {
   readonly blocks: readonly Block[];
-  /** First line of its checkpoints. */
+  /** The first line of the ledger's checkpoints. */
   readonly origin: string;
 }
 
@@ -57,7 +59,10 @@ const readerOf =
     return Uint8Array.from(Buffer.concat(hashes));
   };
 
-/** The checkpoint of the whole ledger, signed by these. The first of them also signs as the log. */
+/**
+ * Returns a checkpoint of the whole ledger, signed by these voters. The first also signs as the
+ * log.
+ */
 export function certify(ledger: Ledger, by: readonly Voter[]): SignedCheckpoint {
   const { origin, blocks } = ledger;
   const root = treeRoot(crypto, readerOf(ledger), blocks.length);
@@ -77,7 +82,7 @@ export const sourceOf = (ledger: Ledger, by: readonly Voter[]) => ({
   checkpoint: certify(ledger, by),
 });
 
-/** The proof of the last transaction of a block. */
+/** Returns the proof of a block's last transaction. */
 export function prove(
   ledger: Ledger,
   number: number,
@@ -88,7 +93,7 @@ export function prove(
   return proveTransaction(sourceOf(ledger, by), block, block.body.count - 1, handovers);
 }
 
-/** The proof of the newest block, which is said to be a config block. */
+/** Returns a proof that presents the latest block as a config block. */
 export const handOver = (ledger: Ledger, by: readonly Voter[]): string =>
   proveConfig(sourceOf(ledger, by), ledger.blocks.at(-1)!);
 
@@ -98,7 +103,7 @@ export interface NextBlock {
   readonly payload: string;
 }
 
-/** The ledger with one more block, which no rule of followers was asked about. */
+/** Appends a block without validating it. */
 export function withBlock(
   { blocks, origin }: Ledger,
   { kind = 'config', id, payload }: NextBlock,
@@ -116,13 +121,13 @@ export function withBlock(
   return { blocks: [...blocks, block], origin };
 }
 
-/** The file with other parts, and with the check that belongs to them. */
+/** Replaces parts of a proof, and recomputes its checksum. */
 export function changed(text: string, change: (proof: ProofFile) => Partial<ProofFile>): string {
   const proof = orThrow(parseProof(crypto, text));
   return formatProof(crypto, { ...proof, ...change(proof) });
 }
 
-/** The note with other signatures. */
+/** Replaces the signatures of a note. */
 export const withSigned = (
   { text, signatures }: SignedCheckpoint,
   change: (line: NoteSignature) => NoteSignature,
@@ -145,6 +150,6 @@ export const withContent = (
     return { content: { ...content, ...change(content) } };
   });
 
-/** With another last byte. */
+/** Flips a bit in the last byte. */
 export const damaged = (bytes: Uint8Array): Uint8Array =>
   Uint8Array.from([...bytes.subarray(0, -1), bytes.at(-1)! ^ 1]);

@@ -1,4 +1,4 @@
-/** Evidence that keys signed a contradiction, and texts that prove nothing, each named by what is wrong in it. */
+/** Generates valid and invalid evidence. Each invalid vector is named after its defect. */
 import {
   blockConsistency,
   cosignerName,
@@ -24,7 +24,7 @@ function ledgerWith(size: number, note: string, name?: string): Ledger {
   return ledgerOf(channel);
 }
 
-/** Orderers 1 and 2 signed the first, 2 and 3 the second. */
+/** Orderers 1 and 2 signed the first checkpoint, and orderers 2 and 3 signed the second. */
 function forkOf(one: Ledger, other: Ledger, change: Partial<Fork> = {}): string {
   const { read } = sourceOf(other, firstVoters);
   const [size, otherSize] = [one.blocks.length, other.blocks.length];

@@ -1,6 +1,6 @@
 /**
- * Proofs: true ones, and false ones of every kind, each named by what is wrong in it. `proofs.test.ts` gives them
- * to all verifiers.
+ * Generates valid and invalid proofs. Each invalid vector is named after its defect, and
+ * `proofs.test.ts` runs them through all verifiers.
  */
 import { readFileSync } from 'node:fs';
 import {
@@ -44,7 +44,7 @@ import {
 export interface ProofVector {
   readonly name: string;
   readonly isTrue: boolean;
-  /** Names of the files that the reader has beside the proof. */
+  /** The names of the files that the verifier gets in addition to the proof. */
   readonly genesis: string;
   readonly state: string | null;
   readonly proof: string;
@@ -60,7 +60,7 @@ const lastVoters: readonly Voter[] = [
   [6, 0],
   [7, 0],
 ];
-/** Names of voters, and keys that no configuration has. */
+/** These have the names of voters, but keys that are in no configuration. */
 const thieves: readonly Voter[] = [
   [1, 66],
   [2, 66],
@@ -80,7 +80,7 @@ const grown = ledgerOf(channel);
 channel.exchange(lastVoters);
 const twice = ledgerOf(channel);
 const twiceHandovers = channel.handovers.map(({ text }) => text);
-/** The history that a recovery would begin. */
+/** The history that a recovery would start. */
 const recovered = {
   blocks: grown.blocks,
   origin: formatOrigin({ channel: channel.config.channel, history: newestConfig.hash }),
@@ -94,10 +94,12 @@ function ledgerWith(note: string, name?: string): Ledger {
 const twin = ledgerWith(' and more');
 const payments = ledgerWith('', 'payments');
 
-// Release ff68859 wrote documents of version 1.
+// Release ff68859 wrote version 1 documents.
 
 const nodeIn = ([id, generation]: Voter) => ({
-  ...{ id, name: `orderer${id}`, role: 'voter' },
+  id,
+  name: `orderer${id}`,
+  role: 'voter',
   key: encodeKey(signerOf(id, generation).publicKey),
 });
 
@@ -208,7 +210,7 @@ const trueProofs: readonly Case[] = [
   ['after a recovery', prove(recovered, 2, laterVoters), { state: 'after a recovery' }],
 ];
 
-// Faults in the other files of the reader.
+// Defects in the verifier's other input files.
 
 const falseFiles: readonly Case[] = [
   ...Object.keys(geneses)
@@ -255,7 +257,8 @@ const falsePlaces: readonly Case[] = [
         path[0]!,
         crypto.sha256(concatBytes(Uint8Array.of(0), transaction!)),
       ),
-      ...{ path: [], position: 0 },
+      path: [],
+      position: 0,
     })),
   ],
   ['the position is another', withContent(plain, () => ({ position: 0 }))],
@@ -316,13 +319,16 @@ const { config: withThieves } = new ModelChannel(thieves);
 const ofThieves = documentOf(withThieves);
 const short = JSON.stringify({ config: { nodes: withThieves.nodes } });
 
-/** Thieves sign, and a last block names them as voters. `signers` have signed the tree with that block. */
+/**
+ * Builds a proof signed by thieves, after a block that makes them voters and that `signers`
+ * certified.
+ */
 function forged(next: NextBlock, signers = firstVoters): string {
   const ledger = withBlock(young, next);
   return prove(ledger, 2, thieves, [handOver(ledger, signers)]);
 }
 
-/** A point of order 1: everybody can sign for it, and this is the signature of every message. */
+/** A point of order 1, for which this one signature is valid for every message. */
 const identity = Uint8Array.of(1, ...new Uint8Array(31));
 const signatureOfAll = concatBytes(identity, new Uint8Array(32));
 
@@ -341,7 +347,7 @@ function signedByEverybody(): string {
   return withSignatures(prove(ledger, 2, thieves, [handOver(ledger, firstVoters)]), () => [line]);
 }
 
-/** One of three voters has a key with a part of small order; the others sign. */
+/** One of three voters has a key with a small-order component, and the other two sign. */
 function besideMixedKey(): string {
   const keys = JSON.parse(readFileSync(new URL('./ed25519.json', import.meta.url), 'utf8')).keys;
   const mixed = keys.find(({ name }: { name: string }) => name.startsWith('mixed order'));
@@ -425,7 +431,11 @@ export function proofVectors() {
   const vectorOf =
     (isTrue: boolean) =>
     ([name, proof, { genesis = 'mychannel', state } = {}]: Case): ProofVector => ({
-      ...{ name, isTrue, genesis, state: state ?? null, proof },
+      name,
+      isTrue,
+      genesis,
+      state: state ?? null,
+      proof,
     });
   const bad = [
     ...falseFiles,

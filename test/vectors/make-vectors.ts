@@ -1,8 +1,8 @@
 /**
- * What the golden vectors say: good bytes made by the second writing, and hostile ones made from
- * them by one stated change each, with the code a decoder must answer.
+ * Generates the golden vectors. Valid bytes come from the independent encoder. Each invalid vector
+ * makes one change to them, and lists the error code that a decoder must return.
  */
-import * as plain from './second-writing.ts';
+import * as plain from './independent-encoder.ts';
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 const seedOf = (name: string) => plain.hash(Buffer.from(name));
@@ -13,8 +13,11 @@ const memberOf = (name: string) => ({
 });
 const members = ['orderer1', 'orderer2', 'orderer3'].map(memberOf);
 const nodes = members.map(({ name, key }, at) => ({
-  ...{ id: at + 1, name, key },
-  ...{ directory: 9_007_199_254_740_991 - at, votes: true },
+  id: at + 1,
+  name,
+  key,
+  directory: 9_007_199_254_740_991 - at,
+  votes: true,
 }));
 
 const CREATED_MS = 1_795_000_000_000;
@@ -43,7 +46,7 @@ interface Hostile {
   readonly code: string;
 }
 
-/** `bytes` with some replaced, from `offset` on. */
+/** Returns a copy of `bytes` with `values` written at `offset`. */
 function patch(bytes: Buffer, offset: number, ...values: number[]): Buffer {
   const copy = Buffer.from(bytes);
   copy.set(values, offset);
@@ -135,7 +138,7 @@ const dataTransactions = [
   plain.transaction({ id: 'c', payload: Buffer.alloc(300, 0xab) }),
 ];
 
-/** The block after `previous` with these transactions; `change` breaks a rule under a valid signature. */
+/** Builds the block after `previous`. `change` can break a rule before the block is signed. */
 function follow(
   previous: Buffer,
   transactions: readonly Buffer[],
@@ -158,7 +161,7 @@ function follow(
   return plain.block(fields, transactions, seed);
 }
 
-/** Orderer 4 replaces orderer 3: the settings, its node, and the exchange of voters in two steps. */
+/** Orderer 4 replaces orderer 3: the settings, its node, and the two steps of the voter change. */
 const newcomer = memberOf('orderer4');
 const settled = { ...config, members: [...members.slice(0, 2), newcomer] };
 const newNode = { id: 4, name: 'orderer4', key: newcomer.key, directory: 7, votes: false };
@@ -236,7 +239,7 @@ export function blockVectors() {
       hostile('a length of 0', patch(block1, lengthAt, 0, 0, 0, 0), 'TX_TRUNCATED'),
       hostile('a length that includes the 0x00', patch(block1, lengthAt + 3, 17), 'TX_TRUNCATED'),
       hostile('a transaction of version 2', patch(block1, lengthAt + 5, 2), 'TX_VERSION'),
-      // Too long to write out: that many zeros.
+      // Stands for that many zeros, which would be too long to write out.
       { name: 'over 640 KiB', bytes: 'zeros:655361', code: 'BLOCK_TOO_LARGE' },
     ],
   };
@@ -244,13 +247,13 @@ export function blockVectors() {
 
 interface FaultyChain {
   readonly name: string;
-  /** Canonical bytes of the block that is offered after block `after` of the good chain. */
+  /** `block` holds the canonical bytes that are offered after block `after` of the valid chain. */
   readonly after: number;
   readonly block: string;
   readonly reason: string;
 }
 
-/** One block in the place after `after`, and what is wrong with it there. */
+/** Describes an invalid successor of block `after`, and the expected reason. */
 function fault(name: string, after: number, block: Buffer, reason: string): FaultyChain {
   return { name, after, block: hex(block), reason };
 }
@@ -260,7 +263,8 @@ export function chainVectors() {
   const twice = [one[0]!, plain.transaction({ id: 'x', payload: Buffer.of(2) })];
   const configAs = (id: string, document: string, change: Partial<plain.PlainHeader> = {}) =>
     follow(genesis, [plain.transaction({ id, payload: Buffer.from(document) })], 1, {
-      ...{ kind: 1, configNumber: 1 },
+      kind: 1,
+      configNumber: 1,
       ...change,
     });
   const otherNode = { ...joining, signature: hex(plain.ed25519(seedOf('orderer4'), channelId)) };

@@ -1,6 +1,6 @@
 /**
- * All verifiers of a proof give the same verdicts: the library, the command, the programs in the manual, and
- * the console (`packages/console/test/proof-vectors.test.ts`).
+ * All proof verifiers must agree: the library, the CLI, the example programs in the manual, and the
+ * console (see `packages/console/test/proof-vectors.test.ts`).
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -40,7 +40,7 @@ const made = proofVectors();
 if (process.env.UPDATE_VECTORS === '1') writeFileSync(file, `${JSON.stringify(made, null, 2)}\n`);
 const vectors = JSON.parse(readFileSync(file, 'utf8')) as typeof made;
 
-test('proofs.json is what the model makes', () => {
+test('proofs.json matches the generated vectors', () => {
   expect(vectors).toEqual(made);
 });
 
@@ -62,7 +62,7 @@ const genesisOf = ({ genesis }: ProofVector): Uint8Array => fromHex(vectors.gene
 const stateOf = ({ state }: ProofVector) =>
   state === null ? {} : { state: vectors.states[state as keyof typeof vectors.states] };
 
-/** Proof, block 0 and, if the reader has one, the state. */
+/** Returns the paths of the proof, block 0 and, if there is one, the trusted state. */
 function pathsOf(vector: ProofVector): string[] {
   const { genesis, state } = vector;
   const names = [`${vectors.proofs.indexOf(vector)}.tlog-proof`, `${genesis}.genesis`];
@@ -126,7 +126,7 @@ async function expectOtherFacts(start: (paths: string[]) => Promise<{ stdout: st
   }
 }
 
-/** A program accepts with the exit code 0, and refuses with 1 and a sentence. */
+/** A program exits with 0 to accept, or with 1 and a message to reject. */
 const byProgram =
   (start: (paths: string[]) => Promise<{ stdout: string }>): Verifier =>
   async (vector) => {
@@ -151,9 +151,9 @@ async function expectTheirVerdicts(verifier: Verifier): Promise<void> {
   expect(accepted).toEqual(vectors.proofs.filter(({ isTrue }) => isTrue).map(({ name }) => name));
 }
 
-test('the library accepts the true proofs', () => expectTheirVerdicts(byLibrary));
+test('the library accepts only the valid proofs', () => expectTheirVerdicts(byLibrary));
 
-test('cairn verify accepts the true proofs', () => expectTheirVerdicts(byCommand));
+test('cairn verify accepts only the valid proofs', () => expectTheirVerdicts(byCommand));
 
 /** Runs the program once for each line of its input, in one process. */
 const manyInPython = `

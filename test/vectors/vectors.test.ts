@@ -1,8 +1,8 @@
 /**
- * The golden vectors: fixed bytes that every version must read and write alike.
+ * The golden vectors: fixed bytes that every version must read and write identically.
  *
- * Three things agree here: the committed JSON, the second writing it was made with, and the ledger.
- * UPDATE_VECTORS=1 writes the JSON anew; a change of existing vectors is a change of the format.
+ * The committed JSON, the independent encoder and the ledger must all agree. UPDATE_VECTORS=1
+ * regenerates the JSON. Changing an existing vector changes the format.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import {
@@ -41,7 +41,7 @@ function vectorsOf<T>(name: string, make: () => T): T {
     writeFileSync(file, `${JSON.stringify(make(), null, 2)}\n`);
   }
   const committed = JSON.parse(readFileSync(file, 'utf8')) as T;
-  test(`${name}.json is what the second writing makes`, () => {
+  test(`${name}.json matches the independent encoder`, () => {
     expect(committed).toEqual(make());
   });
   return committed;
@@ -73,7 +73,7 @@ describe('transactions', () => {
     expect(toHex(signed.signature)).toBe(signature);
   });
 
-  test.each(vectors.hostile)('refused: $name', ({ bytes, code }) => {
+  test.each(vectors.hostile)('rejected: $name', ({ bytes, code }) => {
     expect(codeOf(decodeTransaction(fromHex(bytes)))).toBe(code);
   });
 });
@@ -91,7 +91,7 @@ describe('blocks', () => {
     expect(toHex(encodeHeader(block.header))).toBe(vector.bytes.slice(0, 284));
   });
 
-  test.each(vectors.hostile)('refused: $name', ({ bytes, code }) => {
+  test.each(vectors.hostile)('rejected: $name', ({ bytes, code }) => {
     const zeros = /^zeros:(\d+)$/.exec(bytes);
     const hostile = zeros ? new Uint8Array(Number(zeros[1])) : fromHex(bytes);
     expect(codeOf(decodeBlock(nobleCrypto, hostile))).toBe(code);
@@ -121,7 +121,7 @@ describe('chains', () => {
     expect(toHex(orThrow(startChain(nodeCrypto, genesis)).channelId)).toBe(vectors.channelId);
   });
 
-  test.each(vectors.faults)('refused after block $after: $name', ({ after, block, reason }) => {
+  test.each(vectors.faults)('rejected after block $after: $name', ({ after, block, reason }) => {
     const decoded = orThrow(decodeBlock(nodeCrypto, fromHex(block)));
     const verdict = advanceChain(nodeCrypto, stateAfter(after), decoded);
     expect(verdict.ok ? 'accepted' : verdict.reason).toBe(reason);
@@ -131,7 +131,7 @@ describe('chains', () => {
 describe('configurations', () => {
   const vectors = vectorsOf('configs', configVectors);
 
-  test('the canonical text reads and writes to itself', () => {
+  test('the canonical text round-trips', () => {
     for (const document of vectors.good) {
       const parsed = orThrow(parseConfig(utf8(document)));
       const { config, approvals } = parsed;
@@ -140,7 +140,7 @@ describe('configurations', () => {
     }
   });
 
-  test.each(vectors.hostile)('refused: $name', ({ document, code }) => {
+  test.each(vectors.hostile)('rejected: $name', ({ document, code }) => {
     expect(codeOf(parseConfig(utf8(document)))).toBe(code);
   });
 });

@@ -1,4 +1,6 @@
-/** The replay has teeth: what is not as in the blog ends it, with a sentence that says what was expected. */
+/**
+ * Checks that the replay fails, with a clear message, whenever the cluster differs from the blog.
+ */
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Sample } from '@cairn/grafana';
@@ -30,7 +32,7 @@ const election = [
   'Start accepting requests as Raft leader at block [0]',
 ];
 
-/** What Prometheus says of a channel of three that orderer1 leads, in term 2. */
+/** Prometheus's answers for a channel of three orderers in which orderer1 leads term 2. */
 const answers: Readonly<Record<string, number | readonly number[]>> = {
   'cairn_raft_is_leader{channel="mychannel"} == 1': 1,
   'cairn_raft_leader_id{channel="mychannel",instance="orderer1"}': 1,
@@ -51,7 +53,7 @@ interface Differently {
   submit?(): void;
 }
 
-/** How far it comes, in a world where the leader is well and nobody stops. */
+/** Runs the replay against a healthy fake cluster, up to the step that stops the leader. */
 function replayed(differently: Differently): Promise<void> {
   const said = { ...answers, ...differently.answers };
   const samples = (expression: string): Sample[] =>
@@ -85,12 +87,12 @@ function writtenByAll(): void {
 }
 
 describe('the replay', () => {
-  test('goes on where everything is as it should be', async () => {
+  test('continues if everything is as expected', async () => {
     logged('orderer1', ...election);
     await expect(replayed({})).rejects.toThrow('it came to the stop');
   });
 
-  test.each(election)('misses "%s"', async (left) => {
+  test.each(election)('fails without "%s"', async (left) => {
     logged('orderer1', ...election.filter((text) => text !== left));
     await expect(replayed({})).rejects.toThrow(/^Expected within 0\.2 s: the log of orderer1 /);
   });
@@ -101,14 +103,14 @@ describe('the replay', () => {
     ['count(consensus_etcdraft_is_leader{channel="mychannel"})', 2],
     ['max(cairn_raft_active_nodes{channel="mychannel"})', 0],
     ['sum(cairn_raft_is_leader{channel="mychannel"})', 2],
-  ])('misses the answer to %s', async (query, answer) => {
+  ])('fails on a wrong answer to %s', async (query, answer) => {
     logged('orderer1', ...election);
     const ended = replayed({ answers: { [query]: answer } });
     const seen = [answer].flat().length === 0 ? 'nothing' : [answer].flat().join(' ');
     await expect(ended).rejects.toThrow(new RegExp(`gives .*, but it gave ${seen}\\.$`));
   });
 
-  test('misses a block that its leader did not announce, or that a member did not write', async () => {
+  test('fails if the leader did not announce a block, or a member did not write it', async () => {
     logged('orderer1', ...election);
     const silently = () => names.forEach((name) => void logged(name, writing));
     await expect(replayed({ submit: silently })).rejects.toThrow(
@@ -123,7 +125,7 @@ describe('the replay', () => {
     );
   });
 
-  test('misses a leader', async () => {
+  test('fails without a leader', async () => {
     const nobody = { 'cairn_raft_is_leader{channel="mychannel"} == 1': [] };
     await expect(replayed({ answers: nobody })).rejects.toThrow('one orderer leads');
     const two = { 'cairn_raft_is_leader{channel="mychannel"} == 1': [1, 1] };

@@ -1,4 +1,6 @@
-/** `npm run watch` as its user meets it: beside a cluster, twice, with the replay, and when something is missing. */
+/**
+ * Runs `npm run watch` next to a cluster, twice, with the replay, and with missing prerequisites.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -39,14 +41,14 @@ describe('npm run watch', () => {
     [['--port', 'ninety'], '--port takes a number from 0 to 65535, not "ninety".'],
     [['--port', '65536'], '--port takes a number from 0 to 65535, not "65536".'],
     [['replay'], "Unexpected argument 'replay'"],
-  ])('refuses %s', async (words, sentence) => {
+  ])('rejects %s', async (words, sentence) => {
     const { exitCode, said } = await watch(words);
     expect(exitCode).toBe(2);
     expect(said).toContain(sentence);
     expect(said).toMatch(/"npm run watch -- --help" lists the options\.\n$/);
   });
 
-  test('says where no cluster is', async () => {
+  test('reports a directory without a cluster', async () => {
     const { exitCode, said } = await watch(['--dir', join(place.path, 'nowhere')]);
     expect(exitCode).toBe(4);
     expect(said).toMatch(
@@ -62,7 +64,7 @@ describe('npm run watch', () => {
   };
 
   test.each(['', '{', '[]', '{"orderers":[{"name":"orderer1"}],"channels":["mychannel"]}'])(
-    'does not take %j for a cluster',
+    'does not accept %j as a cluster',
     async (clusterJson) => {
       const { exitCode, said } = await watch(['--dir', directoryWith(clusterJson)]);
       expect(exitCode).toBe(1);
@@ -70,7 +72,7 @@ describe('npm run watch', () => {
     },
   );
 
-  test('says that a cluster does not run', async () => {
+  test('reports a cluster that is not running', async () => {
     // Nothing listens on port 9 of loopback.
     const orderer = { name: 'orderer1', operations: 'http://127.0.0.1:9', log: '/dev/null' };
     const text = JSON.stringify({ orderers: [orderer], channels: ['mychannel'] });
@@ -80,7 +82,7 @@ describe('npm run watch', () => {
   });
 });
 
-describe.skipIf(findPrometheus(process.env) === null).sequential('beside a cluster', () => {
+describe.skipIf(findPrometheus(process.env) === null).sequential('next to a cluster', () => {
   let cluster: LocalCluster;
   let port: string;
 
@@ -92,7 +94,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
 
   const here = (...words: string[]) => watch(['--dir', cluster.dir, '--port', port, ...words]);
 
-  test('says in one line how to get Prometheus', async () => {
+  test('explains in one line how to install Prometheus', async () => {
     const { exitCode, said } = await watch(['--dir', cluster.dir], {
       PROMETHEUS_BIN: join(place.path, 'no-such-program'),
     });
@@ -102,7 +104,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     );
   });
 
-  test('names a port that is taken', async () => {
+  test('reports a port that is in use', async () => {
     const server = createServer().listen(Number(port), '127.0.0.1');
     await once(server, 'listening');
     const { exitCode, said } = await here();
@@ -113,7 +115,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     );
   });
 
-  test('replays only on a channel that there is, with all orderers up', async () => {
+  test('replays only on an existing channel with all orderers running', async () => {
     const nowhere = await here('--replay', '--channel', 'nothing');
     expect(nowhere.exitCode).toBe(3);
     expect(nowhere.said).toContain(
@@ -131,9 +133,10 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     const parameters = [program, '--dir', cluster.dir, '--port', port];
     const watching = await startGuarded({
       command: process.execPath,
-      ...{ parameters, outputFile },
+      parameters,
+      outputFile,
     });
-    // A case that fails leaves no Prometheus on the port of the next one.
+    // A failed test must not leave Prometheus on the next test's port.
     onTestFinished(async () => {
       watching.signal('SIGINT');
       await watching.ended;
@@ -143,7 +146,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     return { ...watching, output };
   }
 
-  test('brings up Prometheus, says so when it is asked again, and replays the blog on it', async () => {
+  test('starts Prometheus, reports a second start, and replays the blog', async () => {
     const watching = await startWatch('watch.log');
     const url = `http://127.0.0.1:${port}`;
     expect(watching.output()).toContain(`: ${url}  (scrapes and rules every 2 s)`);
@@ -168,7 +171,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     await expect(fetch(url)).rejects.toThrow('fetch failed');
   }, 240_000);
 
-  test('says that Prometheus has ended by itself', async () => {
+  test('reports that Prometheus exited unexpectedly', async () => {
     const watching = await startWatch('left.log');
     const data = join(cluster.dir, 'prometheus', 'data');
     process.kill(findProcess(`--storage.tsdb.path=${data}`) ?? Number.NaN);
@@ -176,7 +179,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     expect(watching.output()).toMatch(/\nPrometheus exited unexpectedly; its log is .*\.log\.\n$/);
   });
 
-  test('that is interrupted in the middle leaves every orderer up', async () => {
+  test('leaves every orderer running if it is interrupted', async () => {
     const outputFile = join(place.path, 'interrupted.log');
     const parameters = [program, '--dir', cluster.dir, '--port', port, '--replay'];
     const command = { command: process.execPath, parameters, outputFile };
@@ -184,7 +187,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     const output = (): string => readFileSync(outputFile, 'utf8');
     await until('the leader is stopped', () => output().includes('▸ cairn stop'), 60_000);
     const stopping = await until('the command runs', () => findProcess('stop', cluster.dir));
-    // As a terminal does at Ctrl-C: to the replay and to the command that it runs.
+    // Like a terminal on Ctrl-C, signal both the replay and its current command.
     replaying.signal('SIGINT');
     process.kill(stopping, 'SIGINT');
     expect(await replaying.ended).toBe(130);
@@ -195,7 +198,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
   }, 120_000);
 });
 
-/** The id of a process that has these words in its command line; of the shell beside it not. */
+/** Finds the process with these words in its command line, ignoring its guard shell. */
 function findProcess(...wanted: readonly string[]): number | null {
   const words = (id: string): string[] => {
     try {

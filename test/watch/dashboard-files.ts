@@ -1,7 +1,8 @@
 /**
- * The committed dashboards and rules as tests look at them: panels, expressions, and the metrics an expression names.
+ * Reads the committed dashboards and rules for tests: their panels, expressions and metrics.
  *
- * Only as much of Grafana's model as the tests ask for; the files are read as they were committed, not made anew.
+ * It models only the parts of Grafana's schema that the tests need, and never regenerates the
+ * files.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -65,7 +66,7 @@ export const dashboards: readonly Dashboard[] = readdirSync(dashboardsFolder)
   .sort()
   .map((name) => JSON.parse(readFileSync(join(dashboardsFolder, name), 'utf8')) as Dashboard);
 
-/** Without the headings of sections. */
+/** Excludes section headings. */
 export const panelsOf = ({ panels }: Dashboard): readonly Panel[] =>
   panels.filter(({ type }) => type !== 'row');
 
@@ -92,7 +93,9 @@ export const rules: readonly Rule[] = ruleFiles.flatMap((name) => {
 const wordsOfPromQl =
   /^(abs|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
-/** The metrics that an expression names: words that are neither PromQL's own, nor labels, nor inside quotes. */
+/**
+ * Returns the metrics in an expression: the unquoted words that are not PromQL keywords or labels.
+ */
 export function metricsIn(expression: string): string[] {
   const bare = expression
     .replace(/"(?:[^"\\]|\\.)*"/g, '')

@@ -1,4 +1,7 @@
-/** The committed dashboards, held against the code that makes them, the metrics there are, and the manners they need. */
+/**
+ * Checks the committed dashboards against their generator, the existing metrics, and the
+ * conventions.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { adapterMetricNames } from '@cairn/fabric';
@@ -25,13 +28,13 @@ const ours: readonly string[] = [
   ...postgresMetrics.map(({ name }) => name),
   ...adapterMetricNames,
 ];
-/** Of the process: a real orderer is asked for these in `live.test.ts`. */
+/** `live.long.test.ts` checks the process metrics against a real orderer. */
 const isOfProcess = (name: string): boolean => /^(nodejs|process)_/.test(name);
 
 const expressionsOf = (dashboard: Dashboard): string[] =>
   panelsOf(dashboard).flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
 
-test('the dashboards are what the code makes, byte for byte; "npm run dashboards" writes them', () => {
+test('the dashboards are up to date (run "npm run dashboards" to update them)', () => {
   const files = dashboardFiles();
   expect(readdirSync(dashboardsFolder).sort()).toEqual([...files.keys()].sort());
   for (const [name, text] of files) {
@@ -41,7 +44,7 @@ test('the dashboards are what the code makes, byte for byte; "npm run dashboards
 });
 
 describe('metrics', () => {
-  test('named on a dashboard or in a rule exist', () => {
+  test('on a dashboard or in a rule all exist', () => {
     const queries = dashboards.flatMap(({ templating, annotations }) => [
       ...templating.list.flatMap(({ definition = '' }) => definition.match(/\((\w+)/)?.[1] ?? []),
       ...(annotations.list ?? []).map(({ expr }) => expr),
@@ -60,7 +63,7 @@ describe('metrics', () => {
     expect(all.flatMap(metricsIn).filter((name) => !exists(name))).toEqual([]);
   });
 
-  test('are found in an expression whatever stands around them', () => {
+  test('are extracted from an expression in any context', () => {
     expect(
       metricsIn(
         'sum by (le, job) (rate(a_bucket{code="b c"}[$__rate_interval])) > 0 or b * on (x) c',
@@ -72,20 +75,20 @@ describe('metrics', () => {
 describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_title, dashboard) => {
   const panels = panelsOf(dashboard);
 
-  test('has a fixed uid, the tag, UTC and one crosshair', () => {
+  test('has a fixed uid, the tag, UTC and a shared crosshair', () => {
     expect(dashboard.uid).toMatch(/^cairn-(overview|channel|orderer)$/);
     expect(dashboard.tags).toEqual(['cairn']);
     expect(dashboard.timezone).toBe('utc');
     expect(dashboard.graphTooltip).toBe(1);
   });
 
-  test('lets its reader choose the data source, the cluster, and what to look at', () => {
+  test('has variables for the data source, the cluster and its subject', () => {
     const [source, ...variables] = dashboard.templating.list;
     expect(source).toMatchObject({ name: 'datasource', type: 'datasource' });
     const chosen = variables.splice(4);
     const names = variables.map(({ name, type }) => `${name} ${type}`);
     expect(names).toEqual(['job query', 'cluster query', 'namespace query', 'filters adhoc']);
-    // Several channels in the panels of one cannot be read.
+    // The channel dashboard would be unreadable with several channels.
     const isOfOne = dashboard.uid === 'cairn-channel';
     const choice = { multi: !isOfOne, includeAll: !isOfOne };
     for (const one of chosen) expect(one).toMatchObject(choice);
@@ -93,7 +96,7 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
     expect(chosen.map(({ name }) => name)).toEqual(expected);
   });
 
-  test('says on every panel what it shows and in which unit, and asks the chosen data source', () => {
+  test('gives every panel a description, a unit and the selected data source', () => {
     for (const { title, description, datasource, fieldConfig, targets } of panels) {
       expect(description, title).toMatch(/.{20,}/);
       expect(datasource?.uid).toBe(`\${datasource}`);
@@ -135,7 +138,7 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
     );
   });
 
-  test('gives every panel an id and a place of its own', () => {
+  test('gives every panel a unique id and position', () => {
     const all = dashboard.panels;
     expect(new Set(all.map(({ id }) => id)).size).toBe(all.length);
     const overlap = ({ gridPos: a }: Panel, { gridPos: b }: Panel) =>
@@ -146,7 +149,7 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
   });
 });
 
-test('every selector of every panel, mark and choice is of one cluster', () => {
+test('every selector in panels, annotations and variables is limited to one cluster', () => {
   for (const dashboard of dashboards) {
     const marks = (dashboard.annotations.list ?? []).map(({ expr }) => expr);
     const choices = dashboard.templating.list.flatMap(({ name, definition = '' }) =>
@@ -169,7 +172,7 @@ test('every selector of every panel, mark and choice is of one cluster', () => {
   }
 });
 
-test('alerts of any name are on the overview, if they are of the cluster or name none', () => {
+test('the overview shows alerts with any name, if they belong to this cluster or to none', () => {
   const overview = dashboards.find(({ uid }) => uid === 'cairn-overview')!;
   const asked = expressionsOf(overview).filter((text) => text.includes('ALERTS'));
   expect(asked.length).toBeGreaterThan(3);
@@ -183,7 +186,7 @@ test('alerts are in the first view of the overview, critical ones first', () => 
   expect(alerts.options?.sortBy).toEqual([{ displayName: 'Severity', desc: false }]);
 });
 
-test("the blog's three panels are on the overview, on the names they were written for", () => {
+test("the blog's three panels are on the overview, and use the blog's metric names", () => {
   const overview = dashboards.find(({ uid }) => uid === 'cairn-overview')!;
   const ofCluster = /job="\$job",cluster="\$cluster",namespace="\$namespace",?/;
   const asWritten = expressionsOf(overview).map((text) => text.replace(ofCluster, ''));

@@ -1,8 +1,9 @@
 /**
- * A real Prometheus scrapes a real cluster of five: every expression of every dashboard has an answer, the variables offer
- * what there is, and the blog's demonstration, replayed, is followed by what the panels show.
+ * Runs a real Prometheus against a real cluster of five. Every dashboard expression must return
+ * data, the variables must list the right values, and the panels must follow the blog's
+ * demonstration.
  *
- * Prometheus asks every second here, so that the story takes seconds.
+ * Prometheus scrapes every second here, to keep the test short.
  */
 import { join } from 'node:path';
 import {
@@ -26,7 +27,7 @@ let prometheus: RunningPrometheus;
 let work: { stop(): Promise<void> };
 let startedAtMs = 0;
 
-/** As Grafana fills in its variables: everything is chosen, the last seconds are looked at. Nothing has a cluster here. */
+/** Substitutes variables as Grafana does, with "All" selected and a short time range. */
 function filledIn(expression: string): string {
   return expression
     .replaceAll('$job', 'cairn')
@@ -39,10 +40,10 @@ function filledIn(expression: string): string {
 
 const query = (expression: string) => ask(prometheus.url, filledIn(expression));
 
-/** Alerts that wait when one of five is down. */
+/** The alerts that are pending while one of five orderers is down. */
 const ofOneDown = ['CairnMembersDown', 'CairnOrdererDown'];
 
-/** Transactions on both channels, and now and then one that is refused. */
+/** Submits to both channels, with an occasional rejected transaction. */
 async function keepWorking() {
   const channels = await Promise.all(
     cluster.channels.map(async (name) => {
@@ -92,7 +93,7 @@ afterAll(async () => {
   await cluster?.close();
 });
 
-describe.skipIf(program === null).sequential('Prometheus beside a cluster', () => {
+describe.skipIf(program === null).sequential('Prometheus next to a cluster', () => {
   test('finds all orderers by name', async () => {
     const up = await until('all are up', async () => {
       const samples = await query('up{job="$job"} == 1');
@@ -108,19 +109,19 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
   );
 
   const isOfAlerts = (expression: string): boolean => /^ALERTS/.test(expression);
-  /** With values only with an archive, with PostgreSQL, for members whose release is too far away, and with TLS. */
+  /** These have values only with an archive, PostgreSQL, incompatible releases or TLS. */
   const absentHere = [
     'cairn_archive_',
     'cairn_postgres_',
     'cairn_raft_unread_peer_version',
     'cairn_transport_certificate_expire_timestamp_seconds',
   ];
-  /** While all is well there is no alert to show, which the test below asks for, and no channel without a leader. */
+  /** A healthy cluster has no alerts and no leaderless channels. A later test covers the alerts. */
   const isOfTrouble = (expression: string): boolean =>
     isOfAlerts(expression) ||
     expression.endsWith('== 0') ||
     absentHere.some((name) => expression.includes(name));
-  /** An orderer knows its growth an hour after its first block. */
+  /** An orderer reports its growth only an hour after its first block. */
   const isOfGrowth = (expression: string): boolean =>
     /cairn_store_(daily_growth_bytes|disk_left_days)/.test(expression);
 
@@ -133,7 +134,7 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
     });
   });
 
-  test('offers what can be chosen', async () => {
+  test('lists the values of each variable', async () => {
     const offered = new Map<string, string[]>();
     for (const { name, definition } of dashboards.flatMap(({ templating }) => templating.list)) {
       const [, selector, label] = /^label_values\((.+), (\w+)\)$/.exec(definition ?? '') ?? [];
@@ -149,10 +150,10 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
     });
   });
 
-  test('knows when the leaders began to lead, for the annotations', async () => {
+  test("has the leaders' start times for the annotations", async () => {
     const channel = dashboards.find(({ uid }) => uid === 'cairn-channel');
     const expression = channel?.annotations.list?.[0]?.expr ?? '';
-    // A busy machine can elect others meanwhile, and Prometheus asks for them once a second.
+    // A busy machine can cause more elections, and Prometheus scrapes only once per second.
     const changes = await until('both leaders are known', async () => {
       const found = await query(expression);
       const leaders = await Promise.all(found.map(({ labels }) => cluster.leader(labels.channel)));
@@ -166,12 +167,12 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
     }
   });
 
-  test("gives every one of Fabric's names", async () => {
+  test("records all of Fabric's metric names", async () => {
     const names = rules.flatMap(({ record }) => record ?? []);
     for (const name of names) await until(name, async () => (await query(name)).length > 0);
   });
 
-  test('has all that the rules ask for', async () => {
+  test('has every metric that the rules use', async () => {
     const names = new Set(await labelValues(prometheus.url, '{job="cairn"}', '__name__'));
     const asked = rules.flatMap(({ expr }) => expr.match(/\b(cairn|nodejs|process)_\w+/g) ?? []);
     const missing = asked.filter(
@@ -180,7 +181,7 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
     expect(missing).toEqual([]);
   });
 
-  test('follows the story of the blog: stop the leader, start it', {
+  test("follows the blog's demonstration of stopping and restarting the leader", {
     timeout: 120_000,
   }, async () => {
     const steps: string[] = [];
@@ -209,7 +210,8 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
       ...['cairn kill', submit, 'cairn start', submit],
     ]);
     const timesSeen = (part: string): number => seen.filter((what) => what.includes(part)).length;
-    // Five at the beginning, four while one is away and it when it is back, five again: twice.
+    // Five writes at first. Then, twice: four while one is down, one when it returns, and five
+    // more.
     expect(timesSeen('Writing block [#] (Raft index: #) to ledger')).toBe(25);
     expect(timesSeen('Created block [#], there are # blocks in flight')).toBe(5);
     expect(timesSeen('became leader at term #')).toBe(3);
@@ -219,12 +221,12 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
     expect(timesSeen('count(consensus_etcdraft_is_leader{channel="mychannel"})  →  5')).toBe(3);
     expect(timesSeen('lease is not expired (remaining ticks: #)')).toBeGreaterThan(0);
     expect(troubles).toEqual(expect.arrayContaining(ofOneDown));
-    // For the moment of the election, and because other tests keep this machine busy.
+    // These can fire during the election, or because other tests keep the machine busy.
     const passing = ['CairnNoLeader', 'CairnEventLoopLag', 'CairnSlowDisk'];
     expect([...ofOneDown, ...passing]).toEqual(expect.arrayContaining(troubles));
   });
 
-  /** What the overview's table of alerts shows while one member is down. */
+  /** Returns the rows of the overview's alert table while one member is down. */
   async function troublesSeen(): Promise<string[]> {
     const [, alerts] = expressions.find(([, expression]) => isOfAlerts(expression)) ?? ['', ''];
     const names = await until('the alerts are pending', async () => {

@@ -1,4 +1,4 @@
-/** Finding the election that made somebody leader in a log that tells of several. */
+/** Tests finding the winning election in a log that contains several. */
 
 import { expect, test } from 'vitest';
 import { electionLines, electionOf, inOrder } from './replay/log-lines.ts';
@@ -31,7 +31,7 @@ const inVain = ['3 is starting a new election at term 8', '3 became pre-candidat
 test.each([
   ['by pre-votes, after others', [...byHandOver(3, 1), ...inVain, ...byPreVotes(3, 8)], 'silence'],
   ['handed over, after others', [...byPreVotes(3, 1), ...inVain, ...byHandOver(3, 8)], 'handOver'],
-] as const)('the one that counts is found: %s', (_what, lines, way) => {
+] as const)('the winning election is found: %s', (_what, lines, way) => {
   const election = electionOf(lines, 3, 9);
   expect(election?.way).toBe(way);
   expect(election?.lines[0]).toContain('term 8');
@@ -39,14 +39,14 @@ test.each([
   expect(inOrder(election?.lines ?? [], patterns)).toHaveLength(patterns.length);
 });
 
-test('there is none where the term was won by another, or before the log begins', () => {
+test('no election is found if another node won the term, or if it predates the log', () => {
   expect(electionOf(byPreVotes(3, 1), 3, 7)).toBeNull();
   expect(electionOf(won(3, 9), 3, 9)).toBeNull();
   expect(electionOf([], 3, 9)).toBeNull();
 });
 
 test.each(byPreVotes(3, 8).filter((text) => !text.includes('received 1')))(
-  'an election without "%s" is not whole',
+  'an election without "%s" is incomplete',
   (left) => {
     const lines = byPreVotes(3, 8).filter((text) => text !== left);
     const patterns = electionLines({ id: 3, term: 9 }, 3, 'silence');

@@ -91,8 +91,11 @@ async function render(name: string, variables: Variables, matches: (key: string)
 }
 
 const colorNames: Variables = {
-  ...{ '#56A64B': 'green', '#E0B400': 'yellow', '#E02F44': 'red' },
-  ...{ '#8AB8FF': 'blue', '#6E7783': 'gray' },
+  '#56A64B': 'green',
+  '#E0B400': 'yellow',
+  '#E02F44': 'red',
+  '#8AB8FF': 'blue',
+  '#6E7783': 'gray',
 };
 
 const describeText = ({ text, color }: Text): string =>
@@ -160,8 +163,13 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     await expectPanels('overview', () => ({
       'Without a leader (stat)': '0 [green]',
       'Channels (table)': withRows({
-        ...{ Channel: 'mychannel', Leader: `${leader} [green]`, Up: '3', Of: '3', Needed: '2' },
-        ...{ 'Failures tolerated': '1 [green]', Alerts: '0 [green]' },
+        Channel: 'mychannel',
+        Leader: `${leader} [green]`,
+        Up: '3',
+        Of: '3',
+        Needed: '2',
+        'Failures tolerated': '1 [green]',
+        Alerts: '0 [green]',
         Transactions: expect.stringMatching(/^[1-9]\d*\.\d tx\/s$/),
         'p99 to commit': expect.stringMatching(/^[\d.]+ m?s$/),
       }),

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 let preview: Awaited<ReturnType<typeof startPreview>>;
 
 beforeAll(async () => {
-  // Nothing listens on port 9 of loopback: a Prometheus that is away.
+  // Nothing listens on loopback port 9, which simulates a Prometheus that is down.
   preview = await startPreview('http://127.0.0.1:9', 0);
 });
 afterAll(() => preview.close());

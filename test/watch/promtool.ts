@@ -1,10 +1,10 @@
-/** `promtool`, which comes with Prometheus: where it is missing its tests are skipped, and `npm test` says so. */
+/** Runs `promtool`, which comes with Prometheus. Without it, its tests are skipped and reported. */
 import { spawnSync } from 'node:child_process';
 
 export const hasPromtool =
   spawnSync('promtool', ['--version'], { stdio: 'ignore', timeout: 30_000 }).status === 0;
 
-/** What it says, and whether it is content. */
+/** Returns promtool's output, and whether it succeeded. */
 export function promtool(words: readonly string[], directory: string) {
   const { status, stdout, stderr } = spawnSync('promtool', words, {
     cwd: directory,

@@ -1,4 +1,7 @@
-/** The recording and alert rules: that Prometheus reads them, and that each does what it says, told by its own tool. */
+/**
+ * Validates the recording and alerting rules with promtool, and checks that each one is tested and
+ * documented.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -23,7 +26,7 @@ const ruleTests: readonly RuleTest[] = testFiles.flatMap(
 const alerts = rules.flatMap(({ alert }) => alert ?? []);
 
 describe.skipIf(!hasPromtool)('promtool', () => {
-  test('reads the configuration and the rules', () => {
+  test('accepts the configuration and the rules', () => {
     for (const words of [
       ['check', 'config', 'prometheus.yml'],
       ['check', 'rules', ...ruleFiles],
@@ -37,7 +40,7 @@ describe.skipIf(!hasPromtool)('promtool', () => {
 describe('every rule has a test', () => {
   const alertTests = ruleTests.flatMap(({ alert_rule_test = [] }) => alert_rule_test);
 
-  test.each(alerts)('%s fires in one, and is silent while all is well', (alert) => {
+  test.each(alerts)('%s fires in one test, and is silent in a healthy cluster', (alert) => {
     const own = alertTests.filter(({ alertname }) => alertname === alert);
     expect(own.some(({ exp_alerts = [] }) => exp_alerts.length > 0)).toBe(true);
     const well = ruleTests.find(({ name }) => name === 'nothing fires while all is well');
@@ -46,7 +49,7 @@ describe('every rule has a test', () => {
     expect(silent?.exp_alerts ?? []).toEqual([]);
   });
 
-  test('also those that give names', () => {
+  test('including the recording rules', () => {
     const asked = new Set(
       ruleTests.flatMap(({ promql_expr_test = [] }) => promql_expr_test.map(({ expr }) => expr)),
     );
@@ -63,14 +66,14 @@ test('docs/operations/alerts.md has a section for every alert, and for no other'
   expect(titles.toSorted()).toEqual(alerts.toSorted());
 });
 
-test('docs/operations/alerts.md names only panels that the dashboards have', () => {
+test('docs/operations/alerts.md mentions only panels that exist', () => {
   const titles = dashboards.flatMap(panelsOf).map(({ title }) => title);
   const named = [...page.matchAll(/(?<!\*)\*([A-Z][^*]+)\*(?!\*)/g)].map(([, name = '']) => name);
   expect(named.length).toBeGreaterThan(5);
   expect(named.filter((name) => !titles.includes(name.replace(/\s+/g, ' ')))).toEqual([]);
 });
 
-test('every alert says how grave it is, what happened and to whom', () => {
+test('every alert has a severity, and states what happened and where', () => {
   for (const { alert, labels, annotations } of rules) {
     if (alert === undefined) continue;
     expect(labels?.severity, alert).toMatch(/^(critical|warning)$/);
@@ -80,12 +83,13 @@ test('every alert says how grave it is, what happened and to whom', () => {
   }
 });
 
-test('on Kubernetes the cluster of each namespace has a job of its own, which the alerts find', () => {
+test("on Kubernetes, each namespace's cluster has its own job, which the alerts match", () => {
   const path = join(checkout, 'deploy', 'kubernetes', 'monitoring', 'service-monitor.yaml');
   const { endpoints } = parse(readFileSync(path, 'utf8')).spec;
   const relabelings: readonly Record<string, unknown>[] = endpoints[0].relabelings;
   expect(relabelings.find(({ targetLabel }) => targetLabel === 'job')).toEqual({
-    ...{ sourceLabels: ['__meta_kubernetes_namespace'], targetLabel: 'job' },
+    sourceLabels: ['__meta_kubernetes_namespace'],
+    targetLabel: 'job',
     replacement: '$1/cairn',
   });
 });

@@ -1,7 +1,6 @@
 /**
- * One Prometheus watches several clusters whose channels, and mostly orderers, have the same names: no rule and no panel
- * takes two of them for one. Nothing here names a rule: every alert has a test in which it fires, and fires in it again when
- * other clusters that are well stand beside.
+ * Tests one Prometheus that watches several clusters with the same channel and orderer names. No
+ * rule or panel may confuse them. Each alert's firing test is repeated with healthy clusters added.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,11 +28,11 @@ interface RuleTest {
 
 type Labels = Readonly<Record<string, string>>;
 
-/** In what a cluster that is well differs from the one with the fault, besides the ledgers of its channels. */
+/** The labels that distinguish a healthy cluster from the faulty one, apart from its ledger ids. */
 const others: readonly Labels[] = [
-  // A label of the operator's own choice. What tells these apart also knows the usual ones.
+  // A custom label. A rule that handles this one also handles the usual labels.
   { site: 'other' },
-  // Nothing but the names of the orderers.
+  // This cluster differs only in its orderers' names.
   {},
 ];
 
@@ -47,7 +46,9 @@ const written = (metric: string, labels: Labels): string =>
 
 const targetLabels = ['job', 'namespace', 'cluster', 'site', 'channel', 'instance'];
 
-/** As real orderers do, each one tells the ledger of its channels for as long as it tells anything of them. */
+/**
+ * Like a real orderer, each one reports its channels' ledger ids whenever it reports their metrics.
+ */
 function withLedgers(series: readonly Series[], ledger: string): readonly Series[] {
   if (series.some((one) => one.series.startsWith('cairn_channel_info'))) return series;
   const told = new Map<string, string>();
@@ -61,7 +62,7 @@ function withLedgers(series: readonly Series[], ledger: string): readonly Series
   return [...series, ...[...told].map(([name, values]) => ({ series: name, values }))];
 }
 
-/** The same cluster with other labels, for as long as any test lasts. */
+/** Returns a copy of the cluster with other labels, which lasts as long as any test. */
 function besides(series: readonly Series[], labels: Labels, at: number): readonly Series[] {
   const moved = series.map((one) => {
     const metric = one.series.slice(0, one.series.indexOf('{'));
@@ -83,19 +84,20 @@ const well = tests.find(({ name }) => name === 'nothing fires while all is well'
 const isLong = ({ alert_rule_test = [] }: RuleTest): boolean =>
   alert_rule_test.some(({ eval_time }) => eval_time.includes('h'));
 
-/** Rules are evaluated rarely in tests that last hours. */
+/** Tests that cover hours evaluate the rules less often. */
 test.skipIf(!hasPromtool).each([
   ['30s', tests.filter((each) => each !== well && !isLong(each))],
   ['5m', tests.filter(isLong)],
 ])(
-  'every alert tells a cluster with its fault from others that are well, every %s',
+  'every alert distinguishes the faulty cluster from healthy ones, evaluated every %s',
   (interval, some) => {
     const healthy = others.flatMap((labels, at) => besides(well.input_series, labels, at));
     const file = {
       rule_files: [join(prometheusFolder, 'alerts.rules.yml')],
       evaluation_interval: interval,
       tests: some.map(({ name, interval, input_series, alert_rule_test = [] }) => ({
-        ...{ name, interval },
+        name,
+        interval,
         input_series: [...withLedgers(input_series, 'a'), ...healthy],
         promql_expr_test: alert_rule_test.map(({ eval_time, alertname, exp_alerts = [] }) => ({
           expr: `count(ALERTS{alertname="${alertname}",alertstate="firing"}) or vector(0)`,

@@ -43,28 +43,28 @@ function approvalsBy(ids: readonly number[], next: ChannelConfig, at = before): 
     .sort((left, right) => (left.key < right.key ? -1 : 1));
 }
 
-const judge = (next: ChannelConfig, approvals: Approval[], at = before) =>
+const validate = (next: ChannelConfig, approvals: Approval[], at = before) =>
   checkApprovals(crypto, channelId, at, { config: next, approvals });
 
-describe('a change of settings', () => {
+describe('a settings change', () => {
   test('needs as many administrators as the policy requires', () => {
-    expect(judge(faster, approvalsBy([11, 12], faster))).toBeNull();
-    expect(judge(faster, approvalsBy([11, 12, 13], faster))).toBeNull();
-    expectReturned(judge(faster, approvalsBy([11], faster)), 'CONFIG_APPROVAL');
-    expectReturned(judge(faster, []), 'CONFIG_APPROVAL');
-    expectReturned(judge(faster, approvalsBy([1, 11, 12], faster)), 'CONFIG_APPROVAL');
+    expect(validate(faster, approvalsBy([11, 12], faster))).toBeNull();
+    expect(validate(faster, approvalsBy([11, 12, 13], faster))).toBeNull();
+    expectReturned(validate(faster, approvalsBy([11], faster)), 'CONFIG_APPROVAL');
+    expectReturned(validate(faster, []), 'CONFIG_APPROVAL');
+    expectReturned(validate(faster, approvalsBy([1, 11, 12], faster)), 'CONFIG_APPROVAL');
   });
 
-  test('is approved for these settings, after those that are in force', () => {
+  test('needs approvals for exactly these settings and the current predecessor', () => {
     const other = changeSettings(guarded, { batch: { ...guarded.batch, timeoutMs: 21 } });
-    expectReturned(judge(faster, approvalsBy([11, 12], other)), 'CONFIG_APPROVAL');
+    expectReturned(validate(faster, approvalsBy([11, 12], other)), 'CONFIG_APPROVAL');
     const later = { ...before, settledBy: genesis.hash };
-    expectReturned(judge(faster, approvalsBy([11, 12], faster), later), 'CONFIG_APPROVAL');
+    expectReturned(validate(faster, approvalsBy([11, 12], faster), later), 'CONFIG_APPROVAL');
   });
 
-  test('names the keys whose signatures are missing', () => {
+  test('lists the keys whose signatures are missing', () => {
     const missing = keys.filter((key) => key !== encodeKey(signerOf(11).publicKey)).join(', ');
-    expect(judge(faster, approvalsBy([11], faster))?.message).toContain(
+    expect(validate(faster, approvalsBy([11], faster))?.message).toContain(
       `1 of 2 required signatures are present; not yet signed by ${missing}`,
     );
   });
@@ -92,11 +92,11 @@ describe('a change of settings', () => {
     expectReturned(judgeFirst([]), 'CONFIG_APPROVAL');
 
     const next = changeSettings(guarded, policyOf([13, 21], 2));
-    expect(judge(next, approvalsBy([11, 13, 21], next))).toBeNull();
-    expectReturned(judge(next, approvalsBy([11, 12], next)), 'CONFIG_APPROVAL');
-    expectReturned(judge(next, approvalsBy([13, 21], next)), 'CONFIG_APPROVAL');
+    expect(validate(next, approvalsBy([11, 13, 21], next))).toBeNull();
+    expectReturned(validate(next, approvalsBy([11, 12], next)), 'CONFIG_APPROVAL');
+    expectReturned(validate(next, approvalsBy([13, 21], next)), 'CONFIG_APPROVAL');
     const open = changeSettings(guarded, { policies: {} });
-    expect(judge(open, approvalsBy([11, 12], open))).toBeNull();
+    expect(validate(open, approvalsBy([11, 12], open))).toBeNull();
   });
 
   test('needs no approvals without a policy, and accepts none', () => {
@@ -118,7 +118,7 @@ describe('a new node', () => {
   const check = (approvals: Approval[]) =>
     checkApprovals(crypto, genesis.hash, configAt, { config: next, approvals });
 
-  test('is approved by its own orderer, for this directory and in place of this node', () => {
+  test('must be approved by its own orderer, for this directory and this replaced node', () => {
     expect(check([approvalOf(3, config, 7)])).toBeNull();
     expectReturned(check([]), 'CONFIG_APPROVAL');
     expectReturned(check([approvalOf(3, config, 8)]), 'CONFIG_APPROVAL');

@@ -22,7 +22,7 @@ const state = firstState();
 const block = nextBlock(state);
 
 describe('building a block', () => {
-  test('gives what decoding its bytes gives', () => {
+  test('returns the same block as decoding its bytes', () => {
     const decoded = orThrow(decodeBlock(crypto, block.bytes));
     expect(decoded.header).toEqual(block.header);
     expect(decoded.hash).toEqual(block.hash);
@@ -31,14 +31,14 @@ describe('building a block', () => {
     expect(leavesOf(crypto, decoded)).toEqual(block.leaves);
   });
 
-  test('is indifferent to how transactions are grouped into parts', () => {
+  test('does not depend on how transactions are grouped into parts', () => {
     const apart = nextBlock(state, { parts: [part('a'), part('b'), part('c')] });
     const together = nextBlock(state, { parts: [concatBytes(part('a'), part('b')), part('c')] });
     expect(together.bytes).toEqual(apart.bytes);
     expect(together.header.transactionCount).toBe(3);
   });
 
-  test('fills in count, body bytes and root', () => {
+  test('fills in the count, body size and root', () => {
     const { header, bytes } = block;
     expect(header.transactionCount).toBe(2);
     expect(header.bodyBytes).toBe(bytes.length - BODY_OFFSET);
@@ -46,7 +46,7 @@ describe('building a block', () => {
     expect(rootOf(crypto, block)).toEqual(header.transactionsRoot);
   });
 
-  test('refuses parts that are not well-formed, too many or too large', () => {
+  test('rejects malformed, too many or oversized parts', () => {
     expectThrown(() => nextBlock(state, { parts: [] }), 'BODY_COUNT');
     expectThrown(() => nextBlock(state, { parts: [part('a').subarray(1)] }), 'TX_TRUNCATED');
     const many = Array.from({ length: 5001 }, () => part('a'));
@@ -55,7 +55,7 @@ describe('building a block', () => {
     expectThrown(() => nextBlock(state, { parts }), 'BLOCK_TOO_LARGE');
   });
 
-  test('reaches the largest size and not one byte more', () => {
+  test('allows exactly the maximum size', () => {
     const room = BLOCK_BYTES_MAX - BODY_OFFSET - (part('a', 'x').length - 1);
     const largest = nextBlock(state, { parts: [part('a', 'x'.repeat(room))] });
     expect(largest.bytes).toHaveLength(BLOCK_BYTES_MAX);
@@ -63,7 +63,7 @@ describe('building a block', () => {
     expectReturned(decodeBlock(crypto, new Uint8Array(BLOCK_BYTES_MAX + 1)), 'BLOCK_TOO_LARGE');
   });
 
-  test('without a signer is for block 0 alone', () => {
+  test('without a signer is allowed only for block 0', () => {
     const header = { ...block.header, number: parseBlockNumber(1) };
     const parts = [part('a')];
     expectThrown(() => buildBlock({ crypto, signer: null, header, parts }), 'ASSERTION');
@@ -71,13 +71,13 @@ describe('building a block', () => {
 });
 
 describe('decoding a block', () => {
-  test('keeps the bytes it was given', () => {
+  test('does not copy the input bytes', () => {
     const decoded = orThrow(decodeBlock(crypto, block.bytes));
     expect(decoded.bytes).toBe(block.bytes);
     expect(decoded.signature.buffer).toBe(block.bytes.buffer);
   });
 
-  test('refuses every truncation and any trailing byte', () => {
+  test('rejects every truncation and any trailing byte', () => {
     for (let length = 0; length < block.bytes.length; length++) {
       expect(decodeBlock(crypto, block.bytes.subarray(0, length))).toBeInstanceOf(Error);
     }
@@ -87,13 +87,13 @@ describe('decoding a block', () => {
     );
   });
 
-  test('in two steps gives the same as in one', () => {
+  test('in two steps gives the same result as in one', () => {
     const head = orThrow(decodeBlockHead(crypto, block.bytes));
     expect(head.hash).toEqual(block.hash);
     expect(decodeBlockBody(head, block.bytes)).toEqual(decodeBlock(crypto, block.bytes));
   });
 
-  test('never throws, and a changed byte is refused or changes hash, leaves or signature', () => {
+  test('never throws, and a changed byte is either rejected or changes the hash, leaves or signature', () => {
     fc.assert(
       fc.property(fc.nat(block.bytes.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
         const bytes = block.bytes.slice();
@@ -111,10 +111,10 @@ describe('decoding a block', () => {
   });
 });
 
-describe('the signature of a block', () => {
+describe("a block's signature", () => {
   const verifier = (id: number) => crypto.createVerifier(signerOf(id).publicKey);
 
-  test('is that of its proposer alone', () => {
+  test("verifies only with the proposer's key", () => {
     expect(verifySignature(block, verifier(1))).toBe(true);
     expect(verifySignature(block, verifier(2))).toBe(false);
   });
@@ -125,7 +125,7 @@ describe('the signature of a block', () => {
     expect(verifySignature(orThrow(decodeBlock(crypto, bytes)), verifier(1))).toBe(false);
   });
 
-  test('is zeros in block 0, which no key verifies', () => {
+  test('is all zeros in block 0, and verifies with no key', () => {
     expect(genesis.signature).toEqual(new Uint8Array(64));
     expect(verifySignature(genesis, verifier(1))).toBe(false);
   });

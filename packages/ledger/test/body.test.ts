@@ -18,7 +18,7 @@ import { part } from './sample.ts';
 const parts = [part('a', 'first'), part('bb', 'second'), part('ccc', 'third')];
 const run = concatBytes(...parts);
 
-/** Length, 0x00 and transaction. */
+/** Returns a transaction with its length field and 0x00 prefix. */
 const bodySliceAt = ({ bytes, starts, ends }: BodyIndex, index: number) =>
   bytes.subarray(starts[index]! - 5, ends[index]!);
 
@@ -39,7 +39,7 @@ describe('scanning a body', () => {
     expect([0, 1, 2].map((i) => bodySliceAt(body, i))).toEqual(parts);
   });
 
-  test('tiles any concatenation of parts exactly', () => {
+  test('splits any concatenation of parts at the right boundaries', () => {
     const texts = fc.array(fc.stringMatching(/^[!-~]{1,64}$/), { minLength: 1, maxLength: 20 });
     fc.assert(
       fc.property(texts, (ids) => {
@@ -53,7 +53,7 @@ describe('scanning a body', () => {
     );
   });
 
-  test('refuses a false count', () => {
+  test('rejects a wrong count', () => {
     expectReturned(scan(run, 0), 'BODY_COUNT');
     expectReturned(scan(run, 2), 'BODY_TRAILING_BYTES');
     expectReturned(scan(run, 4), 'TX_TRUNCATED');
@@ -61,19 +61,19 @@ describe('scanning a body', () => {
     expectReturned(scan(run, Number.NaN), 'BODY_COUNT');
   });
 
-  test('refuses a count that the bytes cannot hold before it allocates for it', () => {
+  test('rejects a count that cannot fit before allocating memory for it', () => {
     expectReturned(scan(new Uint8Array(9), 1), 'TX_TRUNCATED');
     expectReturned(scan(new Uint8Array(0), 5000), 'TX_TRUNCATED');
   });
 
-  test('refuses every truncation and any trailing byte', () => {
+  test('rejects every truncation and any trailing byte', () => {
     for (let length = 0; length < run.length; length++) {
       expectReturned(scan(run.subarray(0, length)), 'TX_TRUNCATED');
     }
     expectReturned(scan(concatBytes(run, Uint8Array.of(0))), 'BODY_TRAILING_BYTES');
   });
 
-  test('refuses a missing leaf prefix, a huge length and an oversized transaction', () => {
+  test('rejects a missing leaf prefix, a huge length and an oversized transaction', () => {
     const noPrefix = run.slice();
     noPrefix[4] = 1;
     expectReturned(scan(noPrefix), 'TX_PREFIX');
@@ -106,7 +106,7 @@ describe('scanning a body', () => {
     );
   });
 
-  test('an index or range outside the buffer is a bug of the caller', () => {
+  test('asserts on an index or range outside the buffer', () => {
     const body = orThrow(scan(run));
     expectThrown(() => idAt(body, 3), 'ASSERTION');
     expectThrown(() => transactionAt(body, -1), 'ASSERTION');
@@ -115,7 +115,7 @@ describe('scanning a body', () => {
 });
 
 describe('counting by length fields', () => {
-  test('stops one above the limit, and on broken lengths', () => {
+  test('stops one above the limit, and at invalid lengths', () => {
     expect(countTransactions(run, 0, run.length, 2)).toBe(3);
     expect(countTransactions(run, 0, run.length, 1)).toBe(2);
     expect(countTransactions(Uint8Array.of(255, 255, 255, 255, 0), 0, 5, 10)).toBe(1);
@@ -124,7 +124,7 @@ describe('counting by length fields', () => {
   });
 });
 
-test('an id that stands in a body twice is found', () => {
+test('a duplicate id in a body is detected', () => {
   const twice = concatBytes(...parts, part('bb', 'other payload'));
   expect(duplicateId(orThrow(scan(twice, 4)))).toBe('bb');
   expect(duplicateId(orThrow(scan(run)))).toBeNull();
@@ -142,7 +142,7 @@ test('the first duplicate id in a body is reported, regardless of the order of t
   );
 });
 
-test('ids as only config blocks have them are found, near ones are not', () => {
+test('reserved config ids are detected, but similar ids are not', () => {
   const has = (...ids: string[]) =>
     hasReservedId(orThrow(scan(concatBytes(...ids.map((id) => part(id))), ids.length)));
   expect(has('a', 'config-')).toBe(true);

@@ -1,4 +1,4 @@
-/** The package runs in a browser: bundled for one, it needs nothing of Node. */
+/** The package must run in a browser, without any Node.js API. */
 
 import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';
@@ -24,13 +24,13 @@ async function bundleForBrowser(): Promise<string> {
   return bundle.output.map((file) => (file.type === 'chunk' ? file.code : '')).join('\n');
 }
 
-test('a browser bundle imports and names nothing of Node', async () => {
+test('a browser bundle has no references to Node.js APIs', async () => {
   const code = await bundleForBrowser();
   expect(code.match(/node:[a-z]*|\brequire\(|vite-browser-external/g)).toBeNull();
   expect(code.match(/\bBuffer\b/g)).toBeNull();
 });
 
-test('the bundle makes and reads block 0 with nothing but the globals of a browser', async () => {
+test('the bundle creates and decodes block 0 using only browser globals', async () => {
   const script = `${await bundleForBrowser()}
     ;const block = ledger.genesisBlock(ledger.parseConfig(configBytes).config);
     ledger.toHex(ledger.orThrow(ledger.decodeBlock(ledger.nobleCrypto, block.bytes)).hash);`;

@@ -14,7 +14,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { expectThrown } from './expect-code.ts';
 
-test('hex and base64 agree with Node for all bytes, both ways', () => {
+test('hex and base64 encode and decode like Node.js for all bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       expect(toHex(bytes)).toBe(Buffer.from(bytes).toString('hex'));
@@ -25,7 +25,7 @@ test('hex and base64 agree with Node for all bytes, both ways', () => {
   );
 });
 
-test('only the canonical spelling of hex and base64 is accepted', () => {
+test('only canonical hex and base64 are accepted', () => {
   for (const text of ['a', 'AA', '0g', ' 00']) expectThrown(() => fromHex(text), 'BAD_HEX');
   for (const text of [
     'A',
@@ -44,7 +44,7 @@ test('only the canonical spelling of hex and base64 is accepted', () => {
   expect(fromBase64('')).toEqual(new Uint8Array(0));
 });
 
-test('integers are big-endian and read back what was written', () => {
+test('integers are big-endian and round-trip', () => {
   const bytes = new Uint8Array(8);
   writeU32(bytes, 0, 0x01020304);
   expect([...bytes.subarray(0, 4)]).toEqual([1, 2, 3, 4]);
@@ -64,19 +64,19 @@ test('a u64 beyond the safe integers reads as NaN', () => {
   expect(readU64(fromHex('001fffffffffffff'), 0)).toBe(Number.MAX_SAFE_INTEGER);
 });
 
-test('an integer that does not fit is never written', () => {
+test('an out-of-range integer is never written', () => {
   for (const value of [-1, 2 ** 32, 0.5, Number.NaN]) {
     expectThrown(() => writeU32(new Uint8Array(4), 0, value), 'ASSERTION');
   }
   expectThrown(() => writeU64(new Uint8Array(8), 0, 2 ** 53), 'ASSERTION');
 });
 
-test('text that is not UTF-8 is refused, and a byte order mark is kept', () => {
+test('invalid UTF-8 is rejected, and a byte order mark is preserved', () => {
   expect(utf8Decode(Uint8Array.of(0xff))).toBeNull();
   expect(utf8Decode(Uint8Array.of(0xef, 0xbb, 0xbf, 0x41))).toBe('\ufeffA');
 });
 
-test('a view is the same memory as a plain array, whatever it is cut from', () => {
+test('a view is a plain array over the same memory, whatever its source type', () => {
   const values = [1, 2, 3, 4, 5];
   const within = Buffer.from([0, ...values]).subarray(1);
   for (const bytes of [Uint8Array.from(values), Buffer.from(values), within]) {

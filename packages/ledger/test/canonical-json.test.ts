@@ -17,7 +17,7 @@ const json = fc
   }))
   .value.map((value) => value as JsonValue);
 
-test('the text parses to the same value, and writing that gives the same text', () => {
+test('canonical JSON round-trips to the same value and the same text', () => {
   fc.assert(
     fc.property(json, (value) => {
       const text = canonicalJson(value);
@@ -40,7 +40,7 @@ test('strings are escaped as RFC 8785 specifies', () => {
   expect(canonicalJson('\u20ac$\u000f\nA\'B"\\"/')).toBe('"€$\\u000f\\nA\'B\\"\\\\\\"/"');
 });
 
-test('fractions, unsafe integers and lone surrogates have no canonical form here', () => {
+test('fractions, unsafe integers and lone surrogates are rejected', () => {
   for (const value of [
     0.5,
     2 ** 53,

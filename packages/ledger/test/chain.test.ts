@@ -32,13 +32,15 @@ import {
 const [first, second] = config.members;
 if (!first || !second) throw new Error('the sample has three members');
 
-/** Orderer 4 replaces orderer 3: the settings, its node, and the membership change. */
+/** Orderer 4 replaces orderer 3 in three steps: the settings, its node, and the voter change. */
 const settled = changeSettings(config, { members: [first, second, memberOf(4)] });
 const joined = addNode(settled, { name: memberOf(4).name, directory: 104 });
 const joint = nextNodes(joined, () => true)!;
 const done = nextNodes(joint, () => true)!;
 
-/** Genesis, data, the change as above with data of an outgoing and of a new voter in between, data. */
+/**
+ * Builds a chain with that change, including data blocks from an outgoing and an incoming voter.
+ */
 function history(): Block[] {
   const blocks: Block[] = [genesis];
   let state: ChainState = firstState();
@@ -71,7 +73,7 @@ const verifierAt = (state: ChainState, node: number) =>
 const proposersAt = (state: ChainState): number[] =>
   [1, 2, 3, 4, 5].filter((node) => verifierAt(state, node) !== undefined);
 
-describe('walking along a chain', () => {
+describe('verifying a chain', () => {
   test('follows the configuration through a membership change', () => {
     const verdict = verifyChain(crypto, bytes);
     expect(verdict.ok).toBe(true);
@@ -82,7 +84,7 @@ describe('walking along a chain', () => {
     expect(proposersAt(state)).toEqual([1, 2, 4]);
   });
 
-  test('lets a node without a vote propose its own recovery, and nothing else', () => {
+  test('lets a non-voter propose only its own recovery', () => {
     const learning = changeSettings(config, { members: [first, { ...second, role: 'learner' }] });
     const exchange = nextNodes(learning, () => true)!;
     let state = firstState();
@@ -119,7 +121,7 @@ describe('walking along a chain', () => {
     expect(reasons).toEqual(['ok', 'PROPOSER', 'ok', 'ok', 'PROPOSER', 'ok']);
   });
 
-  test('judges a config block by the configuration before it', () => {
+  test('validates a config block against the previous configuration', () => {
     const state = stateAt(1);
     const byNewcomer = nextConfigBlock(state, settled, { proposer: 4 });
     expect(advanceChain(crypto, state, byNewcomer)).toMatchObject({
@@ -128,7 +130,7 @@ describe('walking along a chain', () => {
     });
   });
 
-  test('names the first bad block', () => {
+  test('reports the first invalid block', () => {
     const damaged = bytes.map((block, i) => (i < 3 ? block : block.slice()));
     damaged[3]![160]! ^= 1;
     expect(verifyChain(crypto, damaged)).toMatchObject({
@@ -142,7 +144,7 @@ describe('walking along a chain', () => {
     expect(verifyChain(crypto, torn)).toMatchObject({ ok: false, number: 2, reason: 'MALFORMED' });
   });
 
-  test('begins at block 0 or at a state, and nowhere else', () => {
+  test('must start at block 0 or at a trusted state', () => {
     expect(verifyChain(crypto, [])).toMatchObject({ ok: false, number: 0, reason: 'GENESIS' });
     expect(verifyChain(crypto, bytes.slice(1))).toMatchObject({ ok: false, reason: 'GENESIS' });
     expect(verifyChain(crypto, bytes.slice(4), stateAt(3)).ok).toBe(true);
@@ -157,8 +159,8 @@ describe('walking along a chain', () => {
   });
 });
 
-describe('verifiers of those who may propose', () => {
-  test('are kept while the key is the same', () => {
+describe('the verifiers for proposers', () => {
+  test('are reused while the key stays the same', () => {
     const before = stateAt(0);
     const at = { number: parseBlockNumber(1), config: joint, settledBy: genesis.hash };
     const now = { ...before, config: at };

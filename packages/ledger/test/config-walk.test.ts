@@ -24,7 +24,7 @@ import {
 const changed = (maxTransactions: number) =>
   changeSettings(config, { batch: { ...config.batch, maxTransactions } });
 
-/** Block 0, then `kinds`: a data block, or the next change of the settings. */
+/** Builds block 0, followed by a data block or a settings change for each of `kinds`. */
 function chainOf(kinds: readonly ('data' | 'config')[], change: Record<number, NextOptions> = {}) {
   const blocks: Block[] = [genesis];
   let state: ChainState = firstState();
@@ -42,7 +42,7 @@ function chainOf(kinds: readonly ('data' | 'config')[], change: Record<number, N
 
 const kinds = ['data', 'config', 'config', 'data', 'data', 'config', 'data'] as const;
 
-/** `known`: the chain after earlier blocks. */
+/** `known` holds the chain states after earlier, verified blocks. */
 function walkTo(blocks: readonly Block[], number: number, known: readonly ChainState[] = []) {
   const asked: number[] = [];
   const options = {
@@ -62,7 +62,7 @@ function walkTo(blocks: readonly Block[], number: number, known: readonly ChainS
 }
 
 describe('a walk over configurations', () => {
-  test('needs config blocks and the headers before them, each once', () => {
+  test('fetches each config block and its preceding header once', () => {
     const { blocks } = chainOf(kinds);
     const { found, asked } = walkTo(blocks, 6);
     const states = [0, 2, 3, 6].map((number) => ({ number, hash: blocks[number]!.hash }));
@@ -71,7 +71,7 @@ describe('a walk over configurations', () => {
     expect(asked).toEqual([6, 5, 3, 2, 1, 0]);
   });
 
-  test('begins where the caller has verified a block', () => {
+  test('starts from a block that the caller has already verified', () => {
     const { blocks } = chainOf(kinds);
     const { found, asked } = walkTo(blocks, 6, [chainOf(kinds.slice(0, 3)).state]);
     expect(found).toMatchObject({ ok: true, states: [{ number: 3 }, { number: 6 }] });
@@ -88,7 +88,7 @@ describe('a walk over configurations', () => {
     ['CHANNEL_ID', 5, { header: { channelId: otherHash } }],
     ['TERM', 5, { header: { term: 0 } }],
     ['TIME', 5, { header: { timestampMs: 1 } }],
-  ])('refuses %s in block %i', (reason, number, options) => {
+  ])('rejects %s in block %i', (reason, number, options) => {
     const { blocks } = chainOf(kinds, { [number]: options });
     expect(walkTo(blocks, 6).found).toMatchObject({ ok: false, reason });
   });

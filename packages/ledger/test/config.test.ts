@@ -20,7 +20,7 @@ import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from './expect-code.ts';
 import { config, memberOf } from './sample.ts';
 
-/** Canonical bytes of the sample with some fields changed, valid or not. */
+/** Returns the sample's canonical bytes with some fields changed, without validating them. */
 function bytesWith(change: Record<string, unknown>): Uint8Array {
   return documentOf({ ...config, ...change });
 }
@@ -32,7 +32,7 @@ const member = (id: number, change: object = {}) => ({ ...memberOf(id), ...chang
 const node = (id: number, change: object = {}) => ({ ...config.nodes[id - 1], ...change });
 
 describe('a configuration', () => {
-  test('reads back what was written', () => {
+  test('round-trips', () => {
     expect(parseConfig(encodeConfig(config))).toEqual({ config, approvals: [] });
   });
 
@@ -53,7 +53,7 @@ describe('a configuration', () => {
     expect(defaultRaft).toEqual({ tickMs: 100, electionTicks: 10, heartbeatTicks: 2 });
   });
 
-  test('in any other spelling is refused', () => {
+  test('is rejected in any non-canonical form', () => {
     const text = Buffer.from(encodeConfig(config)).toString();
     const { approvals, ...rest } = JSON.parse(text);
     const spellings = [
@@ -70,7 +70,7 @@ describe('a configuration', () => {
     }
   });
 
-  test('that is not a JSON document is refused', () => {
+  test('that is not a JSON document is rejected', () => {
     for (const text of ['', '{', 'nul', '\ufeff{}', '[', '['.repeat(60_000)]) {
       expectReturned(parseConfig(utf8(text)), 'CONFIG_NOT_JSON');
     }
@@ -81,7 +81,7 @@ describe('a configuration', () => {
     }
   });
 
-  test.each(Object.keys(config))('without the field %s is refused', (key) => {
+  test.each(Object.keys(config))('without the field %s is rejected', (key) => {
     const { [key as keyof ChannelConfig]: _, ...rest } = config;
     expectReturned(parseConfig(documentOf(rest)), 'CONFIG_FIELD');
   });
@@ -120,7 +120,7 @@ describe('a configuration', () => {
     ['elections after 61 s', { raft: { ...defaultRaft, electionTicks: 610 } }],
     ['outgoing ids that are texts', { outgoing: ['1'] }],
     ['members that are no list', { members: {} }],
-  ])('with %s is refused', (_, change) => {
+  ])('with %s is rejected', (_, change) => {
     expectReturned(parseConfig(bytesWith(change)), 'CONFIG_FIELD');
   });
 
@@ -132,7 +132,7 @@ describe('a configuration', () => {
     expect(parseConfig(bytesWith({ raft }))).not.toBeInstanceOf(Error);
   });
 
-  test('with a field named __proto__ is refused', () => {
+  test('with a field named __proto__ is rejected', () => {
     const text = Buffer.from(encodeConfig(config)).toString();
     expectReturned(parseConfig(utf8(text.replace('{', '{"__proto__":{},'))), 'CONFIG_FIELD');
   });
@@ -156,11 +156,11 @@ describe('a configuration', () => {
     ['unsorted outgoing', { outgoing: [2, 1] }],
     ['an outgoing id twice', { outgoing: [1, 1] }],
     ['an outgoing id never given', { outgoing: [4] }],
-  ])('with %s is refused', (_, change) => {
+  ])('with %s is rejected', (_, change) => {
     expectReturned(parseConfig(bytesWith(change)), 'CONFIG_MEMBERS');
   });
 
-  test('with a key that is misspelt or of small order is refused', () => {
+  test('with a malformed or small-order key is rejected', () => {
     const zeroPoint = encodeKey(Uint8Array.of(1, ...new Array<number>(31).fill(0)));
     for (const key of ['U', zeroPoint, 7]) {
       expectReturned(parseConfig(bytesWith({ members: [member(1, { key })] })), 'BAD_KEY');
@@ -168,11 +168,11 @@ describe('a configuration', () => {
   });
 });
 
-describe('the largest block', () => {
+describe('the maximum block size', () => {
   const room = 640 * 1024 - 206;
   const withBatch = (change: object) => bytesWith({ batch: { ...defaultBatch, ...change } });
 
-  test('may reach 640 KiB and not one byte more', () => {
+  test('may be at most 640 KiB', () => {
     expect(parseConfig(withBatch({ preferredBytes: room }))).not.toBeInstanceOf(Error);
     expectReturned(parseConfig(withBatch({ preferredBytes: room + 1 })), 'CONFIG_LIMITS');
     const oneTransaction = { preferredBytes: 1, maxTransactionBytes: room - 5 };
@@ -183,7 +183,7 @@ describe('the largest block', () => {
     );
   });
 
-  test('is ruled by preferredBytes or by one transaction, whichever is larger', () => {
+  test('depends on preferredBytes or on one transaction, whichever is larger', () => {
     expect(bodyBytesMax(defaultBatch)).toBe(524_288);
     expect(bodyBytesMax({ ...defaultBatch, preferredBytes: 1 })).toBe(262_149);
   });
@@ -196,14 +196,14 @@ describe('writers', () => {
   });
   const settingsWith = (policies: object) => readSettings({ ...settingsOf(config), policies });
 
-  test('are named beside administrators, or alone', () => {
+  test('can be listed with or without administrators', () => {
     const admins = { keys: [memberOf(1).key], required: 1 };
     for (const policies of [writers(2), { admins, ...writers(1) }]) {
       expect(orThrow(parseConfig(bytesWith({ policies }))).config.policies).toEqual(policies);
     }
   });
 
-  test('can be 900, with room for nodes and approvals', () => {
+  test('can number 900, leaving room for nodes and approvals', () => {
     const settings = orThrow(settingsWith(writers(900)));
     const approvals = [1, 2, 3]
       .map((id) => ({ key: memberOf(id).key, signature: 'ab'.repeat(64) }))
@@ -221,7 +221,7 @@ describe('writers', () => {
     ['a misspelt key', { writers: { keys: [`${keyOf(1).slice(0, -1)}A`] } }, 'BAD_KEY'],
     ['an unknown field', { writers: { keys: [keyOf(1)], required: 1 } }, 'CONFIG_FIELD'],
     ['another policy', { readers: { keys: [keyOf(1)] } }, 'CONFIG_FIELD'],
-  ] as const)('that are %s are refused', (_, policies, code) => {
+  ] as const)('that are %s are rejected', (_, policies, code) => {
     expectReturned(parseConfig(bytesWith({ policies })), code);
     expectReturned(settingsWith(policies), code);
   });
@@ -230,7 +230,7 @@ describe('writers', () => {
 describe('approvals', () => {
   const approval = { key: memberOf(1).key, signature: 'ab'.repeat(64) };
 
-  test('are read back, sorted by key', () => {
+  test('round-trip, sorted by key', () => {
     const approvals = [1, 2]
       .map((id) => ({ ...approval, key: memberOf(id).key }))
       .sort((left, right) => (left.key < right.key ? -1 : 1));
@@ -242,7 +242,7 @@ describe('approvals', () => {
     ['a short signature', { ...approval, signature: 'ab' }],
     ['capital digits', { ...approval, signature: 'AB'.repeat(64) }],
     ['an unknown field', { ...approval, name: 'x' }],
-  ])('with %s are refused', (_, wrong) => {
+  ])('with %s are rejected', (_, wrong) => {
     expectReturned(parseConfig(documentOf(config, [wrong])), 'CONFIG_FIELD');
   });
 });
@@ -251,12 +251,12 @@ test('an invalid configuration is never written', () => {
   expectThrown(() => encodeConfig({ ...config, members: [] }), 'CONFIG_MEMBERS');
 });
 
-describe('settings that people write', () => {
+describe('user-written settings', () => {
   const written = (change: object) => readSettings({ ...settingsOf(config), ...change });
   const admins = (keys: readonly unknown[]) => ({ policies: { admins: { keys, required: 1 } } });
   const keys = [1, 2, 3].map((id) => memberOf(id).key);
 
-  test('need no sorted lists', () => {
+  test('may have unsorted lists', () => {
     expect(written({ members: config.members.toReversed() })).toEqual(settingsOf(config));
     const sorted = { admins: { keys: keys.toSorted(), required: 1 } };
     expect(written(admins(keys))).toMatchObject({ policies: sorted });
@@ -276,7 +276,7 @@ describe('settings that people write', () => {
     ['another version', { version: 3 }, /^version must be 2$/],
     ['hostile names', { members: [{ name: { toString: 1 } }, { name: null }, 7] }, /member/],
     ['hostile keys', admins([{ toString: 1 }, null]), /a key must be a string/],
-  ])('are refused with %s, in words', (_, change, sentence) => {
+  ])('with %s are rejected with a clear message', (_, change, sentence) => {
     expect((written(change) as LedgerError).message).toMatch(sentence);
   });
 

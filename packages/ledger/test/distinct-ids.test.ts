@@ -2,7 +2,7 @@ import { areIdsDistinct, type IdsInPlace, txIdUuidV7 } from '@cairn/ledger';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
-/** Ids in a buffer, not in the order they are given in, with bytes between them. */
+/** Places the ids in a buffer out of order, with other bytes between them. */
 function placed(ids: readonly string[]): IdsInPlace {
   const idStarts = new Uint32Array(ids.length);
   let text = '~';
@@ -20,7 +20,7 @@ function expectSameAsSet(ids: readonly string[]): void {
 
 describe('the check for duplicate ids', () => {
   const any = fc.stringMatching(/^[!-~]{1,64}$/);
-  /** Long common beginnings, ids that begin with others, few different bytes: what keys cannot tell apart. */
+  /** Ids that are hard to tell apart: long common prefixes, nested ids, and few distinct bytes. */
   const alike = fc
     .tuple(fc.constantFrom('', 'a', 'order-', 'x'.repeat(58)), fc.stringMatching(/^[ab]{0,6}$/))
     .map(([start, rest]) => start + rest || 'a');
@@ -33,7 +33,7 @@ describe('the check for duplicate ids', () => {
     fc.assert(fc.property(fc.array(id, { maxLength: 300 }), expectSameAsSet), { numRuns: 300 });
   });
 
-  test('holds for ids that ascend, and for nearly ascending ones', () => {
+  test('works for ascending and nearly ascending ids', () => {
     const ascending = fc.uniqueArray(any, { maxLength: 200 }).map((ids) => ids.sort());
     fc.assert(fc.property(ascending, expectSameAsSet));
     const bytes = fc.uint8Array({ minLength: 10, maxLength: 10 });
@@ -45,7 +45,7 @@ describe('the check for duplicate ids', () => {
     );
   });
 
-  test('notices one id that is there twice among very many, wherever the two stand', () => {
+  test('finds one duplicate among many ids, at any positions', () => {
     const ids = Array.from({ length: 5_000 }, (_, at) => `same-beginning-${(at * 7919) % 5_000}`);
     expectSameAsSet(ids);
     const place = fc.nat({ max: ids.length - 1 });

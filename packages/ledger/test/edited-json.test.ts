@@ -12,6 +12,6 @@ test.each([
   ['[1, 2', /^is truncated/],
   ['  ', /^is empty$/],
   ['a: 1', /^is not JSON: it must start with/],
-])('%s is refused where it is wrong', (text, fault) => {
+])('%s is rejected with the position of the error', (text, fault) => {
   expect(() => parseEditedJson(text)).toThrow(fault);
 });

@@ -1,4 +1,4 @@
-/** Expecting a `LedgerError` by its code, thrown or returned. */
+/** Assertions for the code of a thrown or returned `LedgerError`. */
 import { LedgerError, type LedgerErrorCode } from '@cairn/ledger';
 import { expect } from 'vitest';
 

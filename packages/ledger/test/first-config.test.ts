@@ -1,4 +1,4 @@
-/** Configuration documents of version 1, and chains that begin with them. */
+/** Tests version 1 configurations, and chains that start with them. */
 import {
   advanceChain,
   buildBlock,
@@ -38,8 +38,8 @@ const first = {
 const bytesOf = (change: object = {}): Uint8Array =>
   utf8(canonicalJson({ ...first, ...change } as unknown as JsonValue));
 
-describe('a configuration of version 1', () => {
-  test('is read as one of today', () => {
+describe('a version 1 configuration', () => {
+  test('is converted to the current version', () => {
     const { config, approvals } = orThrow(parseConfig(bytesOf()));
     expect(approvals).toEqual([]);
     expect(config).toMatchObject({ version: 2, frozen: false, nextNodeId: 5, outgoing: [] });
@@ -54,7 +54,7 @@ describe('a configuration of version 1', () => {
     expect(config.nodes[1]?.directory).toBeGreaterThan(0);
   });
 
-  test('may have a name that was reserved later, and any timing', () => {
+  test('may use a name that was reserved later, and any timing', () => {
     const raft = { electionTicks: 100_000, heartbeatTicks: 50_000, tickMs: 1 };
     const { config } = orThrow(parseConfig(bytesOf({ channel: 'state', raft })));
     expect(config.channel).toBe('state');
@@ -66,11 +66,11 @@ describe('a configuration of version 1', () => {
     ['a policy', { policies: { admins: 1 } }],
     ['an unknown field in a member', { members: [{ ...member(1), directory: 5 }] }],
     ['a channel name that was reserved then', { channel: 'submit' }],
-  ])('with %s is refused', (_, change) => {
+  ])('with %s is rejected', (_, change) => {
     expectReturned(parseConfig(bytesOf(change)), 'CONFIG_FIELD');
   });
 
-  test('in another spelling is refused', () => {
+  test('is rejected in a non-canonical form', () => {
     const text = Buffer.from(bytesOf()).toString();
     expectReturned(parseConfig(utf8(` ${text}`)), 'CONFIG_NOT_CANONICAL');
   });
@@ -108,9 +108,9 @@ const fewer = { batch, members: [member(1), member(2), member(4)] };
 const joint = { ...fewer, outgoing: [1, 2, 3] };
 
 describe('a chain that begins with version 1', () => {
-  test('changes settings and members by the rules of then', () => {
+  test('changes settings and members by the version 1 rules', () => {
     const changing = changed(changed(begun(), { batch }), joint);
-    // A voter that leaves still proposes until the change is finished.
+    // An outgoing voter may still propose until the change is finished.
     const byLeaving = advanceChain(crypto, changing, nextBlock(changing, { proposer: 3 }));
     expect(byLeaving.ok).toBe(true);
     const done = changed(changing, fewer);
@@ -126,7 +126,7 @@ describe('a chain that begins with version 1', () => {
       { members: [{ ...member(5), id: 1 }], outgoing: [1, 2, 3] },
     ],
     ['another creation time', { createdMs: CREATED_MS + 1 }],
-  ])('refuses %s', (_, change) => {
+  ])('rejects %s', (_, change) => {
     expect(verdictOf(begun(), change)).toMatchObject({ ok: false, reason: 'CONFIG_CHANGE' });
   });
 
@@ -143,7 +143,7 @@ describe('a chain that begins with version 1', () => {
     });
   });
 
-  test('finishes a change of members that version 1 has begun', () => {
+  test('finishes a membership change that version 1 started', () => {
     const state = changed(changed(begun(), { batch }), joint);
     const { config } = state.config;
     expect(config.nodes.map(({ id, votes }) => [id, votes])).toContainEqual([3, false]);

@@ -35,7 +35,7 @@ const {
   ...fields
 } = genesis.header;
 
-/** Block 0 with other header fields or body, unsigned like every block 0. */
+/** Builds an unsigned block 0 with modified header fields or a different body. */
 function wrongGenesis(
   change: Partial<HeaderFields>,
   parts = [configBlockPart(fields.number, config)],
@@ -67,7 +67,7 @@ describe('block 0', () => {
     expect(configOf(genesis)).toEqual(config);
   });
 
-  test('is the same whenever it is made, and comes back from its bytes', () => {
+  test('is deterministic, and round-trips', () => {
     expect(genesisBlock(config).bytes).toEqual(genesis.bytes);
     const decoded = orThrow(decodeGenesis(crypto, genesis.bytes));
     expect(decoded.block.hash).toEqual(genesis.hash);
@@ -81,11 +81,11 @@ describe('block 0', () => {
     ['a channel id', { channelId: genesis.hash }],
     ['a previous hash', { previousHash: genesis.hash }],
     ['another configNumber', { configNumber: parseBlockNumber(1) }],
-  ])('with %s is refused', (_, change) => {
+  ])('with %s is rejected', (_, change) => {
     expectReturned(checkGenesis(crypto, wrongGenesis(change)), 'BAD_GENESIS');
   });
 
-  test('with a signature or a false root is refused', () => {
+  test('with a signature or a wrong root is rejected', () => {
     for (const at of [142, 74]) {
       const bytes = genesis.bytes.slice();
       bytes[at]! ^= 1;
@@ -106,7 +106,7 @@ describe('block 0', () => {
     }
   });
 
-  test('of a data kind, or with another transaction, is refused', () => {
+  test('is rejected if it is a data block or holds another transaction', () => {
     expectReturned(checkGenesis(crypto, wrongGenesis({ kind: 'data' })), 'CONFIG_FIELD');
     expectReturned(checkGenesis(crypto, wrongGenesis({}, [part('config-1')])), 'CONFIG_FIELD');
     expectReturned(checkGenesis(crypto, wrongGenesis({}, [part('config-0')])), 'CONFIG_NOT_JSON');

@@ -54,7 +54,7 @@ function changed(offset: number, ...bytes: number[]): Uint8Array {
 }
 
 describe('a header', () => {
-  test('reads back what was written, whatever it is', () => {
+  test('round-trips for any value', () => {
     fc.assert(
       fc.property(header, (value) => {
         const bytes = encodeHeader(value);
@@ -64,7 +64,7 @@ describe('a header', () => {
     );
   });
 
-  test('has one encoding: any bytes that decode encode to themselves', () => {
+  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
     fc.assert(
       fc.property(fc.nat(HEADER_BYTES - 1), fc.nat(255), (at, byte) => {
         const bytes = changed(at, byte);
@@ -100,7 +100,7 @@ describe('a header', () => {
     ['a time after the year 9999', changed(114, 0, 1), 'HEADER_NUMBER_RANGE'],
     ['a missing byte', encodeHeader(sample).subarray(1), 'HEADER_LENGTH'],
     ['nothing at all', new Uint8Array(0), 'HEADER_LENGTH'],
-  ] as const)('with %s is refused', (_, bytes, code) => {
+  ] as const)('with %s is rejected', (_, bytes, code) => {
     expectReturned(decodeHeader(bytes), code);
   });
 });

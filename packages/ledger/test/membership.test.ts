@@ -21,7 +21,7 @@ const ids = (nodes: readonly Node[]) => nodes.map((node) => node.id);
 const [first, second, third] = config.members as [Member, Member, Member];
 const always = () => true;
 
-/** Member 3 replaced by a new one; member 2 becomes a learner. */
+/** Member 3 is replaced by a new member, and member 2 becomes a learner. */
 const settled = changeSettings(config, {
   members: [first, { ...second, role: 'learner' }, memberOf(4)],
 });
@@ -30,11 +30,11 @@ const joint = nextNodes(joined, always)!;
 const done = nextNodes(joint, always)!;
 
 describe('nodes follow the members', () => {
-  test('a change of settings leaves them as they are', () => {
+  test('a settings change leaves the nodes unchanged', () => {
     expect(settled.nodes).toEqual(config.nodes);
   });
 
-  test('a new one has the next id, the key of its member, and no vote', () => {
+  test("a new node has the next id, its member's key, and no vote", () => {
     expect(joined.nodes.at(-1)).toEqual({
       id: 4,
       name: 'orderer4',
@@ -45,13 +45,13 @@ describe('nodes follow the members', () => {
     expect(joined.nextNodeId).toBe(5);
   });
 
-  test('who is to go keeps its vote until the newcomer is ready', () => {
+  test('a leaving voter keeps its vote until its replacement is ready', () => {
     const waiting = nextNodes(joined, () => false)!;
     expect(ids(votersOf(waiting))).toEqual([1, 2]);
     expect(nextNodes(nextNodes(waiting, always)!, () => false)).toBeNull();
   });
 
-  test('voters are exchanged in two steps, and who has left is dropped in the second', () => {
+  test('voters change in two steps, and the second step drops the nodes that left', () => {
     expect([ids(votersOf(joint)), joint.outgoing]).toEqual([
       [1, 4],
       [1, 2, 3],
@@ -60,7 +60,7 @@ describe('nodes follow the members', () => {
     expect(nextNodes(done, always)).toBeNull();
   });
 
-  test('Raft gets both sets of voters in between', () => {
+  test('Raft gets both voter sets during the change', () => {
     const none = { outgoing: [], learners: [], learnersNext: [] };
     expect(raftConfOf(config)).toEqual({ ...none, voters: [1, 2, 3] });
     expect(raftConfOf(joined)).toEqual({ ...none, voters: [1, 2, 3], learners: [4] });
@@ -69,13 +69,13 @@ describe('nodes follow the members', () => {
     expect(raftConfOf(done)).toEqual({ ...none, voters: [1, 4], learners: [2] });
   });
 
-  test('voters of either set propose in between', () => {
+  test('voters of either set may propose during the change', () => {
     expect(ids(proposersOf(joint))).toEqual([1, 2, 3, 4]);
     expect(ids(proposersOf(done))).toEqual([1, 4]);
     expect([nodeNameOf(joint, 3), nodeNameOf(done, 3)]).toEqual(['orderer3', null]);
   });
 
-  test('a lost directory keeps its vote until the one that replaces it is ready', () => {
+  test('a lost directory keeps its vote until its replacement is ready', () => {
     const replaced = addNode(config, { name: third.name, directory: 7 });
     expect(nextNodes(replaced, () => false)).toBeNull();
     const exchange = nextNodes(replaced, always)!;
@@ -86,10 +86,10 @@ describe('nodes follow the members', () => {
   });
 });
 
-/** Any sequence of changes, with members becoming ready in any order. */
-test('there are never fewer voters than before or than wanted, and every step is allowed', () => {
-  const wish = fc.subarray([1, 2, 3, 4, 5, 6], { minLength: 1 });
-  const step = fc.record({ wish, ready: fc.subarray([1, 2, 3, 4, 5, 6]) });
+/** Covers any sequence of changes, with members becoming ready in any order. */
+test('every step is valid, and voters never drop below both the old and the requested count', () => {
+  const requested = fc.subarray([1, 2, 3, 4, 5, 6], { minLength: 1 });
+  const step = fc.record({ requested, ready: fc.subarray([1, 2, 3, 4, 5, 6]) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       let now = config;
@@ -104,11 +104,11 @@ test('there are never fewer voters than before or than wanted, and every step is
       };
       const follow = (isReady: (node: Node) => boolean) => {
         while (take(nextNodes(now, isReady))) {
-          // Until nothing more is to be done.
+          // Step until the change is complete.
         }
       };
-      for (const { wish, ready } of steps) {
-        const members = wish.map((id) => memberOf(id));
+      for (const { requested, ready } of steps) {
+        const members = requested.map((id) => memberOf(id));
         if (members.map(({ name }) => name).join() !== now.members.map(({ name }) => name).join()) {
           take(changeSettings(now, { members }));
         }
@@ -127,7 +127,7 @@ test('there are never fewer voters than before or than wanted, and every step is
   );
 });
 
-describe('the rules between two configurations', () => {
+describe('the rules for consecutive configurations', () => {
   const [one, two, three] = config.nodes as [Node, Node, Node];
   const newcomer = joined.nodes.at(-1)!;
   const refused: [string, ChannelConfig, ChannelConfig][] = [
@@ -165,11 +165,11 @@ describe('the rules between two configurations', () => {
     ['settings during an exchange', joint, { ...joint, frozen: true }],
   ];
 
-  test.each(refused)('refuse %s', (_, previous, next) => {
+  test.each(refused)('reject %s', (_, previous, next) => {
     expectReturned(checkSuccession(previous, next), 'CONFIG_CHANGE');
   });
 
-  test('allow every step of a change, and settings alone', () => {
+  test('allow every step of a membership change, and a plain settings change', () => {
     const steps = [config, settled, joined, joint, done];
     for (const [at, next] of steps.slice(1).entries()) {
       expect(checkSuccession(steps[at]!, next)).toBeNull();

@@ -1,6 +1,6 @@
 /**
- * The proof vectors of transparency-dev/merkle: every JSON file under `inclusion` and `consistency`
- * of a directory, `test/data/merkle` or the one named by MERKLE_VECTORS.
+ * Runs the proof vectors of transparency-dev/merkle: the JSON files under `inclusion` and
+ * `consistency` in `test/data/merkle`, or in the directory given by MERKLE_VECTORS.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -23,7 +23,7 @@ function leavesOfSize(count: number): Uint8Array {
   return leaves;
 }
 
-/** The definition of RFC 6962 section 2.1, word for word. */
+/** A literal implementation of RFC 6962, section 2.1. */
 function rootByDefinition(leaves: Uint8Array): Uint8Array {
   const count = leaves.length / 32;
   if (count === 1) return leaves;
@@ -34,31 +34,31 @@ function rootByDefinition(leaves: Uint8Array): Uint8Array {
 }
 
 describe('the Merkle root', () => {
-  test('is the one RFC 6962 defines, forevery size to 70', () => {
+  test('matches RFC 6962 for every size up to 70', () => {
     for (let count = 1; count <= 70; count++) {
       const leaves = leavesOfSize(count);
       expect(toHex(merkleRoot(crypto, leaves, count))).toBe(toHex(rootByDefinition(leaves)));
     }
   });
 
-  test('of no leaves is the hash of nothing', () => {
+  test('of an empty tree is the hash of the empty string', () => {
     expect(toHex(merkleRoot(crypto, new Uint8Array(0), 0))).toBe(
       'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855',
     );
   });
 
-  test('leaves its input as it was', () => {
+  test('does not modify its input', () => {
     const leaves = leavesOfSize(5);
     merkleRoot(crypto, leaves, 5);
     expect(leaves).toEqual(leavesOfSize(5));
   });
 
-  test('refuses a count that is not that of the leaves', () => {
+  test('rejects a count that does not match the leaves', () => {
     expectThrown(() => merkleRoot(crypto, leavesOfSize(3), 2), 'ASSERTION');
   });
 });
 
-test('leaves are hashes of body slices that begin with the 0x00', () => {
+test('leaves are the hashes of body slices, including the 0x00 prefix', () => {
   const bytes = part('a');
   const body = orThrow(scanBody(bytes, 0, bytes.length, 1));
   expect(merkleLeaves(crypto, bytes, body)).toEqual(crypto.sha256(bytes.subarray(4)));
@@ -69,7 +69,7 @@ const sizeAndIndex = fc
   .chain((size) => fc.tuple(fc.constant(size), fc.nat(size - 1)));
 
 describe('an inclusion proof', () => {
-  test('holds forevery leaf of every tree, and only there', () => {
+  test('verifies for every leaf of every tree, and for no other position', () => {
     fc.assert(
       fc.property(sizeAndIndex, fc.nat(40), ([treeSize, index], other) => {
         const leaves = leavesOfSize(treeSize);
@@ -92,7 +92,7 @@ describe('an inclusion proof', () => {
     );
   });
 
-  test('with a number that is none is refused', () => {
+  test('with an invalid index is rejected', () => {
     const leaves = leavesOfSize(1);
     const claim = { leaf: leaves, index: 0, treeSize: 1, proof: [], root: leaves };
     for (const index of [-1, 0.5, Number.NaN]) {
@@ -104,7 +104,7 @@ describe('an inclusion proof', () => {
 });
 
 describe('a consistency proof', () => {
-  test('holds between every two sizes, and only between those', () => {
+  test('verifies between any two sizes, and for no other sizes', () => {
     fc.assert(
       fc.property(sizeAndIndex, fc.nat(41), ([newSize, index], other) => {
         const leaves = leavesOfSize(newSize);
@@ -126,7 +126,7 @@ describe('a consistency proof', () => {
     );
   });
 
-  test('from an empty tree means nothing and is neither made nor accepted', () => {
+  test('from an empty tree is neither generated nor accepted', () => {
     const leaves = leavesOfSize(2);
     const newRoot = merkleRoot(crypto, leaves, 2);
     const oldRoot = merkleRoot(crypto, new Uint8Array(0), 0);

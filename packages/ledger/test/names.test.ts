@@ -15,20 +15,20 @@ import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from './expect-code.ts';
 
 describe('names of channels and orderers', () => {
-  test.each(['a', 'mychannel', 'a-1', `a${'b'.repeat(62)}`])('%s is a name', (text) => {
+  test.each(['a', 'mychannel', 'a-1', `a${'b'.repeat(62)}`])('%s is valid', (text) => {
     expect(parseChannelName(text)).toBe(text);
     expect(parseOrdererName(text)).toBe(text);
   });
 
   test.each(['', 'A', '1a', '-a', 'a_b', 'a.b', 'a b', 'é', 'a\n', `a${'b'.repeat(63)}`])(
-    '%j is not a name',
+    '%j is invalid',
     (text) => {
       expectThrown(() => parseChannelName(text), 'BAD_CHANNEL_NAME');
       expectThrown(() => parseOrdererName(text), 'BAD_ORDERER_NAME');
     },
   );
 
-  test.each(RESERVED_NAMES)('%s is a subject of the service and no name', (text) => {
+  test.each(RESERVED_NAMES)("%s is reserved for the service's subjects", (text) => {
     expectThrown(() => parseChannelName(text), 'BAD_CHANNEL_NAME');
     expectThrown(() => parseOrdererName(text), 'BAD_ORDERER_NAME');
   });
@@ -42,7 +42,7 @@ describe('transaction ids', () => {
     }
   });
 
-  test('beginning with config- are refused from clients but valid in blocks', () => {
+  test('beginning with config- are rejected from clients but valid in blocks', () => {
     const id = configTxId(parseBlockNumber(7));
     expect(id).toBe('config-7');
     expect(parseTxId(id)).toBe(id);
@@ -63,7 +63,7 @@ describe('block numbers and hashes', () => {
     }
   });
 
-  test('as text it has one spelling', () => {
+  test('a block number has only one text form', () => {
     expect(parseBlockNumberText('42')).toBe(42);
     for (const text of ['', '042', '+1', '-1', '1e3', ' 1', '1.0', '9999999999999999']) {
       expectThrown(() => parseBlockNumberText(text), 'BAD_BLOCK_NUMBER');
@@ -75,7 +75,7 @@ describe('block numbers and hashes', () => {
     expect(asHash(new Uint8Array(32))).toHaveLength(32);
   });
 
-  test('an error carries its code and a sentence', () => {
+  test('an error has a code and a message', () => {
     const error = checkClientTxId('');
     expect(error).toBeInstanceOf(LedgerError);
     expect(error).toMatchObject({ name: 'LedgerError', code: 'BAD_TX_ID' });

@@ -7,7 +7,7 @@ const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
 describe('keys as text', () => {
-  test('every key and seed reads back, with the right beginning and length', () => {
+  test('every key and seed round-trips, with the right prefix and length', () => {
     fc.assert(
       fc.property(bytes32, (bytes) => {
         expect(encodeKey(bytes)).toMatch(/^U[A-Z2-7]{55}$/);
@@ -18,7 +18,7 @@ describe('keys as text', () => {
     );
   });
 
-  test('one changed character is always noticed', () => {
+  test('one changed character is always detected', () => {
     fc.assert(
       fc.property(bytes32, fc.nat(57), fc.nat(31), (bytes, position, letter) => {
         for (const [text, decode] of [
@@ -34,7 +34,7 @@ describe('keys as text', () => {
     );
   });
 
-  test('other spellings are refused', () => {
+  test('non-canonical forms are rejected', () => {
     const key = encodeKey(new Uint8Array(32));
     const seed = encodeSeed(new Uint8Array(32));
     for (const text of ['', key.toLowerCase(), `${key}=`, key.slice(0, -1), ` ${key}`, seed]) {
@@ -54,19 +54,19 @@ describe('keys as text', () => {
   });
 
   test('agrees with the nkeys library of NATS', () => {
-    // Made with nkeys.js 1.1.0 from the seed 00 01 02 ... 1f.
+    // Generated with nkeys.js 1.1.0 from the seed 00 01 02 ... 1f.
     const seed = Uint8Array.from({ length: 32 }, (_, i) => i);
     const publicKey = fromHex('03a107bff3ce10be1d70dd18e74bc09967e4d6309ba50d5f1ddc8664125531b8');
     expect(encodeSeed(seed)).toBe('SUAAAAICAMCAKBQHBAEQUCYMBUHA6EARCIJRIFIWC4MBSGQ3DQOR4H776Y');
     expect(encodeKey(publicKey)).toBe('UAB2CB576PHBBPQ5ODORRZ2LYCMWPZGWGCN2KDK7DXOIMZASKUY3RLKK');
   });
 
-  test('only 32 bytes are a key or a seed', () => {
+  test('keys and seeds must have 32 bytes', () => {
     expectThrown(() => encodeKey(new Uint8Array(31)), 'BAD_KEY');
     expectThrown(() => encodeSeed(new Uint8Array(33)), 'BAD_SEED');
   });
 
-  test('a refused seed is not repeated in the message', () => {
+  test('an invalid seed is not included in the error message', () => {
     const text = `SU${'A'.repeat(56)}`;
     expect(String(decodeSeed(text))).not.toContain(text.slice(2, 12));
   });

@@ -34,7 +34,7 @@ import {
 
 export const crypto = nobleCrypto;
 
-/** Deterministic: the seed of member `id` is the hash of its name. */
+/** Derives a member's key deterministically from its id and generation. */
 export function signerOf(id: number, generation = 0): Signer {
   const text = `member-${id}-${generation}`;
   return crypto.createSigner(Uint8Array.from(createHash('sha256').update(text).digest()));
@@ -50,7 +50,7 @@ export function memberOf(id: number, role: MemberRole = 'voter') {
 
 export const CREATED_MS = 1_795_000_000_000;
 
-/** The number of the data directory that `orderer<id>` has at first. */
+/** The number of the initial data directory of `orderer<id>`. */
 export const directoryOf = (name: string): number => 100 + Number(name.slice('orderer'.length));
 
 export const definition = {
@@ -72,7 +72,7 @@ export function firstState(): ChainState {
   return orThrow(startChain(crypto, genesis));
 }
 
-/** The definition of RFC 6962, from all leaves. */
+/** Computes the proof directly from all leaves, as RFC 6962 defines it. */
 export function consistencyProof(crypto: Crypto, leaves: Uint8Array, oldSize: number): Hash[] {
   return consistencyRanges(oldSize, leaves.length / 32).map(({ start, end }) =>
     merkleRoot(crypto, leaves.subarray(start * 32, end * 32), end - start),
@@ -88,11 +88,11 @@ export interface NextOptions {
   readonly signer?: Signer;
   readonly parts?: readonly Uint8Array[];
   readonly header?: Partial<HeaderFields>;
-  /** Of a config block. */
+  /** Applies only to config blocks. */
   readonly approvals?: readonly Approval[];
 }
 
-/** The valid data block after `state`, changed as `options` say. */
+/** Builds a valid data block after `state`, and applies the overrides in `options`. */
 export function nextBlock(state: ChainState, options: NextOptions = {}): Block {
   const proposer = options.proposer ?? 1;
   return buildBlock({
@@ -126,7 +126,7 @@ export function nextConfigBlock(
   });
 }
 
-/** What an orderer signs to get a node for its directory. */
+/** Builds the approval that an orderer signs to get a node for its directory. */
 export function approvalOf(id: number, before: ChannelConfig, directory: number): Approval {
   const replaced = replacedBy({ config: before }, memberOf(id));
   const signature = signerOf(id).sign(nodeSigningBytes(genesis.hash, { replaced, directory }));

@@ -38,7 +38,7 @@ const transaction: fc.Arbitrary<Transaction> = fc
 const pay = Uint8Array.of(0xaa);
 
 describe('a transaction', () => {
-  test('reads back what was written, whatever it is', () => {
+  test('round-trips for any value', () => {
     fc.assert(
       fc.property(transaction, (value) => {
         const bytes = encodeTransaction(value);
@@ -48,7 +48,7 @@ describe('a transaction', () => {
     );
   });
 
-  test('has one encoding: any bytes that decode encode to themselves', () => {
+  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
     const nearMiss = fc.tuple(transaction, fc.nat(), fc.nat(255)).map(([value, at, byte]) => {
       const bytes = encodeTransaction(value);
       bytes[at % bytes.length] = byte;
@@ -86,13 +86,14 @@ describe('a transaction', () => {
     ['01000161', 'TX_PAYLOAD_EMPTY'],
     [`01010161${'00'.repeat(95)}`, 'TX_TRUNCATED'],
     [`01010161${'00'.repeat(96)}`, 'TX_PAYLOAD_EMPTY'],
-  ] as const)('%s is refused: %s', (hex, code) => {
+  ] as const)('%s is rejected: %s', (hex, code) => {
     expectReturned(decodeTransaction(fromHex(hex)), code);
   });
 
-  test('over the limit is refused in both directions', () => {
+  test('over the size limit can be neither encoded nor decoded', () => {
     const bytes = encodeTransaction({
-      ...{ id: parseTxId('a'), payload: new Uint8Array(TRANSACTION_BYTES_MAX - 4) },
+      id: parseTxId('a'),
+      payload: new Uint8Array(TRANSACTION_BYTES_MAX - 4),
     });
     expect(decodeTransaction(bytes)).not.toBeInstanceOf(Error);
     const larger = concatBytes(bytes, Uint8Array.of(0));
@@ -101,7 +102,7 @@ describe('a transaction', () => {
     expectThrown(() => encodeTransaction({ id: parseTxId('a'), payload: huge }), 'TX_TOO_LARGE');
   });
 
-  test('that breaks the rules is never written', () => {
+  test('that is invalid is never encoded', () => {
     const encode = (change: object) =>
       encodeTransaction({ id: parseTxId('a'), payload: pay, ...change });
     expectThrown(() => encode({ id: '' as TxId }), 'TX_ID');
@@ -114,7 +115,7 @@ describe('a transaction', () => {
   });
 });
 
-describe('the signature of an author', () => {
+describe("an author's signature", () => {
   const channelId = asHash(new Uint8Array(32).fill(9));
   const content = { id: parseTxId('payment-17'), payload: pay };
   const signer = signerOf(1);
@@ -122,12 +123,12 @@ describe('the signature of an author', () => {
   const holds = (value: Transaction, channel = channelId) =>
     authorsOf(nobleCrypto).isSigned(value, channel);
 
-  test('holds for this id, payload, author and channel, also after encoding', () => {
+  test('is valid for this id, payload, author and channel, even after encoding', () => {
     expect(holds(signed)).toBe(true);
     expect(holds(orThrow(decodeTransaction(encodeTransaction(signed))))).toBe(true);
   });
 
-  test('holds for nothing else', () => {
+  test('is invalid if any of them changes', () => {
     expect(holds({ ...signed, id: parseTxId('order-18') })).toBe(false);
     expect(holds({ ...signed, payload: Uint8Array.of(0xab) })).toBe(false);
     expect(holds({ ...signed, author: signerOf(2).publicKey })).toBe(false);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { expectThrown } from './expect-code.ts';
 
-test('the example of RFC 9562 comes out', () => {
+test('the example in RFC 9562 is reproduced', () => {
   const random = Uint8Array.from(Buffer.from('0cc318c4dc0c0c07398f', 'hex'));
   expect(txIdUuidV7(0x017f22e279b0, random)).toBe('017f22e2-79b0-7cc3-98c4-dc0c0c07398f');
 });
@@ -20,13 +20,13 @@ test('every id has the form of a version 7 UUID and sorts by time', () => {
   );
 });
 
-test('the random bytes stay as they were', () => {
+test('the random bytes are not modified', () => {
   const random = new Uint8Array(10).fill(255);
   txIdUuidV7(0, random);
   expect(random).toEqual(new Uint8Array(10).fill(255));
 });
 
-test('the random bytes may lie anywhere in a larger draw', () => {
+test('the random bytes may be at any offset in a larger buffer', () => {
   const draw = fc.uint8Array({ minLength: 10, maxLength: 60 });
   fc.assert(
     fc.property(fc.nat(2 ** 48 - 1), draw, fc.nat(), (nowMs, drawn, place) => {
@@ -37,13 +37,13 @@ test('the random bytes may lie anywhere in a larger draw', () => {
   );
 });
 
-test('an id stays what it was when the next one is made', () => {
+test('generating an id does not change the previous one', () => {
   const first = txIdUuidV7(1, new Uint8Array(10).fill(1));
   txIdUuidV7(2, new Uint8Array(10).fill(2));
   expect(first).toBe('00000000-0001-7101-8101-010101010101');
 });
 
-test('a time or randomness of the wrong size is refused', () => {
+test('an invalid time or a wrong number of random bytes is rejected', () => {
   for (const nowMs of [-1, 0.5, 2 ** 48]) {
     expectThrown(() => txIdUuidV7(nowMs, new Uint8Array(10)), 'BAD_TIME');
   }

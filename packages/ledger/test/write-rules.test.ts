@@ -1,4 +1,4 @@
-/** The rule about writers, judged in the blocks of a proposer. */
+/** Tests how followers enforce the writer policy on a proposer's blocks. */
 import {
   type Authorship,
   changeSettings,
@@ -40,16 +40,16 @@ function signedBy(signer: Signer, change: Partial<Authorship & typeof content> =
   return encodeBodyTransaction({ ...signed, ...change });
 }
 
-function judge(transaction: Uint8Array, state = closed): Verdict {
+function validate(transaction: Uint8Array, state = closed): Verdict {
   const block = nextBlock(state, {
     parts: [part('first'), transaction].slice(state === closed ? 1 : 0),
   });
   return verifyBlock(block, expectationsOf(crypto, state));
 }
 
-describe('a channel that names its writers', () => {
-  test('takes what one of them signed', () => {
-    expect(judge(signedBy(writer))).toEqual({ ok: true });
+describe('a channel with a writer policy', () => {
+  test('accepts a transaction that a writer signed', () => {
+    expect(validate(signedBy(writer))).toEqual({ ok: true });
   });
 
   test.each([
@@ -65,8 +65,8 @@ describe('a channel that names its writers', () => {
       'a signature for another channel',
       encodeBodyTransaction(signTransaction(crypto, writer, ZERO_HASH, content)),
     ],
-  ])('refuses %s', (_, transaction) => {
-    expect(judge(transaction)).toMatchObject({ ok: false, reason: 'AUTHOR' });
-    expect(judge(transaction, open)).toEqual({ ok: true });
+  ])('rejects %s', (_, transaction) => {
+    expect(validate(transaction)).toMatchObject({ ok: false, reason: 'AUTHOR' });
+    expect(validate(transaction, open)).toEqual({ ok: true });
   });
 });

@@ -1,8 +1,8 @@
 /**
- * A seeded storm over a handful of real cores, and an oracle that sees everything.
+ * A seeded fault-injection test of a few real Raft cores, with an oracle that sees every event.
  *
- * Messages are lost, repeated and reordered; disks are slow; nodes crash and lose what was not on disk;
- * members come and go. The oracle keeps one chain of what was ever committed.
+ * Messages are lost, duplicated and reordered. Disks are slow, nodes crash and lose their pending
+ * writes, and members are added and removed.
  */
 
 import { type Entry, type Message, toIndex } from '@cairn/raft';
@@ -29,9 +29,9 @@ export interface StormReport {
 
 const describeEntry = (entry: Entry): string => `${entry.term} ${entry.kind} ${text(entry.data)}`;
 
-/** What must hold over the whole run, whatever happens. */
+/** Checks Raft's safety properties over the whole run. */
 class Oracle {
-  /** The one chain of committed entries. */
+  /** The committed entries, by index. */
   readonly chain = new Map<number, string>();
   readonly #logged = new Map<string, string>();
   readonly #leaders = new Map<number, string>();
@@ -42,7 +42,7 @@ class Oracle {
     return this.#elections;
   }
 
-  /** Election safety: one leader a term, and each at most once, across restarts. */
+  /** Election safety: each term has at most one leader, even across restarts. */
   lead(node: Node, term: number, boots: number): void {
     const before = this.#leaders.get(term);
     if (before !== undefined) {
@@ -63,7 +63,7 @@ class Oracle {
     }
   }
 
-  /** Log matching: the same index and term is the same entry, everywhere, forever. */
+  /** Log matching: an index and a term always identify the same entry. */
   append(entry: Entry): void {
     const key = `${entry.index}@${entry.term}`;
     const before = this.#logged.get(key) ?? describeEntry(entry);
@@ -71,7 +71,7 @@ class Oracle {
     this.#logged.set(key, before);
   }
 
-  /** State machine safety: what was applied at an index is the same everywhere. */
+  /** State machine safety: all nodes apply the same entry at each index. */
   apply(entry: Entry): void {
     const before = this.chain.get(entry.index) ?? describeEntry(entry);
     if (before !== describeEntry(entry))
@@ -79,7 +79,7 @@ class Oracle {
     this.chain.set(entry.index, before);
   }
 
-  /** One vote a term, over the whole run; and it is on disk when it is said. */
+  /** A member casts one vote per term, and the vote is on disk before it is sent. */
   say(node: Node, message: Message): void {
     if (message.type === 'voteResponse' && message.granted && !message.pre) {
       this.#vote(message.from, message.term, message.to, node);
@@ -127,7 +127,7 @@ export class Storm {
     this.#options = { ...defaults, preVote: true, checkQuorum: true, ...options };
     const voters = Array.from({ length: count }, (_, at) => at + 1);
     for (const member of voters) this.#add(member, emptyDisk(conf(voters)), seed);
-    // A member to come knows the configuration that the log begins with, as every member does.
+    // A future member starts with the initial configuration, like every other member.
     this.#add(count + 1, emptyDisk(conf(voters)), seed);
   }
 
@@ -146,7 +146,7 @@ export class Storm {
     return this.#nodes[this.#random.below(this.#nodes.length)] as Node;
   }
 
-  /** `steps` rounds of faults, then healing, then a proposal that must commit. */
+  /** Injects faults for `steps` rounds, heals them, and checks that a proposal commits. */
   run(steps: number): StormReport {
     for (let step = 0; step < steps; step++) this.#step();
     const before = this.#oracle.chain.size;
@@ -222,9 +222,9 @@ export class Storm {
     this.#messages.push(...node.turn());
     this.#collect(node);
     if (flush) {
-      const said = node.flush(1 + this.#random.below(2));
-      for (const message of said) this.#oracle.say(node, message);
-      this.#messages.push(...said, ...node.turn());
+      const output = node.flush(1 + this.#random.below(2));
+      for (const message of output) this.#oracle.say(node, message);
+      this.#messages.push(...output, ...node.turn());
       this.#collect(node);
     }
     if (this.#chance(60)) this.#apply(node);
@@ -250,7 +250,7 @@ export class Storm {
     }
   }
 
-  /** Everything works again; within a few election time-outs the group must too. */
+  /** Heals all faults. The group must recover within a few election timeouts. */
   #recover(): void {
     this.#cut.clear();
     for (let round = 0; round < 400; round++) {
@@ -269,9 +269,9 @@ export class Storm {
     while (node.core.hasEffects() || node.pending.length > 0) {
       this.#messages.push(...node.turn());
       this.#collect(node);
-      const said = node.flush();
-      for (const message of said) this.#oracle.say(node, message);
-      this.#messages.push(...said);
+      const output = node.flush();
+      for (const message of output) this.#oracle.say(node, message);
+      this.#messages.push(...output);
       this.#apply(node);
     }
     this.#apply(node);

@@ -24,7 +24,7 @@ const must = (result: ConfChangeResult): ConfState => {
   return result.conf;
 };
 
-/** One operation at a time, each a simple change; refused ones are left out. */
+/** Applies one operation as a simple change, and ignores it if it is rejected. */
 const step = (before: ConfState, each: ConfChangeOperation): ConfState => {
   const result = simpleChange(before, [each]);
   return result.ok ? result.conf : before;
@@ -36,7 +36,7 @@ describe('configuration changes', () => {
       fc.property(operations, (wanted) => {
         const joint = enterJoint(start, wanted);
         fc.pre(joint.ok);
-        // Kept apart from steps that empty the voters on the way, which only simple ones refuse.
+        // Track steps that would remove all voters, which only the simple path rejects.
         const simple = wanted.reduce<{ now: ConfState; refused: boolean }>(
           ({ now, refused }, each) => {
             const result = simpleChange(now, [each]);
@@ -66,7 +66,7 @@ describe('configuration changes', () => {
     );
   });
 
-  test('a simple change keeps quorums of before and after in touch [C2]', () => {
+  test('quorums before and after a simple change always overlap [C2]', () => {
     fc.assert(
       fc.property(operations, (wanted) => {
         const result = simpleChange(start, wanted);
@@ -86,7 +86,7 @@ describe('configuration changes', () => {
     expect(must(result)).toEqual(start);
   });
 
-  test('a member that was removed and added again starts anew [B-53]', () => {
+  test('a member that was removed and added again starts with fresh state [B-53]', () => {
     const again = enterJoint(conf([1, 2]), [
       { kind: 'addLearner', id: id(3) },
       { kind: 'remove', id: id(3) },

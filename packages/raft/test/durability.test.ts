@@ -1,6 +1,6 @@
 /**
- * Nothing is said before it is on disk: the bugs of section "persistence" that others had (B-), and
- * etcd's scenarios about late acknowledgements of the own disk.
+ * Tests that nothing is sent before it is on disk. The cases come from persistence bugs in other
+ * systems (B-), and from etcd's scenarios about late acknowledgements from the local disk.
  */
 
 import { describe, expect, test } from 'vitest';
@@ -13,7 +13,7 @@ const slow = (setting: ConstructorParameters<typeof Solo>[0] = {}): Solo => {
   return solo;
 };
 
-/** One turn without waiting for the disk. */
+/** Runs one turn without waiting for the disk. */
 const say = (solo: Solo): string[] => brief(solo.node.turn());
 
 describe('votes', () => {
@@ -25,7 +25,7 @@ describe('votes', () => {
     expect(solo.node.disk.hard).toMatchObject({ term: 3, vote: 2 });
   });
 
-  test('a vote that was not on disk is forgotten with the crash, unsaid [B-01]', () => {
+  test('a vote that was not on disk is lost in a crash without being sent [B-01]', () => {
     const solo = slow();
     solo.core.step(vote(2, 3, [0, 0]));
     say(solo);
@@ -35,7 +35,7 @@ describe('votes', () => {
     expect(brief(solo.node.flush())).toEqual(['3<grant@3']);
   });
 
-  test('a vote request waits for the own vote [B-02, B-03]', () => {
+  test("a vote request waits for the candidate's own vote to be written [B-02, B-03]", () => {
     const solo = slow();
     solo.core.campaign();
     expect(say(solo)).toEqual([]);
@@ -53,7 +53,7 @@ describe('votes', () => {
     expect(solo.core.role).toBe('leader');
   });
 
-  test('an earlier write on disk does not stand for the own vote', () => {
+  test("an earlier write does not count as the write of the candidate's own vote", () => {
     const solo = slow({ voters: [1] });
     solo.core.step(append(2, 1, { entries: entriesOf([1]) }));
     say(solo);
@@ -65,7 +65,7 @@ describe('votes', () => {
     expect([solo.core.role, solo.node.disk.hard.term]).toEqual(['leader', 2]);
   });
 
-  test('an own vote that arrives on disk after stepping down does not count [CandidateSelfVoteAfterLostElection]', () => {
+  test('a self-vote that reaches the disk after stepping down does not count [CandidateSelfVoteAfterLostElection]', () => {
     const solo = slow({ voters: [1] });
     solo.core.campaign();
     say(solo);
@@ -74,7 +74,7 @@ describe('votes', () => {
     expect([solo.core.role, solo.core.leader]).toEqual(['follower', 2]);
   });
 
-  test('an own pre-vote does not count as a vote [CandidateDeliversPreCandidateSelfVoteAfterBecomingCandidate]', () => {
+  test("a candidate's own pre-vote does not count as a vote [CandidateDeliversPreCandidateSelfVoteAfterBecomingCandidate]", () => {
     const solo = slow({ options: { preVote: true } });
     solo.core.campaign();
     solo.core.step({ ...granted(2, 1), pre: true } as never);
@@ -97,7 +97,7 @@ describe('entries', () => {
     expect([solo.node.log, solo.node.disk.hard.term]).toEqual(['1/1 1/2', 1]);
   });
 
-  test('term, vote, commit, cut and entries are one write [B-05, B-06, B-10, B-14]', () => {
+  test('the term, vote, commit index, truncation and entries are one write [B-05, B-06, B-10, B-14]', () => {
     const solo = slow({ terms: [1, 1, 1] });
     solo.core.step(append(2, 4, { prev: [1, 1], commit: 2, entries: entriesOf([4, 4], 2) }));
     const { write } = solo.core.take();
@@ -109,7 +109,7 @@ describe('entries', () => {
     });
   });
 
-  test('a leader counts itself only as far as its disk [ProgressLeader, B-07]', () => {
+  test('a leader counts only its own durable entries [ProgressLeader, B-07]', () => {
     const solo = slow();
     solo.core.campaign();
     say(solo);
@@ -126,7 +126,7 @@ describe('entries', () => {
     expect(solo.core.commit).toBe(2);
   });
 
-  test('an own acknowledgement after a change of term is ignored [LeaderMsgAppSelfAckAfterTermChange]', () => {
+  test("a leader's self-acknowledgement is ignored after a term change [LeaderMsgAppSelfAckAfterTermChange]", () => {
     const solo = slow({ voters: [1, 2] });
     solo.core.campaign();
     say(solo);
@@ -138,7 +138,7 @@ describe('entries', () => {
     expect([solo.core.role, solo.core.commit, solo.core.term]).toEqual(['follower', 0, 2]);
   });
 
-  test('a late acknowledgement of overwritten entries is not taken for the new ones [B-12]', () => {
+  test('a late acknowledgement of overwritten entries does not cover their replacements [B-12]', () => {
     const solo = slow();
     const write = (at: number, terms: number[]): void => {
       solo.core.step(append(at, at, { entries: entriesOf(terms), commit: at === 4 ? 1 : 0 }));
@@ -170,7 +170,7 @@ describe('entries', () => {
     expect(solo.core.role).toBe('leader');
   });
 
-  test('an acknowledgement not yet collected is withdrawn when its entries are cut [B-30]', () => {
+  test('a pending acknowledgement is withdrawn when its entries are truncated [B-30]', () => {
     const solo = slow();
     solo.core.step(append(2, 1, { entries: entriesOf([1, 1, 1]) }));
     solo.core.step(append(3, 2, { prev: [1, 1], entries: entriesOf([2], 2) }));
@@ -191,7 +191,7 @@ describe('entries', () => {
 });
 
 describe('the commit index', () => {
-  test('alone forces no write, but comes with the next one, or on request [B-14]', () => {
+  test('forces no write by itself, but is stored with the next write or on request [B-14]', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]) }));
     solo.core.step(heartbeat(2, 1, 2));
@@ -205,7 +205,7 @@ describe('the commit index', () => {
     expect(solo.core.take().write).toBeNull();
   });
 
-  test('never falls, not by a heartbeat, not by a restart [HandleHeartbeat, B-39]', () => {
+  test('never decreases after a heartbeat or a restart [HandleHeartbeat, B-39]', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]), commit: 2 }));
     solo.step(heartbeat(2, 1, 1));
@@ -215,16 +215,16 @@ describe('the commit index', () => {
     expect(solo.core.commit).toBe(2);
   });
 
-  test('a heartbeat beyond the log is not believed, and the leader hears how short the log is', () => {
+  test('a commit index beyond the log is ignored, and the leader is told where the log ends', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1]) }));
-    const said = ['2<heartbeat answer', '2<reject 9 hint 1/1'];
-    expect(brief(solo.step(heartbeat(2, 1, 9)))).toEqual(said);
+    const output = ['2<heartbeat answer', '2<reject 9 hint 1/1'];
+    expect(brief(solo.step(heartbeat(2, 1, 9)))).toEqual(output);
     expect(solo.core.commit).toBe(0);
   });
 });
 
-test('a restart finds exactly the last writes [B-21, I-15]', () => {
+test('a restart recovers exactly the last writes [B-21, I-15]', () => {
   const net = new Network(3);
   net.campaign(1);
   net.propose(1, 'a');
@@ -234,7 +234,7 @@ test('a restart finds exactly the last writes [B-21, I-15]', () => {
   expect(net.core(2).termAt(index(2))).toBe(1);
 });
 
-test('a state on disk that contradicts itself is refused', () => {
+test('an inconsistent stored state is rejected', () => {
   const boot = (hard: { commit: number }, applied: number) => () => {
     const solo = new Solo({ terms: [1, 1], commit: hard.commit });
     solo.node.disk.applied = index(applied);

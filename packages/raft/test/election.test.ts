@@ -1,5 +1,5 @@
 /**
- * Elections, votes, leases: scenarios that etcd's Raft names (in brackets) and bugs others had (B-).
+ * Tests elections, votes and leases. Brackets give etcd's test name, or a known bug's number (B-).
  */
 
 import type { RaftOptions } from '@cairn/raft';
@@ -10,7 +10,7 @@ import { append, ballot, brief, granted, heartbeat, Solo, timeoutNow, vote } fro
 const both: Partial<RaftOptions> = { preVote: true, checkQuorum: true };
 const modes = [false, true] as const;
 
-/** Every node with a log of these terms; hard term is the last one's. */
+/** Gives each node a log with these terms. Its current term is that of its last entry. */
 const withLogs = (logs: readonly (readonly number[])[], options: Partial<RaftOptions> = {}) =>
   new Network(logs.length, options, (member) => {
     const disk = emptyDisk(conf(logs.map((_, at) => at + 1)));
@@ -20,7 +20,7 @@ const withLogs = (logs: readonly (readonly number[])[], options: Partial<RaftOpt
   });
 
 describe.each(modes)('elections with preVote %s', (preVote) => {
-  test('a majority that answers makes a leader, a minority does not [LeaderElection]', () => {
+  test('a candidate wins with a majority, but not with a minority [LeaderElection]', () => {
     for (const [away, role] of [
       [[], 'leader'],
       [[3], 'leader'],
@@ -46,7 +46,6 @@ describe.each(modes)('elections with preVote %s', (preVote) => {
 
   test('a leader may overwrite newer uncommitted entries [LeaderElectionOverwriteNewerLogs]', () => {
     const net = withLogs([[1], [1], [2], [], []], { preVote });
-    for (const member of [4, 5]) net.node(member).disk.hard = { ...net.node(member).disk.hard };
     net.campaign(1);
     net.campaign(1);
     net.campaign(1);
@@ -89,8 +88,8 @@ describe('votes', () => {
       if (role === 'candidate') solo.campaign();
       if (role === 'leader') solo.lead();
       const before = solo.core.status;
-      const said = solo.step(vote(2, before.term + 1, [9, before.term], { pre: true }));
-      expect(brief(said)).toEqual([`2<grant@${before.term + 1}`]);
+      const output = solo.step(vote(2, before.term + 1, [9, before.term], { pre: true }));
+      expect(brief(output)).toEqual([`2<grant@${before.term + 1}`]);
       expect(solo.core.status).toEqual(before);
     },
   );
@@ -131,7 +130,7 @@ describe('votes', () => {
     expect(brief(solo.step(vote(3, 1, [5, 1])))).toEqual(['3<refuse@1']);
   });
 
-  test('a refused vote does not put off the own election [B-25]', () => {
+  test("a rejected vote does not postpone the voter's own election [B-25]", () => {
     const solo = new Solo({ terms: [1, 1], options: { electionTicks: 10 } });
     for (let ticks = 0; ticks < 30 && solo.core.role === 'follower'; ticks++) {
       solo.step(vote(2, solo.core.term + 1, [1, 1], { pre: true }));
@@ -141,7 +140,7 @@ describe('votes', () => {
     expect(solo.core.role).toBe('candidate');
   });
 
-  test('responses of other rounds do not count [B-24, B-29]', () => {
+  test('responses from other rounds do not count [B-24, B-29]', () => {
     const solo = new Solo({ options: { preVote: true } });
     solo.campaign();
     solo.step(ballot(2, 7, true, true));
@@ -163,7 +162,7 @@ describe('votes', () => {
     expect(solo.core.role).toBe('candidate');
   });
 
-  test('a repeated answer counts once', () => {
+  test('a duplicate response counts once', () => {
     const solo = new Solo({ voters: [1, 2, 3, 4, 5] });
     solo.campaign();
     solo.step(granted(2, 1));
@@ -210,7 +209,7 @@ describe('votes', () => {
   });
 
   test.each(['heartbeat', 'append'] as const)(
-    'a candidate isolated at a higher term comes back by a leader’s %s [CandidateResetTerm, B-23]',
+    'a candidate isolated at a higher term rejoins after a leader’s %s [CandidateResetTerm, B-23]',
     (kind) => {
       const net = new Network(3, { checkQuorum: true });
       net.campaign(1);
@@ -220,7 +219,7 @@ describe('votes', () => {
       net.heal();
       if (kind === 'heartbeat') net.tick(1);
       else net.propose(1, 'x');
-      // Freed by an answer that carries the higher term [FreeStuckCandidateWithCheckQuorum].
+      // A response with the higher term deposes the leader [FreeStuckCandidateWithCheckQuorum].
       expect(net.core(1).role).toBe('follower');
       for (let round = 0; round < 40; round++) for (const each of [1, 2, 3]) net.tick(each);
       const roles = [1, 2, 3].map((each) => net.core(each).role).sort();
@@ -241,7 +240,7 @@ describe('votes', () => {
     },
   );
 
-  test('a lower-term message never reaches a rule [StepIgnoreOldTermMsg]', () => {
+  test('a message from a lower term is ignored [StepIgnoreOldTermMsg]', () => {
     const solo = new Solo({ term: 5 });
     for (const message of [append(2, 4), heartbeat(2, 4), granted(2, 4), vote(2, 4, [9, 3])]) {
       expect(solo.step(message)).toEqual([]);
@@ -258,7 +257,7 @@ describe('votes', () => {
     expect([solo.core.role, solo.core.term]).toEqual(['follower', 1]);
   });
 
-  test('a member that may not campaign notices that its leader is gone, as late as a voter', () => {
+  test('a member that may not campaign notices a missing leader after the same timeout as a voter', () => {
     const learner = new Solo({ voters: [2, 3], learners: [1] });
     const drained = new Solo();
     drained.core.holdBack(true);
@@ -283,7 +282,7 @@ describe('votes', () => {
     [[2, 3], false],
     [[1], true],
     [[], false],
-  ])('with voters %j member 1 may stand: %s [Promotable]', (voters, may) => {
+  ])('with voters %j, member 1 may campaign: %s [Promotable]', (voters, may) => {
     const solo = new Solo({ voters });
     solo.tick(30);
     expect(solo.core.role !== 'follower').toBe(may);
@@ -291,14 +290,14 @@ describe('votes', () => {
 });
 
 describe('CheckQuorum', () => {
-  test('a leader that hears a quorum stays [LeaderStepdownWhenQuorumActive]', () => {
+  test('a leader with an active quorum keeps leading [LeaderStepdownWhenQuorumActive]', () => {
     const net = new Network(3, { checkQuorum: true });
     net.campaign(1);
     net.tick(1, 40);
     expect(net.core(1).role).toBe('leader');
   });
 
-  test('a leader that hears none steps down [LeaderStepdownWhenQuorumLost]', () => {
+  test('a leader without an active quorum steps down [LeaderStepdownWhenQuorumLost]', () => {
     const net = new Network(3, { checkQuorum: true });
     net.campaign(1);
     net.isolate(1);
@@ -306,7 +305,7 @@ describe('CheckQuorum', () => {
     expect([net.core(1).role, net.core(1).term]).toEqual(['follower', 1]);
   });
 
-  test('a vote is ignored while the lease lasts and granted after [LeaderSupersedingWithCheckQuorum]', () => {
+  test('a vote request is ignored during the lease and granted afterward [LeaderSupersedingWithCheckQuorum]', () => {
     const solo = new Solo({ options: { checkQuorum: true, electionTicks: 10 }, seed: 3 });
     solo.step(heartbeat(2, 1));
     expect(solo.step(vote(3, 2, [0, 0]))).toEqual([]);
@@ -317,7 +316,7 @@ describe('CheckQuorum', () => {
       expect(brief(solo.step(vote(3, 2, [0, 0])))).toEqual(['3<grant@2']);
   });
 
-  test('elections work, the lease over [LeaderElectionWithCheckQuorum]', () => {
+  test('an election succeeds after the lease expires [LeaderElectionWithCheckQuorum]', () => {
     const net = new Network(3, { checkQuorum: true });
     net.campaign(1);
     for (let ticks = 0; ticks < 10; ticks++) for (const each of [2, 3]) net.core(each).tick();
@@ -331,7 +330,7 @@ describe('CheckQuorum', () => {
     expect([solo.core.term, solo.core.leader]).toEqual([3, 2]);
   });
 
-  test('a follower with a slow link disrupts, with PreVote it does not [DisruptiveFollower, B-26]', () => {
+  test('a follower with a slow link is disruptive only without PreVote [DisruptiveFollower, B-26]', () => {
     for (const preVote of modes) {
       const net = new Network(3, { checkQuorum: true, preVote });
       net.campaign(1);
@@ -345,7 +344,7 @@ describe('CheckQuorum', () => {
 });
 
 describe('PreVote', () => {
-  test('a node of smaller term with the longer log can win [NodeWithSmallerTermCanCompleteElection, B-22]', () => {
+  test('a node with a lower term but a longer log can win [NodeWithSmallerTermCanCompleteElection, B-22]', () => {
     const net = new Network(3, { preVote: true });
     net.campaign(1);
     net.isolate(3);
@@ -359,7 +358,7 @@ describe('PreVote', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('a pre-vote of an older term is refused with the newer one, which frees the asker [B-22]', () => {
+  test('a stale pre-vote is rejected with the newer term, which the sender adopts [B-22]', () => {
     const solo = new Solo({ term: 5 });
     expect(brief(solo.step(vote(2, 3, [9, 2], { pre: true })))).toEqual(['2<refuse@5']);
     const asker = new Solo({ term: 2, options: { preVote: true } });
@@ -378,7 +377,7 @@ describe('PreVote', () => {
     expect([2, 3].filter((each) => net.core(each).role === 'leader').length).toBe(1);
   });
 
-  test('PreVote and CheckQuorum together let a new leader come [PreVoteWithCheckQuorum]', () => {
+  test('a new leader can be elected with both PreVote and CheckQuorum [PreVoteWithCheckQuorum]', () => {
     const net = new Network(3, both);
     net.campaign(1);
     net.isolate(1);
@@ -386,7 +385,7 @@ describe('PreVote', () => {
     expect([2, 3].filter((each) => net.core(each).role === 'leader').length).toBe(1);
   });
 
-  test('the rejoin: a voter that starts asks first, is refused by the lease, and follows', () => {
+  test('a restarted voter requests pre-votes, is ignored because of the lease, and follows', () => {
     const net = new Network(3, both);
     net.campaign(1);
     net.tick(1, 3);
@@ -407,7 +406,7 @@ describe('PreVote', () => {
     expect(net.roles).toBe('1:follower@2 2:leader@2 3:follower@2');
   });
 
-  test('mixed settings finish an election [PreVoteMigrationCanCompleteElection]', () => {
+  test('an election completes when only some nodes use PreVote [PreVoteMigrationCanCompleteElection]', () => {
     const net = new Network(3, { preVote: true });
     net.nodes.delete(3);
     net.add(3, { preVote: false }, emptyDisk(conf([1, 2, 3])));
@@ -437,7 +436,7 @@ describe('PreVote', () => {
     expect(new Set([1, 2, 3].map((each) => net.core(each).leader)).size).toBe(1);
   });
 
-  test('grants are not persisted: a pre-vote leaves no write', () => {
+  test('granting a pre-vote causes no write', () => {
     const solo = new Solo({ options: both });
     solo.core.step(vote(2, 1, [0, 0], { pre: true }));
     const { write, afterWrite, send } = solo.core.take();
@@ -454,7 +453,7 @@ test('messages to other members and from member 0 are ignored [B-67]', () => {
   expect(solo.core.status).toEqual(before);
 });
 
-test('a node that is held back does not campaign, whatever asks it to, and still votes', () => {
+test('a node that is held back never campaigns, but still votes', () => {
   const solo = new Solo({ terms: [1] });
   solo.step(heartbeat(2, 1));
   solo.core.holdBack(true);

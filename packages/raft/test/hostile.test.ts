@@ -1,6 +1,4 @@
-/**
- * Whatever well-typed nonsense a member says, stepping it never throws and never breaks an invariant.
- */
+/** No well-typed message from a member may make the core throw or violate an invariant. */
 
 import type { ConfState, Entry, Message } from '@cairn/raft';
 import fc from 'fast-check';
@@ -30,7 +28,7 @@ const entry = fc.record({
   data: fc.constant(bytes('x')),
 }) as unknown as fc.Arbitrary<Entry>;
 
-/** Half the time entries that do follow on prevIndex, or the rules would never be reached. */
+/** Half of the appends have entries that follow prevIndex, so that they pass validation. */
 const following = fc.record({
   prev: number,
   terms: fc.array(fc.integer({ min: 1, max: 6 }), { maxLength: 3 }),
@@ -120,7 +118,7 @@ function perform(solo: Solo, each: Act): void {
 }
 
 describe('hostile members', () => {
-  test('cannot make the core throw, forget its commit or fall back in term [I-23]', {
+  test('cannot make the core throw, or lower its commit index or term [I-23]', {
     timeout: 120_000,
   }, () => {
     fc.assert(
@@ -145,7 +143,7 @@ describe('hostile members', () => {
     );
   });
 
-  test('cannot exhaust the numbers', () => {
+  test('cannot push numbers beyond the safe integers', () => {
     const solo = new Solo();
     const unsafe = {
       type: 'heartbeat',

@@ -1,6 +1,4 @@
-/**
- * The log against a model: an array of terms, and the receiver's rules of the paper word for word.
- */
+/** Compares the log with a model: an array of terms, and the paper's rules for the receiver. */
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -13,7 +11,7 @@ interface Model {
 }
 
 interface Step {
-  /** Where the append attaches, as a share of the log. */
+  /** The position of the append, as a fraction of the log's length. */
   readonly at: number;
   readonly matching: boolean;
   readonly terms: readonly number[];
@@ -49,7 +47,7 @@ function receive(
 }
 
 describe('the log', () => {
-  test('is the model’s after any appends and crashes [B-10, B-35]', () => {
+  test('matches the model after any appends and crashes [B-10, B-35]', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const solo = new Solo();
@@ -74,7 +72,7 @@ describe('the log', () => {
   });
 });
 
-/** Terms that never fall from `floor` nor pass `ceiling`; never 0. */
+/** Returns nondecreasing, positive terms between `floor` and `ceiling`. */
 function ascending(floor: number, increments: readonly number[], ceiling: number): number[] {
   let term = Math.max(floor, 1);
   return increments.map((by) => {

@@ -1,13 +1,13 @@
 /**
- * Changing members and handing leadership over: scenarios that etcd's Raft names (in brackets) and bugs
- * others had (B-).
+ * Tests membership changes and leadership transfers. Brackets give etcd's test name, or a known
+ * bug's number (B-).
  */
 
 import { describe, expect, test } from 'vitest';
 import { bytes, change, conf, emptyDisk, entriesOf, id, index, Network, term } from './network.ts';
 import { acknowledged, append, brief, granted, heartbeat, Solo, timeoutNow } from './solo.ts';
 
-/** `count` members of which the first `voting` are voters; the rest know the configuration. */
+/** Creates `count` members, of which the first `voting` are voters. All know the configuration. */
 const network = (voting: number, count: number, options = {}): Network => {
   const voters = Array.from({ length: voting }, (_, at) => at + 1);
   return new Network(count, options, () => emptyDisk(conf(voters)));
@@ -16,7 +16,7 @@ const network = (voting: number, count: number, options = {}): Network => {
 const votersOf = (net: Network, member: number): readonly number[] =>
   net.core(member).status.conf.voters;
 
-describe('changing members', () => {
+describe('membership changes', () => {
   test('a voter is added, catches up and counts [AddNode]', () => {
     const net = network(3, 4);
     net.campaign(1);
@@ -48,7 +48,7 @@ describe('changing members', () => {
     expect(net.core(1).proposeConfig(change('r1'))).toMatchObject({ ok: false, reason: 'invalid' });
   });
 
-  test('the last voter cannot be removed, nor an unfit change be proposed [B-56]', () => {
+  test('removing the last voter and other invalid changes are rejected [B-56]', () => {
     const net = network(1, 1);
     net.campaign(1);
     for (const unfit of ['r1', 'l1', '']) {
@@ -56,7 +56,7 @@ describe('changing members', () => {
     }
   });
 
-  test('a smaller quorum may commit what waited [CommitAfterRemoveNode]', () => {
+  test('shrinking the quorum can commit pending entries [CommitAfterRemoveNode]', () => {
     const net = network(2, 2);
     net.campaign(1);
     net.core(1).proposeConfig(change('r2'));
@@ -66,7 +66,7 @@ describe('changing members', () => {
     expect(net.core(1).commit).toBe(3);
   });
 
-  test('one change at a time [StepConfig, StepIgnoreConfig, G1]', () => {
+  test('only one change is pending at a time [StepConfig, StepIgnoreConfig, G1]', () => {
     const solo = new Solo();
     solo.lead();
     solo.step(acknowledged(2, 1, 1));
@@ -77,7 +77,7 @@ describe('changing members', () => {
     expect(solo.core.proposeConfig(change('v5')).ok).toBe(true);
   });
 
-  test('a new leader proposes none before its own entry is applied [NewLeaderPendingConfig, B-46, G2]', () => {
+  test('a new leader proposes no change until its own entry is applied [NewLeaderPendingConfig, B-46, G2]', () => {
     const solo = new Solo();
     solo.lead();
     expect(solo.core.proposeConfig(change('v4'))).toMatchObject({ reason: 'configPending' });
@@ -85,7 +85,7 @@ describe('changing members', () => {
     expect(solo.core.proposeConfig(change('v4')).ok).toBe(true);
   });
 
-  test('no election with a committed configuration not yet applied [ConfChangeCheckBeforeCampaign, B-31, G3]', () => {
+  test('no election starts while a committed configuration is unapplied [ConfChangeCheckBeforeCampaign, B-31, G3]', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.node(2).slowApply = true;
@@ -154,7 +154,7 @@ describe('changing members', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('answers of a removed member no longer count [B-33]', () => {
+  test('responses from a removed member no longer count [B-33]', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.change(1, change('r3'));
@@ -173,7 +173,7 @@ describe('changing members', () => {
 });
 
 describe('joint configurations', () => {
-  test('two simultaneous changes enter one and leave it automatically [JointAutoLeave]', () => {
+  test('two simultaneous changes enter a joint configuration and leave it automatically [JointAutoLeave]', () => {
     const net = network(3, 5);
     net.campaign(1);
     net.change(1, change('v4 v5'));
@@ -183,7 +183,7 @@ describe('joint configurations', () => {
     expect(kinds.length).toBe(2);
   });
 
-  test('both majorities are needed meanwhile [B-28, B-50]', () => {
+  test('both majorities are needed during the change [B-28, B-50]', () => {
     const net = network(3, 5);
     net.campaign(1);
     net.change(1, change('v4 v5 r2 r3', 'explicit'));
@@ -200,7 +200,7 @@ describe('joint configurations', () => {
     expect(net.core(1).commit).toBe(commit + 1);
   });
 
-  test('an explicit one is left by an empty change only', () => {
+  test('an explicit joint configuration is left only by an empty change', () => {
     const net = network(3, 4);
     net.campaign(1);
     net.change(1, change('v4', 'explicit'));
@@ -210,7 +210,7 @@ describe('joint configurations', () => {
     expect(net.core(1).proposeConfig(change(''))).toMatchObject({ reason: 'invalid' });
   });
 
-  test('a new leader leaves what the old one could not [B-51]', () => {
+  test('a new leader leaves a joint configuration that the old leader entered [B-51]', () => {
     const net = network(3, 4);
     net.campaign(1);
     for (const member of [1, 2, 3]) net.node(member).slowApply = true;
@@ -227,7 +227,7 @@ describe('joint configurations', () => {
     expect(net.core(2).status.conf).toEqual(conf([1, 2, 4]));
   });
 
-  test('a voter demoted in one stays voter until it is left', () => {
+  test('a demoted voter keeps its vote until the joint configuration is left', () => {
     const net = network(3, 3);
     net.campaign(1);
     net.change(1, change('l3', 'explicit'));
@@ -241,7 +241,7 @@ describe('joint configurations', () => {
   });
 });
 
-describe('handing over', () => {
+describe('leadership transfer', () => {
   const elected = (options = {}, count = 3): Network => {
     const net = network(3, count, options);
     net.campaign(1);
@@ -262,7 +262,7 @@ describe('handing over', () => {
       '1 starts to transfer leadership to 2',
       '1 handed leadership over to 2',
     ]);
-    // ... and back [LeaderTransferBack].
+    // Transfer it back [LeaderTransferBack].
     net.core(2).transferTo(id(1));
     net.settle();
     expect(net.core(1).role).toBe('leader');
@@ -288,7 +288,7 @@ describe('handing over', () => {
     expect([net.core(1).role, net.core(1).status.transferee]).toEqual(['leader', 0]);
   });
 
-  test('to a learner is ignored, as is a follower that is asked [B-57]', () => {
+  test('to a learner is ignored, and so is a request to a follower [B-57]', () => {
     const net = network(2, 3);
     net.campaign(1);
     net.change(1, change('l3'));
@@ -299,7 +299,7 @@ describe('handing over', () => {
     expect(net.core(1).role).toBe('leader');
   });
 
-  test('proposals are refused meanwhile, until it is given up in time [LeaderTransferIgnoreProposal, Timeout]', () => {
+  test('proposals are rejected until the transfer times out [LeaderTransferIgnoreProposal, Timeout]', () => {
     const net = elected();
     net.isolate(3);
     net.propose(1, 'x');
@@ -312,7 +312,7 @@ describe('handing over', () => {
     expect(net.core(1).propose(bytes('y')).ok).toBe(true);
   });
 
-  test('a higher term ends it [LeaderTransferReceiveHigherTermVote]', () => {
+  test('a higher term aborts the transfer [LeaderTransferReceiveHigherTermVote]', () => {
     const net = elected();
     net.isolate(3);
     net.propose(1, 'x');
@@ -322,7 +322,7 @@ describe('handing over', () => {
   });
 
   test.each(['r3', 'l3'])(
-    'the change %s of the successor ends it [LeaderTransferRemoveNode, DemoteNode]',
+    'the change %s to the transferee aborts the transfer [LeaderTransferRemoveNode, DemoteNode]',
     (what) => {
       const net = elected();
       net.drop = (message) => message.type === 'timeoutNow';
@@ -335,7 +335,7 @@ describe('handing over', () => {
     },
   );
 
-  test('a second successor replaces the first, the same one changes nothing [SecondTransfer]', () => {
+  test('a second transferee replaces the first, and repeating the same one has no effect [SecondTransfer]', () => {
     const net = elected();
     net.isolate(3);
     net.propose(1, 'x');
@@ -349,7 +349,7 @@ describe('handing over', () => {
     expect(net.core(2).role).toBe('leader');
   });
 
-  test('the order to stand is void for another term, log or giver [B-57, B-63]', () => {
+  test('TimeoutNow is ignored if its term, log or sender does not match [B-57, B-63]', () => {
     const solo = new Solo({ terms: [1, 1] });
     solo.step(heartbeat(2, 1));
     for (const order of [timeoutNow(2, 1, 1), timeoutNow(3, 1, 2)]) solo.step(order);
@@ -366,7 +366,7 @@ describe('handing over', () => {
     expect(solo.core.role).toBe('follower');
   });
 
-  test('a joint configuration is left once a transfer is given up [B-51]', () => {
+  test('a joint configuration is left once a transfer is aborted [B-51]', () => {
     const net = network(3, 4);
     net.campaign(1);
     net.node(1).slowApply = true;

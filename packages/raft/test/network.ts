@@ -1,8 +1,8 @@
 /**
- * A synchronous fake network of real cores: the workbench of every scenario test.
+ * A synchronous fake network of real Raft cores, used by the scenario tests.
  *
- * Each node has a disk that is an array; `flush` makes writes durable, `crash` forgets what was not.
- * By default writes are durable immediately and messages travel until nobody has anything to say.
+ * Each node's disk is an array. `flush` makes writes durable, and `crash` discards pending ones. By
+ * default, writes are durable immediately and messages are delivered until none remain.
  */
 
 import {
@@ -62,7 +62,7 @@ export const conf = (
   learnersNext: (rest.learnersNext ?? []).map(id),
 });
 
-/** A change, and whether the test's host leaves the resulting joint configuration by itself. */
+/** A change, and whether the test's host leaves the resulting joint configuration automatically. */
 interface TestChange extends ConfChange {
   readonly autoLeave?: boolean;
 }
@@ -97,7 +97,7 @@ export function change(
   });
 }
 
-/** Entries of the given terms from `first` on: `log(1, 1, 2)` is 1/1 1/2 2/3. */
+/** Builds entries from index `first`. The terms [1, 1, 2] give 1/1 1/2 2/3. */
 export const entriesOf = (terms: readonly number[], first = 1): Entry[] =>
   terms.map((each, offset) => ({
     index: index(first + offset),
@@ -114,7 +114,7 @@ export const runsOf = (entries: readonly Entry[], base?: TermRun): TermRun[] => 
   return runs;
 };
 
-/** What a node would find after a crash. */
+/** The state that survives a crash. */
 export interface Disk {
   hard: HardState;
   entries: Entry[];
@@ -156,13 +156,13 @@ function store(disk: Disk, write: Write): void {
   }
   disk.entries.push(...write.entries);
   if (write.hard !== null) {
-    // The host notes what it applied (and so committed) beside these writes: commit never falls.
+    // The host also stores its applied index, so the commit index never decreases.
     const commit = index(Math.max(write.hard.commit, disk.hard.commit));
     disk.hard = { ...write.hard, commit };
   }
 }
 
-/** Numbers in [0, limit) from a seed: enough chance for elections, the same every time. */
+/** A deterministic generator of integers in [0, limit), good enough for election timeouts. */
 export function seeded(seed: number): { below(limit: number): number } {
   let state = (seed * 2654435761 + 88172645463325) % 4294967296;
   return {
@@ -179,7 +179,7 @@ export class Node {
   core: RaftCore;
   readonly events: RaftEvent[] = [];
   readonly applied: Entry[] = [];
-  /** Writes given out and not yet on disk, with the messages that wait for each. */
+  /** The writes that are not durable yet, each with the messages that wait for it. */
   readonly pending: { readonly write: Write | null; readonly messages: readonly Message[] }[] = [];
   /** With a slow disk, writes stay pending until `flush`. */
   slowDisk = false;
@@ -217,14 +217,14 @@ export class Node {
     });
   }
 
-  /** Loses everything that was not on disk and starts again. */
+  /** Discards everything that is not durable, and restarts the node. */
   crash(): void {
     this.pending.length = 0;
     this.#unapplied = [];
     this.core = this.#boot();
   }
 
-  /** Collects effects; returns the messages that may leave. */
+  /** Collects the core's effects, and returns the messages that may be sent. */
   turn(): Message[] {
     const effects: Effects = this.core.take();
     this.events.push(...effects.events);
@@ -246,7 +246,7 @@ export class Node {
     return entered !== undefined && decodeChange(entered).autoLeave === true;
   }
 
-  /** The oldest `count` pending writes reach the disk. */
+  /** Makes the oldest `count` pending writes durable. */
   flush(count = this.pending.length): Message[] {
     const out: Message[] = [];
     for (const { write, messages } of this.pending.splice(0, count)) {
@@ -283,7 +283,7 @@ export class Node {
 
 export class Network {
   readonly nodes = new Map<number, Node>();
-  /** Messages for which this says true are lost. */
+  /** Drops the messages for which it returns true. */
   drop: (message: Message) => boolean = () => false;
   readonly sent: Message[] = [];
 
@@ -314,7 +314,7 @@ export class Network {
     return this.node(member).core;
   }
 
-  /** Delivers until silence. */
+  /** Delivers messages until none remain. */
   settle(): void {
     for (let round = 0; round < 10_000; round++) {
       const messages = [...this.nodes.values()].flatMap((node) => node.turn());
@@ -359,7 +359,7 @@ export class Network {
     this.drop = (message) => members.includes(message.from) || members.includes(message.to);
   }
 
-  /** Cuts links between the two groups. */
+  /** Cuts the links between the groups. */
   split(...groups: readonly (readonly number[])[]): void {
     const groupOf = (member: number): number => groups.findIndex((g) => g.includes(member));
     this.drop = (message) => groupOf(message.from) !== groupOf(message.to);
@@ -369,7 +369,7 @@ export class Network {
     this.drop = () => false;
   }
 
-  /** `1:leader@1 2:follower@1` */
+  /** Describes all roles, as in `1:leader@1 2:follower@1`. */
   get roles(): string {
     return [...this.nodes.values()]
       .map((node) => `${node.id}:${node.core.role}@${node.core.term}`)

@@ -1,6 +1,6 @@
 /**
- * The rules of the Raft paper, section by section: the 26 cases that etcd's Raft names after the paper.
- * The name in brackets is etcd's.
+ * Tests the rules in the Raft paper, section by section, following the 26 paper tests in etcd's
+ * Raft. Brackets give etcd's test name.
  */
 
 import { describe, expect, test } from 'vitest';
@@ -42,23 +42,23 @@ describe('elections (5.2)', () => {
     expect(new Solo().core.role).toBe('follower');
   });
 
-  test('a leader whose heartbeat is due sends one to everybody [LeaderBcastBeat]', () => {
+  test('a leader sends heartbeats to all members when they are due [LeaderBcastBeat]', () => {
     const solo = asRole('leader');
     expect(brief(solo.tick())).toEqual(['2<heartbeat commit 0', '3<heartbeat commit 0']);
   });
 
-  test('a follower without contact raises its term, votes for itself, asks all [FollowerStartElection]', () => {
+  test('a follower that times out raises its term, votes for itself and requests votes [FollowerStartElection]', () => {
     const solo = new Solo({ terms: [1] });
-    const said = solo.tick(20);
+    const output = solo.tick(20);
     expect([solo.core.role, solo.core.term, solo.node.disk.hard.vote]).toEqual(['candidate', 2, 1]);
-    expect(brief(said)).toEqual(['2<vote@2 1/1', '3<vote@2 1/1']);
+    expect(brief(output)).toEqual(['2<vote@2 1/1', '3<vote@2 1/1']);
   });
 
   test('a candidate that times out starts a new term [CandidateStartNewElection]', () => {
     const solo = asRole('candidate');
-    const said = solo.tick(20);
+    const output = solo.tick(20);
     expect([solo.core.role, solo.core.term]).toEqual(['candidate', 3]);
-    expect(brief(said)).toEqual(['2<vote@3 1/1', '3<vote@3 1/1']);
+    expect(brief(output)).toEqual(['2<vote@3 1/1', '3<vote@3 1/1']);
   });
 
   test.each([
@@ -91,8 +91,8 @@ describe('elections (5.2)', () => {
     [2, 3, false],
   ])('having voted for %i, it votes for %i: %s [FollowerVote]', (before, candidate, grants) => {
     const solo = new Solo({ term: 1, vote: before === 0 ? 0 : before + 1 });
-    const said = solo.step(vote(candidate + 1, 1, [0, 0]));
-    expect(brief(said)).toEqual([`${candidate + 1}<${grants ? 'grant' : 'refuse'}@1`]);
+    const output = solo.step(vote(candidate + 1, 1, [0, 0]));
+    expect(brief(output)).toEqual([`${candidate + 1}<${grants ? 'grant' : 'refuse'}@1`]);
   });
 
   test.each([2, 3])('a candidate accepts a leader of term %i [CandidateFallback]', (at) => {
@@ -110,7 +110,7 @@ describe('elections (5.2)', () => {
   };
 
   test.each(['follower', 'candidate'] as const)(
-    'every time-out between E and 2E-1 occurs for a %s [ElectionTimeoutRandomized]',
+    'every timeout between E and 2E-1 occurs for a %s [ElectionTimeoutRandomized]',
     (role) => {
       const solo = new Solo({ options: { electionTicks: 5 } });
       const seen = new Set<number>();
@@ -123,7 +123,7 @@ describe('elections (5.2)', () => {
   );
 
   test.each(['follower', 'candidate'] as const)(
-    'simultaneous time-outs of five %ss are rare [ElectionTimeoutNonconflict]',
+    'simultaneous timeouts of five %ss are rare [ElectionTimeoutNonconflict]',
     (role) => {
       let conflicts = 0;
       const members = [1, 2, 3, 4, 5].map((seed) => new Solo({ seed: seed * 77 }));
@@ -148,19 +148,19 @@ describe('replication (5.3)', () => {
     return solo;
   };
 
-  test('a proposal is appended and sent with what precedes it [LeaderStartReplication]', () => {
+  test('a proposal is appended and sent with the previous index and term [LeaderStartReplication]', () => {
     const solo = established();
-    const said = solo.propose('x');
+    const output = solo.propose('x');
     expect(solo.core.lastIndex).toBe(2);
-    expect(brief(said)).toEqual(['2<append 1/1 [1/2] commit 1', '3<append 1/1 [1/2] commit 1']);
+    expect(brief(output)).toEqual(['2<append 1/1 [1/2] commit 1', '3<append 1/1 [1/2] commit 1']);
   });
 
   test('a replicated entry is committed and applied, and its commit index is sent [LeaderCommitEntry]', () => {
     const solo = established();
     solo.propose('x');
-    const said = solo.step(acknowledged(2, 1, 2));
+    const output = solo.step(acknowledged(2, 1, 2));
     expect(solo.node.data).toEqual(['x']);
-    expect(brief(said)).toEqual(['2<append 1/2 [] commit 2', '3<append 1/2 [] commit 2']);
+    expect(brief(output)).toEqual(['2<append 1/2 [] commit 2', '3<append 1/2 [] commit 2']);
   });
 
   test.each([
@@ -173,7 +173,7 @@ describe('replication (5.3)', () => {
     [5, [2, 3], true],
     [5, [2, 3, 4, 5], true],
   ] as const)(
-    'of %i voters, %j and the leader commit: %s [LeaderAcknowledgeCommit]',
+    'with %i voters, acknowledgements from %j commit: %s [LeaderAcknowledgeCommit]',
     (count, from, commits) => {
       const solo = new Solo({ voters: Array.from({ length: count }, (_, at) => at + 1) });
       solo.lead();
@@ -184,7 +184,7 @@ describe('replication (5.3)', () => {
   );
 
   test.each([[[]], [[2]], [[1, 2]], [[1]]])(
-    'committing an entry of its own term commits %j before it [LeaderCommitPrecedingEntries]',
+    'committing an entry of the current term also commits the earlier entries %j [LeaderCommitPrecedingEntries]',
     (terms) => {
       const solo = new Solo({ terms, term: 2 });
       solo.lead();
@@ -212,10 +212,13 @@ describe('replication (5.3)', () => {
     [1, 2, '2<reject 1 hint 1/1'],
     [2, 1, '2<reject 2 hint 1/1'],
     [3, 3, '2<reject 3 hint 2/2'],
-  ])('after %i of term %i it answers %s [FollowerCheckMsgApp]', (at, prevTerm, answer) => {
-    const solo = new Solo({ terms: [1, 2], commit: 1 });
-    expect(brief(solo.step(append(2, 3, { prev: [at, prevTerm] })))).toEqual([answer]);
-  });
+  ])(
+    'an append after index %i of term %i gets the response %s [FollowerCheckMsgApp]',
+    (at, prevTerm, answer) => {
+      const solo = new Solo({ terms: [1, 2], commit: 1 });
+      expect(brief(solo.step(append(2, 3, { prev: [at, prevTerm] })))).toEqual([answer]);
+    },
+  );
 
   test.each([
     [[2, 2], [3], '1/1 2/2 3/3'],
@@ -239,7 +242,7 @@ describe('replication (5.3)', () => {
     [[1, 1, 1, 4, 4, 4, 4]],
     [[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
   ])(
-    'figure 7: a follower with terms %j comes to the leader’s log [LeaderSyncFollowerLog]',
+    'figure 7: a follower with terms %j converges to the leader’s log [LeaderSyncFollowerLog]',
     (terms) => {
       const leaderTerms = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
       const net = new Network(3, {}, (member) => {
@@ -258,7 +261,7 @@ describe('replication (5.3)', () => {
 });
 
 describe('safety (5.4)', () => {
-  test('a vote request carries the last entry, to all others [VoteRequest]', () => {
+  test('a vote request with the last entry is sent to all other members [VoteRequest]', () => {
     const solo = new Solo({ terms: [1, 2] });
     expect(brief(solo.campaign())).toEqual(['2<vote@3 2/2', '3<vote@3 2/2']);
   });
@@ -276,8 +279,8 @@ describe('safety (5.4)', () => {
     'a voter with terms %j grants [index, term] %j: %s [Voter, B-41]',
     (terms, log, grants) => {
       const solo = new Solo({ terms });
-      const said = solo.step(vote(2, 3, log));
-      expect(brief(said)).toEqual([`2<${grants ? 'grant' : 'refuse'}@3`]);
+      const output = solo.step(vote(2, 3, log));
+      expect(brief(output)).toEqual([`2<${grants ? 'grant' : 'refuse'}@3`]);
     },
   );
 

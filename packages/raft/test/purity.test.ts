@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 const source = fileURLToPath(new URL('../src/', import.meta.url));
 const files = readdirSync(source).filter((name) => name.endsWith('.ts'));
 
-/** What would bring in time, chance, threads or the outside world. */
+/** APIs that would introduce time, randomness, concurrency or I/O. */
 const forbidden = [
   /\bDate\b/,
   /\bperformance\b/,
@@ -25,8 +25,8 @@ const forbidden = [
 const withoutComments = (text: string): string =>
   text.replace(/\/\*[\s\S]*?\*\//g, '').replace(/\/\/.*$/gm, '');
 
-describe('the core is a pure machine', () => {
-  test.each(files)('%s knows no time, chance, thread or outside world', (name) => {
+describe('the core is a pure state machine', () => {
+  test.each(files)('%s uses no time, randomness, concurrency or I/O', (name) => {
     const text = withoutComments(readFileSync(source + name, 'utf8'));
     expect(forbidden.filter((pattern) => pattern.test(text)).map(String)).toEqual([]);
   });

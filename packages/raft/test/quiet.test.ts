@@ -23,14 +23,14 @@ const act: fc.Arbitrary<Act> = fc.oneof(
   fc.constantFrom('campaign', 'propose', 'drain').map((kind) => ({ kind }) as const),
 );
 
-/** Every tick is a tick, every message is stepped. */
+/** The slow path, which processes every tick and every message. */
 function plainly({ core }: Solo, each: Act): Message[] {
   if (each.kind === 'ticks') for (let done = 0; done < each.count; done++) core.tick();
   else if (each.kind === 'hear') core.step(each.message);
   return [];
 }
 
-/** Whatever can be passed over is. Returns the answers that are due. */
+/** The fast path, which skips whatever it can. Returns the responses that are due. */
 function quietly({ core }: Solo, each: Act): Message[] {
   if (each.kind === 'hear') return hearQuietly(core, each.message);
   const sent: Message[] = [];
@@ -70,14 +70,14 @@ function leading(options: Partial<NodeOptions>): Solo {
   return leader;
 }
 
-/** One tick, after which the leader hears a majority. */
+/** Runs one tick, followed by responses from a majority. */
 function tickHeard(leader: Solo): void {
   leader.tick(1);
   leader.step(heartbeatAnswer(2, leader.core.term));
 }
 
 describe('a quiet group', () => {
-  test('does exactly what it would have done tick by tick and message by message', () => {
+  test('behaves exactly as if every tick and message had been processed', () => {
     fc.assert(
       fc.property(
         fc.array(act, { maxLength: 60 }),
@@ -91,7 +91,7 @@ describe('a quiet group', () => {
             expect(saidBy(quiet, each, quietly)).toEqual(saidBy(plain, each, plainly));
             expect(quiet.core.status).toEqual(plain.core.status);
             expect(quiet.core.quietTicks).toBe(plain.core.quietTicks);
-            // A host may propose first, and apply the ticks that it has passed over later.
+            // A host may propose first, and apply the skipped ticks later.
             if (each.kind === 'propose') expect(quiet.core.quietTicks).toBe(quietTicks);
           }
         },
@@ -108,7 +108,7 @@ describe('a quiet group', () => {
     };
     expect([heartbeatsIn(50), heartbeatsIn(40)]).toEqual([25, 10]);
     leader.propose('x');
-    // The one that is due comes when it was due.
+    // A heartbeat that was already scheduled is still sent on time.
     expect([heartbeatsIn(4), heartbeatsIn(40)]).toEqual([1, 20]);
   });
 
@@ -121,7 +121,7 @@ describe('a quiet group', () => {
       leader.tick(1);
     }
     expect(leader.core.isLeader).toBe(false);
-    // Each tick that was needed sent heartbeats: one in four.
+    // Only the ticks that send heartbeats are needed, which is one in four.
     expect(quiet.filter((ticks) => ticks === 0).length).toBeLessThanOrEqual(quiet.length / 4 + 1);
   });
 
@@ -129,13 +129,13 @@ describe('a quiet group', () => {
     const leader = leading({ checkQuorum: true, restsWhenIdle: true });
     for (let tick = 0; tick < 150; tick++) {
       tickHeard(leader);
-      const said = leader.step(vote(3, leader.core.term + 1, [9, 1], { pre: true }));
-      expect(said.filter(({ type }) => type === 'voteResponse')).toEqual([]);
+      const output = leader.step(vote(3, leader.core.term + 1, [9, 1], { pre: true }));
+      expect(output.filter(({ type }) => type === 'voteResponse')).toEqual([]);
     }
     expect(leader.core.isLeader).toBe(true);
   });
 
-  test('is not passed over when a tick has something to do', () => {
+  test('cannot skip a tick that has work to do', () => {
     const solo = new Solo({ terms: [1] });
     const { quietTicks } = solo.core;
     expect(() => solo.core.passQuietTicks(quietTicks + 1)).toThrow('cannot skip a tick');
@@ -161,7 +161,7 @@ describe('a quiet group', () => {
     expect([answer(3, leader.core.term), answer(2, 1), answer(1, 2)]).not.toContain(true);
   });
 
-  test('gives messages away alone only where there is nothing else', () => {
+  test('reports that it has only messages when it has no other effects', () => {
     const leader = new Solo({ terms: [1] });
     leader.lead();
     expect(leader.core.hasOnlyMessages).toBe(false);

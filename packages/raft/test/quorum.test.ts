@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 const matches = fc.array(fc.record({ match: fc.nat(12) }), { maxLength: 40 });
 const ballots = fc.array(fc.constantFrom<Ballot>(true, false, null), { maxLength: 9 });
 
-/** The definition, word for word: the largest index that more than half hold. */
+/** The literal definition: the largest index that more than half of the members hold. */
 function naive(members: readonly { readonly match: number }[]): number {
   const held = (index: number): number => members.filter(({ match }) => match >= index).length;
   const known = [0, ...members.map(({ match }) => match)].filter(
@@ -15,7 +15,7 @@ function naive(members: readonly { readonly match: number }[]): number {
 }
 
 describe('the committed index', () => {
-  test('is the definition, whatever the order [B-40]', () => {
+  test('matches the definition for any order of members [B-40]', () => {
     fc.assert(fc.property(matches, (members) => majorityIndex(members) === naive(members)));
   });
 
@@ -28,7 +28,7 @@ describe('the committed index', () => {
     );
   });
 
-  test('joined with nothing or with itself is itself', () => {
+  test('is unchanged when joined with an empty set or with itself', () => {
     fc.assert(
       fc.property(matches, (a) => {
         expect(jointIndex(a, [])).toBe(majorityIndex(a));
@@ -37,7 +37,7 @@ describe('the committed index', () => {
     );
   });
 
-  test('does not depend on how far behind the ones below it are', () => {
+  test('does not depend on how far behind the slower members are', () => {
     fc.assert(
       fc.property(matches, (a) => {
         const index = majorityIndex(a);

@@ -10,14 +10,14 @@ describe('the core', () => {
     expect([1, 2, 3].map((member) => net.node(member).data)).toEqual([['a'], ['a'], ['a']]);
   });
 
-  test('with nothing to do, take gives the same empty effects', () => {
+  test('take returns the same empty effects when there is nothing to do', () => {
     const net = new Network(1);
     net.campaign(1);
     expect(net.core(1).hasEffects()).toBe(false);
     expect(net.core(1).take()).toBe(net.core(1).take());
   });
 
-  test('a follower refuses proposals and names the leader', () => {
+  test('a follower rejects proposals and identifies the leader', () => {
     const net = new Network(3);
     net.campaign(2);
     expect(net.core(1).propose(bytes('x'))).toEqual({ ok: false, reason: 'notLeader', leader: 2 });

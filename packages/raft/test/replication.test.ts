@@ -1,6 +1,6 @@
 /**
- * Replication, commit and flow control: scenarios that etcd's Raft names (in brackets) and
- * bugs others had (B-).
+ * Tests replication, commitment and flow control. Brackets give etcd's test name, or a known bug's
+ * number (B-).
  */
 
 import type { Message, ProgressStatus } from '@cairn/raft';
@@ -28,7 +28,7 @@ import {
   type SoloSetting,
 } from './solo.ts';
 
-/** Leader of term 1 whose empty entry everyone has. */
+/** Returns a leader of term 1 whose no-op is on every member. */
 function leader(setting: SoloSetting = {}): Solo {
   const solo = new Solo(setting);
   solo.lead();
@@ -81,7 +81,7 @@ describe('commit', () => {
     net.drop = (message) => message.from === 1 || message.to === 1 || message.type === 'append';
     net.campaign(2);
     expect([net.core(2).role, net.core(2).commit]).toEqual(['leader', 1]);
-    // With the empty entry of its term, the older ones commit too [CommitWithoutNewTermEntry].
+    // Committing the new term's no-op also commits the older entries [CommitWithoutNewTermEntry].
     net.isolate(1);
     net.tick(2);
     expect(net.core(2).commit).toBe(4);
@@ -127,7 +127,7 @@ describe('commit', () => {
     ]);
   });
 
-  test('a proposal names its term and index, and a follower refuses it [ProposalByProxy, B-45]', () => {
+  test('a proposal returns its term and index, and a follower rejects it [ProposalByProxy, B-45]', () => {
     const net = new Network(3);
     net.campaign(1);
     expect(net.propose(1, 'x')).toEqual({ ok: true, term: 1, index: 2 });
@@ -167,7 +167,7 @@ describe('the receiver', () => {
     },
   );
 
-  test('news of a commit gets no answer, but the same append sent again does', () => {
+  test('a commit notification gets no response, but a resent append does', () => {
     const solo = new Solo();
     const news = append(2, 1, { prev: [2, 1], commit: 2 });
     expect(brief(solo.step(append(2, 1, { entries: entriesOf([1, 1]) })))).toEqual(['2<ack 2']);
@@ -176,12 +176,12 @@ describe('the receiver', () => {
     expect(brief(solo.step(news))).toEqual(['2<ack 2']);
   });
 
-  test('news of a commit is answered if nothing was acknowledged in this term', () => {
+  test('a commit notification gets a response if nothing was acknowledged in this term', () => {
     const solo = new Solo({ terms: [1, 1] });
     expect(brief(solo.step(append(2, 2, { prev: [2, 1], commit: 2 })))).toEqual(['2<ack 2']);
   });
 
-  test('a lost acknowledgement is made up for after the next heartbeat', () => {
+  test('a lost acknowledgement is repeated after the next heartbeat', () => {
     const net = new Network(3);
     net.campaign(1);
     net.drop = (message) => message.type === 'appendResponse' && message.from === 3;
@@ -193,7 +193,7 @@ describe('the receiver', () => {
     expect(matchOf3()).toBe(2);
   });
 
-  test('a prefix it has is never cut [B-10]', () => {
+  test('a matching prefix never causes a truncation [B-10]', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1, 1]) }));
     solo.step(append(2, 1, { entries: entriesOf([1]), commit: 1 }));
@@ -203,8 +203,8 @@ describe('the receiver', () => {
   test('no message truncates committed entries [B-38]', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]), commit: 2 }));
-    const said = solo.step(append(3, 9, { entries: entriesOf([9]) }));
-    expect([brief(said), solo.node.log]).toEqual([['3<ack 2'], '1/1 1/2']);
+    const output = solo.step(append(3, 9, { entries: entriesOf([9]) }));
+    expect([brief(output), solo.node.log]).toEqual([['3<ack 2'], '1/1 1/2']);
   });
 
   test.each([
@@ -219,7 +219,7 @@ describe('the receiver', () => {
     expect(solo.core.status.last).toBe(before);
   });
 
-  test('a second leader in one term is not believed', () => {
+  test('a second leader in the same term is ignored', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1]) }));
     expect(solo.step(append(3, 1, { entries: entriesOf([1, 1]) }))).toEqual([]);
@@ -228,7 +228,7 @@ describe('the receiver', () => {
 });
 
 describe('progress', () => {
-  test('a probe sends one append, replication a stream [ProgressPaused, LeaderIncreaseNext]', () => {
+  test('the probe state sends one append, and the replicate state streams [ProgressPaused, LeaderIncreaseNext]', () => {
     const solo = new Solo();
     solo.campaign();
     expect(brief(solo.step(granted(2, 1))).length).toBe(2);
@@ -240,29 +240,29 @@ describe('progress', () => {
     expect(brief(solo.propose('d'))).toEqual(['2<append 1/4 [1/5] commit 1']);
   });
 
-  test('a heartbeat answer resumes a paused probe [ProgressResumeByHeartbeatResp]', () => {
+  test('a heartbeat response resumes a paused probe [ProgressResumeByHeartbeatResp]', () => {
     const solo = new Solo();
     solo.lead();
     expect(progressOf(solo, 2).paused).toBe(true);
     expect(brief(solo.step(heartbeatAnswer(2, 1)))).toEqual(['2<append 0/0 [1/1] commit 0']);
-    // Once per answer [HandleHeartbeatResp].
+    // The probe resumes only once per response [HandleHeartbeatResp].
     expect(solo.propose('x')).toEqual([]);
   });
 
-  test('the stream respects bytes per append [ProgressFlowControl]', () => {
+  test('the stream respects the size limit for appends [ProgressFlowControl]', () => {
     const solo = leader({ options: { appendBytesMax: 10 } });
     solo.step({ ...heartbeatAnswer(2, 1) });
     solo.core.unreachable(id(2));
     for (const data of ['0123456789', 'abcdefghij', 'xy', 'z']) solo.core.propose(bytes(data));
-    const said = brief(solo.drain()).filter((line) => line.startsWith('2<'));
-    expect(said).toEqual(['2<append 1/1 [1/2] commit 1']);
+    const output = brief(solo.drain()).filter((line) => line.startsWith('2<'));
+    expect(output).toEqual(['2<append 1/1 [1/2] commit 1']);
     const next = brief(solo.step(acknowledged(2, 1, 2))).filter((line) => /^2<.*\[.+\]/.test(line));
     expect(next).toEqual(['2<append 1/2 [1/3] commit 2', '2<append 1/3 [1/4 1/5] commit 2']);
   });
 
-  test('a full window stops the stream until something arrives [MsgAppFlowControlFull, MoveForward]', () => {
+  test('a full window pauses the stream until a response arrives [MsgAppFlowControlFull, MoveForward]', () => {
     const solo = leader({ options: { inflightAppendsMax: 2 } });
-    const to2 = (said: string[]): string[] => said.filter((line) => line.startsWith('2<'));
+    const to2 = (output: string[]): string[] => output.filter((line) => line.startsWith('2<'));
     expect(to2(brief(solo.propose('a')))).toHaveLength(1);
     expect(to2(brief(solo.propose('b')))).toHaveLength(1);
     expect(to2(brief(solo.propose('c')))).toEqual([]);
@@ -271,13 +271,13 @@ describe('progress', () => {
     expect(freed).toEqual(['2<append 1/3 [1/4] commit 2']);
   });
 
-  test('a window full of bytes stops the stream as well', () => {
+  test('the byte limit of the window also pauses the stream', () => {
     const solo = leader({ options: { inflightBytesMax: 4 } });
     solo.propose('abcd');
     expect(brief(solo.propose('e'))).toEqual([]);
   });
 
-  /** Member 2 lacks these entries, and 4 bytes fit an append. */
+  /** Returns a leader whose member 2 lacks these entries. An append holds 4 bytes. */
   function behind(entries: readonly string[]): Solo {
     const solo = leader({ options: { appendBytesMax: 4, catchUpBytesMax: () => 128 } });
     for (const data of entries) {
@@ -288,8 +288,8 @@ describe('progress', () => {
     return solo;
   }
 
-  const to2 = (said: Message[]): string[] =>
-    brief(said).filter((line) => /^2<append.*\[.+\]/.test(line));
+  const to2 = (output: Message[]): string[] =>
+    brief(output).filter((line) => /^2<append.*\[.+\]/.test(line));
 
   test('few bytes are in flight to a member that lacks committed entries', () => {
     const solo = behind(['aaaa', 'bbbb', 'cccc', 'dddd', 'eeee']);
@@ -300,7 +300,7 @@ describe('progress', () => {
     expect(to2(solo.step(acknowledged(2, 1, 3)))).toEqual(['2<append 1/4 [1/5] commit 6']);
   });
 
-  test('more is in flight to it as long as it answers each heartbeat before the next', () => {
+  test('the catch-up window grows while the member answers each heartbeat before the next', () => {
     const solo = behind(Array.from({ length: 60 }, () => 'aaaa'));
     const inflight = () => progressOf(solo, 2).inflight;
     const heartbeat = () => solo.tick(defaults.heartbeatTicks);
@@ -315,7 +315,7 @@ describe('progress', () => {
       acknowledge();
       expect(inflight()).toBe(expected);
     }
-    // The last one counts as late only once the next is due.
+    // The last heartbeat counts as late only when the next one is due.
     heartbeat();
     for (const expected of [16, 8, 4, 2, 2]) {
       heartbeat();
@@ -345,7 +345,7 @@ describe('progress', () => {
     expect(net.node(3).data).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('an unreachable member is probed from its match on [RecvMsgUnreachable]', () => {
+  test('an unreachable member is probed from its match index [RecvMsgUnreachable]', () => {
     const solo = leader();
     solo.propose('a');
     expect(progressOf(solo, 2)).toMatchObject({ state: 'replicate', match: 1, next: 3 });
@@ -392,11 +392,11 @@ describe('progress', () => {
   );
 
   test('a response that only reports the term to a stale leader does not imply an empty log', () => {
-    // As that of an orderer, the log begins after an entry that every member has.
+    // As in an orderer, the log starts after an entry that every member has.
     const solo = leader({ base: [1, 1] });
     solo.propose('a');
     solo.step(acknowledged(2, solo.core.term, 3));
-    // It comes to lead a newer term while member 3 answers what it said in the older one.
+    // The node is re-elected in a newer term while member 3 responds to its older messages.
     solo.step(ballot(2, solo.core.term + 1, false));
     solo.lead();
     const { term: current } = solo.core;
@@ -422,7 +422,7 @@ describe('progress', () => {
     expect(brief(solo.tick())).toEqual(['2<heartbeat commit 2', '3<heartbeat commit 1']);
   });
 
-  test('only leaders beat [RecvMsgBeat]', () => {
+  test('only leaders send heartbeats [RecvMsgBeat]', () => {
     const solo = new Solo({ options: { electionTicks: 50 } });
     expect(solo.tick(10)).toEqual([]);
   });
@@ -455,7 +455,7 @@ describe('progress', () => {
 });
 
 describe('limits', () => {
-  test('committed entries are handed out within a limit of what is not yet applied [CommitPagination]', () => {
+  test('the size of committed but unapplied entries is limited [CommitPagination]', () => {
     const solo = new Solo({ options: { applyBytesMax: 2 } });
     solo.node.slowApply = true;
     solo.core.step(append(2, 1, { entries: entriesOf([1, 1, 1]), commit: 3 }));
@@ -469,7 +469,7 @@ describe('limits', () => {
     expect(() => solo.core.applied(index(3))).toThrow(/only 2 was handed out/);
   });
 
-  test('a restart hands out what was committed and not applied, page by page', () => {
+  test('a restart returns the committed but unapplied entries page by page', () => {
     const solo = new Solo({ terms: [1, 1, 1, 1], commit: 3, options: { applyBytesMax: 3 } });
     solo.drain();
     expect(solo.node.applied.map((entry) => entry.index)).toEqual([1, 2, 3]);

@@ -5,7 +5,7 @@ import { Storm, type StormReport } from './chaos.ts';
 const total = (reports: readonly StormReport[], key: keyof StormReport): number =>
   reports.reduce((sum, report) => sum + report[key], 0);
 
-describe('under loss, repetition, reordering, slow disks, crashes and changing members', () => {
+describe('under loss, duplication, reordering, slow disks, crashes and membership changes', () => {
   test('there is one leader per term, one log and one committed chain, and progress after healing', {
     timeout: 120_000,
   }, () => {
@@ -16,7 +16,7 @@ describe('under loss, repetition, reordering, slow disks, crashes and changing m
       }),
       { numRuns: 40, seed: 20261121 },
     );
-    // A storm in which nothing happened proves nothing.
+    // Make sure that the runs were not vacuous.
     expect(total(reports, 'committed')).toBeGreaterThan(40 * 50);
     expect(total(reports, 'leaders')).toBeGreaterThan(40 * 3);
     expect(total(reports, 'crashes')).toBeGreaterThan(40 * 5);

@@ -1,6 +1,4 @@
-/**
- * One real core on a workbench: messages are handed to it by hand, what it says is looked at.
- */
+/** A single real Raft core. Tests pass it messages directly, and inspect its output. */
 
 import type { Entry, Message, RaftCore } from '@cairn/raft';
 import {
@@ -17,7 +15,7 @@ import {
 } from './network.ts';
 
 export interface SoloSetting {
-  /** What its log begins after; nothing if left out. */
+  /** The entry after which the log starts. By default, it starts at the beginning. */
   readonly base?: readonly [index: number, term: number];
   /** Terms of the entries in its log. */
   readonly terms?: readonly number[];
@@ -30,7 +28,7 @@ export interface SoloSetting {
   readonly seed?: number;
 }
 
-/** A member with id 1 of voters 1..3 unless told otherwise. */
+/** By default, the core is member 1 of the voters 1, 2 and 3. */
 export class Solo {
   readonly node: Node;
 
@@ -53,7 +51,7 @@ export class Solo {
     return this.node.core;
   }
 
-  /** Runs until silence and returns everything said. */
+  /** Runs until the core is idle, and returns all the messages that it sent. */
   drain(): Message[] {
     const out: Message[] = [];
     while (this.core.hasEffects() || this.node.pending.length > 0) out.push(...this.node.turn());
@@ -80,7 +78,7 @@ export class Solo {
     return this.drain();
   }
 
-  /** Makes it leader of the next term with the vote of member 2, and of as many as it needs. */
+  /** Makes the core the leader of the next term, with as many votes as it needs. */
   lead(): Message[] {
     this.campaign();
     const voters = this.core.status.conf.voters.filter((member) => member !== 1);
@@ -185,7 +183,7 @@ export const timeoutNow = (from: number, at: number, last: number): Message => (
   lastIndex: index(last),
 });
 
-/** What was said, in a line each: `2<append 1/1 [1/2] commit 1`. */
+/** Describes each message in one line, such as `2<append 1/1 [1/2] commit 1`. */
 export const brief = (messages: readonly Message[]): string[] =>
   messages.map((message) => `${message.to}<${describeMessage(message)}`);
 

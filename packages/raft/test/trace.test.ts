@@ -1,4 +1,4 @@
-/** The wording of log lines is that of etcd's Raft, which operators know. */
+/** Log lines use the wording of etcd's Raft, which operators already know. */
 import { renderConf } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
 import { conf, Network } from './network.ts';
@@ -6,8 +6,8 @@ import { conf, Network } from './network.ts';
 const linesOf = (net: Network, member: number): string[] =>
   net.node(member).events.flatMap((event) => (event.type === 'trace' ? event.text : []));
 
-describe('an election reads as in etcd', () => {
-  test('from the first word to the leader', () => {
+describe('the log lines match etcd', () => {
+  test('for a complete election', () => {
     const net = new Network(5, { preVote: true, checkQuorum: true });
     net.campaign(3);
     const lines = linesOf(net, 3);
@@ -26,7 +26,7 @@ describe('an election reads as in etcd', () => {
     );
   });
 
-  test('a refused rejoin names the lease', () => {
+  test('for a rejoin that is ignored because of the lease', () => {
     const net = new Network(3, { preVote: true, checkQuorum: true });
     net.campaign(1);
     net.node(3).crash();
@@ -36,7 +36,7 @@ describe('an election reads as in etcd', () => {
     );
   });
 
-  test('losing the quorum is a warning, and the loss of the leader is logged as etcd does', () => {
+  test('for a lost quorum, which is a warning, and for a lost leader', () => {
     const net = new Network(3, { preVote: true, checkQuorum: true });
     net.campaign(1);
     expect(linesOf(net, 2)).toContain('raft.node: 2 elected leader 1 at term 1');
@@ -47,7 +47,7 @@ describe('an election reads as in etcd', () => {
     expect(linesOf(net, 1)).toContain('raft.node: 1 lost leader 1 at term 1');
   });
 
-  test('configurations are written like etcd writes them', () => {
+  test('for configurations', () => {
     const joint = conf([2, 10], {
       outgoing: [1, 2],
       learners: [5],

@@ -1,5 +1,6 @@
 /**
- * Which numbers of another member are taken: those of honest groups always, and none that ends one.
+ * Tests the validation of numbers from other members: honest values always pass, and harmful ones
+ * never do.
  */
 import {
   appendEntriesMax,
@@ -17,7 +18,7 @@ import { acknowledged, append, heartbeat, rejected, Solo, vote } from './solo.ts
 const now = 1_790_000_000_000;
 const leader: Receiver = { role: 'leader', term: term(5), lastIndex: index(20) };
 const follower: Receiver = { ...leader, role: 'follower' };
-const judge = (message: Message, receiver = follower) =>
+const validate = (message: Message, receiver = follower) =>
   faultOf(message, receiver, termsExplained(now));
 
 const entry = (at: number, of: number, kind: Entry['kind'] = 'data'): Entry => ({
@@ -27,8 +28,8 @@ const entry = (at: number, of: number, kind: Entry['kind'] = 'data'): Entry => (
   data: kind === 'noop' ? new Uint8Array(0) : bytes('x'),
 });
 
-describe('a term is taken', () => {
-  test('whatever number of elections an honest group has had', () => {
+describe('a term is accepted', () => {
+  test('after any realistic number of elections', () => {
     const everyFifthOfASecondForAYear = 5 * 365 * 24 * 3600;
     const clocks = [0, now];
     for (const wallMs of clocks) {
@@ -37,23 +38,23 @@ describe('a term is taken', () => {
     }
   });
 
-  test('unless there was no time for so many elections', () => {
+  test('unless too little time has passed for that many elections', () => {
     for (const at of [2 ** 41, 2 ** 45, 2 ** 52, 2 ** 53 - 2 ** 33]) {
-      expect(judge(vote(2, at, [1, 1], { force: true }))).toBe('unexplainedTerm');
-      expect(judge(append(2, at))).toBe('unexplainedTerm');
-      expect(judge(heartbeat(2, at))).toBe('unexplainedTerm');
-      expect(judge(acknowledged(2, at, 0))).toBe('unexplainedTerm');
+      expect(validate(vote(2, at, [1, 1], { force: true }))).toBe('unexplainedTerm');
+      expect(validate(append(2, at))).toBe('unexplainedTerm');
+      expect(validate(heartbeat(2, at))).toBe('unexplainedTerm');
+      expect(validate(acknowledged(2, at, 0))).toBe('unexplainedTerm');
     }
   });
 
-  test('a millisecond after a group was driven to the highest one', () => {
+  test('one millisecond after a group was driven to the highest allowed term', () => {
     const highest = termsExplained(now);
     expect(faultOf(vote(2, highest + 1, [1, 1]), follower, termsExplained(now + 1))).toBeNull();
   });
 });
 
-describe('a member is not believed', () => {
-  test('when it sends a snapshot, since there are none', () => {
+describe('a message is rejected', () => {
+  test('if it is a snapshot', () => {
     const conf = {
       voters: [id(1)],
       outgoing: [],
@@ -62,29 +63,29 @@ describe('a member is not believed', () => {
     };
     const snapshot = { index: index(2 ** 40), term: term(5), conf, data: new Uint8Array(0) };
     const message: Message = { type: 'snapshot', from: id(2), to: id(1), term: term(5), snapshot };
-    expect(judge(message)).toBe('kindNotInUse');
+    expect(validate(message)).toBe('kindNotInUse');
   });
 
-  test('about entries that this leader never had', () => {
-    expect(judge(acknowledged(2, 5, 21), leader)).toBe('beyondLog');
-    expect(judge(rejected(2, 5, 21, [1, 1]), leader)).toBe('beyondLog');
-    expect(judge(acknowledged(2, 5, 20), leader)).toBeNull();
-    expect(judge(rejected(2, 5, 20, [21, 1]), leader)).toBe('badNumber');
+  test('if it refers to entries that this leader never had', () => {
+    expect(validate(acknowledged(2, 5, 21), leader)).toBe('beyondLog');
+    expect(validate(rejected(2, 5, 21, [1, 1]), leader)).toBe('beyondLog');
+    expect(validate(acknowledged(2, 5, 20), leader)).toBeNull();
+    expect(validate(rejected(2, 5, 20, [21, 1]), leader)).toBe('badNumber');
   });
 
-  test('when an empty entry does not begin a term, or another entry does', () => {
+  test('if a no-op does not start a term, or another kind of entry does', () => {
     const taken = [entry(4, 3, 'noop'), entry(5, 3), entry(6, 5, 'noop')];
-    expect(judge(append(2, 5, { prev: [3, 2], entries: taken }))).toBeNull();
+    expect(validate(append(2, 5, { prev: [3, 2], entries: taken }))).toBeNull();
     const repeated = [entry(4, 3, 'noop'), entry(5, 3, 'noop')];
-    expect(judge(append(2, 5, { prev: [3, 2], entries: repeated }))).toBe('badNumber');
-    expect(judge(append(2, 5, { prev: [3, 2], entries: [entry(4, 3)] }))).toBe('badNumber');
+    expect(validate(append(2, 5, { prev: [3, 2], entries: repeated }))).toBe('badNumber');
+    expect(validate(append(2, 5, { prev: [3, 2], entries: [entry(4, 3)] }))).toBe('badNumber');
   });
 
-  test('with more entries than a leader sends in one append', () => {
+  test('if it has more entries than a leader sends in one append', () => {
     const entries = Array.from({ length: appendEntriesMax + 1 }, (_, at) => entry(at + 2, 2));
-    expect(judge(append(2, 5, { prev: [1, 2], entries }))).toBe('badNumber');
-    expect(judge(append(2, 5, { prev: [1, 2], entries: entries.slice(1) }))).toBe('badNumber');
-    expect(judge(append(2, 5, { prev: [1, 2], entries: entries.slice(0, -1) }))).toBeNull();
+    expect(validate(append(2, 5, { prev: [1, 2], entries }))).toBe('badNumber');
+    expect(validate(append(2, 5, { prev: [1, 2], entries: entries.slice(1) }))).toBe('badNumber');
+    expect(validate(append(2, 5, { prev: [1, 2], entries: entries.slice(0, -1) }))).toBeNull();
   });
 });
 
@@ -113,8 +114,8 @@ const number = fc.oneof(
   fc.constantFrom(2 ** 32, 2 ** 40, now, now + 1, 2 ** 52, 2 ** 53 - 2),
 );
 
-test('whatever numbers a member sends: no term above the bound is entered, and the group can elect', () => {
-  const said = fc.oneof(
+test('no message moves the term above the bound, or prevents a later election', () => {
+  const output = fc.oneof(
     fc
       .tuple(number, number, number, fc.boolean())
       .map(([at, last, of, pre]) => vote(2, at, [last, of], { pre, force: !pre })),
@@ -128,14 +129,14 @@ test('whatever numbers a member sends: no term above the bound is entered, and t
       .map(([at, probed, hint, of]) => rejected(2, at, probed, [hint, of])),
   );
   fc.assert(
-    fc.property(fc.array(said, { maxLength: 30 }), fc.boolean(), (messages, leads) => {
+    fc.property(fc.array(output, { maxLength: 30 }), fc.boolean(), (messages, leads) => {
       const solo = new Solo({ terms: [1, 1, 1], commit: 3 });
       if (leads) solo.lead();
       for (const message of messages) {
         if (faultOf(message, solo.core, termsExplained(now)) === null) solo.step(message);
       }
       expect(solo.core.term).toBeLessThanOrEqual(now);
-      // A candidate of the next term is heard by all that are as far as this one.
+      // Every member with the same term accepts a candidate for the next term.
       const next = vote(3, solo.core.term + 1, [2 ** 20, solo.core.term], { force: true });
       expect(faultOf(next, solo.core, termsExplained(now + 1))).toBeNull();
       solo.step(next);

@@ -174,7 +174,7 @@ async function measureCost(browser: Browser, values: ConsoleFlags): Promise<void
   }
 }
 
-/** As for a tab in the background: a headless browser shows all of its pages. */
+/** Simulates a background tab, because a headless browser treats all pages as visible. */
 async function hide(page: Page): Promise<void> {
   await page.evaluate(`
     Object.defineProperty(document, 'visibilityState', { value: 'hidden' });

@@ -1,17 +1,17 @@
-/** Processor time of a page in Chromium (of all renderer processes), and memory of the process that renders it. */
+/** Measures a page's CPU time in all Chromium renderers, and its own renderer's memory. */
 import { readFileSync } from 'node:fs';
 import type { Browser } from 'playwright-core';
 import { cpuSecondsOf, type NamedProcess, spentBetween } from '../support/cpu-time.ts';
 
 export interface PageCost {
-  /** Share of one core. */
+  /** The fraction of one core. */
   readonly core: number;
   /** Memory that no other process shares. */
   readonly privateMb: number;
   readonly residentMb: number;
 }
 
-/** Chromium keeps a spare one beside that of the page. */
+/** Chromium keeps a spare renderer in addition to the page's own. */
 async function renderersOf(browser: Browser): Promise<NamedProcess[]> {
   const session = await browser.newBrowserCDPSession();
   const { processInfo } = await session.send('SystemInfo.getProcessInfo');
@@ -21,13 +21,13 @@ async function renderersOf(browser: Browser): Promise<NamedProcess[]> {
     .map(({ id }) => ({ name: String(id), pid: id }));
 }
 
-/** `Rss`, `Private_Dirty` and the like, in MB (proc(5), smaps_rollup). */
+/** Reads fields such as `Rss` and `Private_Dirty` from smaps_rollup, in MB (see proc(5)). */
 function memoryOf(pid: number): (field: string) => number {
   const text = readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8');
   return (field) => Number(new RegExp(`^${field}: +(\\d+) kB`, 'm').exec(text)?.[1] ?? 0) / 1024;
 }
 
-/** While `work` runs. The browser has one page. */
+/** Measures the cost while `work` runs. The browser must have only one page. */
 export async function costDuring(browser: Browser, work: () => Promise<void>): Promise<PageCost> {
   const renderers = await renderersOf(browser);
   const [startMs, before] = [performance.now(), cpuSecondsOf(renderers)];

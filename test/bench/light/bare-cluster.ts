@@ -1,6 +1,6 @@
 /**
- * The messages and syncs of a transaction, and nothing else: three Node.js processes and a NATS server that pass it on as
- * orderers do. What Cairn takes beyond it, Cairn itself costs: signatures, hashes, the chain, Raft, the database.
+ * A baseline with only the messages and syncs of a transaction: three Node.js processes and a NATS
+ * server. Any extra time that Cairn takes is due to signatures, hashes, Raft and the database.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * A member of the bare cluster: passes a transaction on as an orderer does, and does nothing else with it.
+ * A member of the baseline cluster, which only forwards and syncs transactions.
  *
  *   node bare-member.js leader|follower URL FILE
  */
@@ -14,7 +14,9 @@ const ID_BYTES = 4;
 
 const [role, url, path] = process.argv.slice(2) as [string, string, string];
 
-/** Blocks are written over again, as a database reuses its pages: a growing file would sync more slowly. */
+/**
+ * Overwrites a fixed-size file, as a database reuses pages. A growing file would sync more slowly.
+ */
 const file = openSync(path, 'w');
 writeSync(file, Buffer.alloc(FILE_BYTES));
 fsyncSync(file);
@@ -42,7 +44,7 @@ function follow(): void {
   connection.subscribe(APPEND, { callback });
 }
 
-/** Answers when its own disk and one follower have the transaction. */
+/** Replies when the transaction is on its own disk and on one follower's. */
 function lead(): void {
   const open = new Map<number, { readonly submission: Msg; copies: number }>();
   let submitted = 0;

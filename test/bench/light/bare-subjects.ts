@@ -1,4 +1,4 @@
-/** The subjects on which the bare cluster and its clients speak. */
+/** The NATS subjects of the baseline cluster. */
 export const SUBMISSION = 'bare.submission';
 export const APPEND = 'bare.append';
 export const ACKNOWLEDGEMENT = 'bare.acknowledgement';

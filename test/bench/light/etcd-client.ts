@@ -1,6 +1,6 @@
 /**
- * Writes to etcd as its own clients do: gRPC over one HTTP/2 connection. One message with two fields does not need a
- * gRPC library, and etcd's JSON gateway would charge the server for the translation.
+ * A minimal etcd client that uses gRPC over one HTTP/2 connection. One message with two fields
+ * needs no gRPC library, and etcd's JSON gateway would add work for the server.
  */
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
@@ -18,7 +18,7 @@ export class EtcdClient {
     this.#session = connect(url, { createConnection });
   }
 
-  /** Resolves once etcd has acknowledged it: synced by a majority. */
+  /** Resolves when a majority has synced the write. */
   put(key: string, value: Uint8Array): Promise<void> {
     const stream = this.#session.request({
       ':method': 'POST',
@@ -42,7 +42,7 @@ export class EtcdClient {
   }
 }
 
-/** Not compressed, and the length. */
+/** Adds the gRPC prefix: an "uncompressed" flag and the length. */
 function framed(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(GRPC_PREFIX_BYTES);
   prefix.writeUInt32BE(message.length, 1);

@@ -1,6 +1,6 @@
 /**
- * Three etcd members with their defaults, which sync before they acknowledge. The address is the leader's, so that no
- * write takes a way it need not.
+ * Three etcd members with default settings, which sync before they acknowledge. Clients connect to
+ * the leader, so that no write needs an extra hop.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -14,7 +14,7 @@ const NAMES = ['member1', 'member2', 'member3'];
 const START_TIMEOUT_MS = 30_000;
 const POLL_MS = 50;
 
-/** Null if it is not installed. */
+/** Returns null if etcd is not installed. */
 export function etcdVersion(): string | null {
   const { stdout, status } = spawnSync('etcd', ['--version'], { encoding: 'utf8' });
   return status === 0 ? (stdout.split('\n')[0]?.replace(' Version:', '') ?? null) : null;
@@ -53,7 +53,7 @@ export async function startEtcd(folder: string): Promise<Cluster> {
   }
 }
 
-/** The place of the leader, once all members know it. */
+/** Returns the leader's position once all members agree on it. */
 async function untilLed(
   urls: readonly string[],
   members: readonly GuardedProcess[],
@@ -76,7 +76,7 @@ interface MemberState {
   readonly leader: string;
 }
 
-/** Null while it does not answer. */
+/** Returns null if the member does not respond. */
 async function stateOf(url: string): Promise<MemberState | null> {
   try {
     const response = await fetch(`${url}/v3/maintenance/status`, { method: 'POST', body: '{}' });

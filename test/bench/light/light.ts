@@ -1,6 +1,6 @@
 /**
- * `light`: an ordinary day. One transaction after the other, a hundred a second, and none, beside etcd, which syncs
- * before it acknowledges as Cairn does.
+ * `light`: compares Cairn with etcd under light load: sequential transactions, a hundred per
+ * second, and idle. Both systems sync before they acknowledge.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -30,7 +30,9 @@ const flags = {
 
 type LightFlags = Values<typeof flags>;
 
-/** Before it counts as idle: what the load left behind is written, and after five seconds orderers wake less often. */
+/**
+ * The wait before an idle measurement. Pending writes finish, and orderers start waking less often.
+ */
 const SETTLE_MS = 10_000;
 const TITLE_WIDTH = 34;
 const CELL_WIDTH = 26;
@@ -42,7 +44,7 @@ export const lightBench: Bench = {
   run: async (words) => runLight(readFlags(flags, words)),
 };
 
-/** By the title of its row. */
+/** Keyed by row title. */
 type Figures = ReadonlyMap<string, number>;
 
 async function runLight(values: LightFlags): Promise<void> {
@@ -77,7 +79,7 @@ async function systemsFor(values: LightFlags): Promise<LightSystem[]> {
   return systems;
 }
 
-/** A fresh cluster in a fresh folder. */
+/** Runs on a new cluster in a new directory. */
 async function measure(system: LightSystem, values: LightFlags): Promise<Figures> {
   settleDisk();
   const folder = makeFolder(values.folder);
@@ -127,7 +129,7 @@ async function measureCluster(
   ]);
 }
 
-/** All servers together; the client is this process. */
+/** Sums the CPU time of all servers, excluding the client. */
 function cpuMsOf(processes: readonly NamedProcess[]): number {
   return [...cpuSecondsOf(processes).values()].reduce((sum, seconds) => sum + seconds * 1000, 0);
 }
@@ -146,7 +148,7 @@ async function submitInTurn(
   return latenciesMs;
 }
 
-/** Each at its time, whether those before it are acknowledged or not. */
+/** Submits on schedule, regardless of earlier replies. */
 async function submitAtRate(
   client: LightClient,
   payload: Uint8Array,

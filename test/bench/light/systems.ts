@@ -1,4 +1,4 @@
-/** The systems that `light` compares: how each starts, and how it gets one transaction. */
+/** The systems that `light` compares, and how to start and submit to each one. */
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as library from '@cairn/client';
@@ -11,7 +11,7 @@ import { EtcdClient } from './etcd-client.ts';
 import { startEtcd } from './etcd-cluster.ts';
 
 export interface LightClient {
-  /** Resolves when it is acknowledged. */
+  /** Resolves when the transaction is acknowledged. */
   submit(payload: Uint8Array): Promise<unknown>;
   close(): Promise<void>;
 }
@@ -22,7 +22,7 @@ export interface LightSystem {
   connect(url: string): Promise<LightClient>;
 }
 
-/** With two channels, one of which stays idle. `checkout`: another built one, whose client library is used too. */
+/** Runs two channels, one of them idle. `checkout` selects another build, including its library. */
 export async function cairnOf(name: string, checkout?: string): Promise<LightSystem> {
   const { connect: connectCairn } =
     checkout === undefined

@@ -1,6 +1,6 @@
 /**
- * Load as lean as the protocol of NATS allows: the core client publishes with a reply subject and counts the
- * acknowledgements. For JetStream many transactions go in one message, which a service on top of it would have to unpack.
+ * A minimal load generator that publishes with a reply subject and counts acknowledgements. For
+ * JetStream, it packs many transactions into one message, which a service would have to unpack.
  */
 import { connect, type Msg, type NatsConnection } from 'nats';
 import { payloadOf } from './payload.ts';
@@ -8,7 +8,7 @@ import { type LoadPlan, Meter, runAsClient } from './protocol.ts';
 
 const ACKNOWLEDGEMENT_TIMEOUT_MS = 5_000;
 
-/** Keeps `windowSize` messages open until the measured time is over. */
+/** Keeps `windowSize` messages in flight until the measurement ends. */
 class Publisher {
   readonly #connection: NatsConnection;
   readonly #plan: LoadPlan;
@@ -52,7 +52,7 @@ class Publisher {
   }
 }
 
-/** A refusal has the field `error`, of JetStream and of Cairn. Not parsed: a lean client would not. */
+/** Errors from JetStream and Cairn both have an `error` field, which is found without parsing. */
 function isAcknowledgement({ data }: Msg): boolean {
   return (
     data.length > 0 && !Buffer.from(data.buffer, data.byteOffset, data.length).includes('"error"')

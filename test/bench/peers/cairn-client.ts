@@ -1,5 +1,6 @@
 /**
- * Load on Cairn, through the client library and nothing else: `submitMany` for bulk, `submit` for a lone transaction.
+ * Generates load through the client library: `submitMany` for bulk load, and `submit` for single
+ * transactions.
  */
 import { connect, isReceipt, type Submission } from '@cairn/client';
 import { decodeSeed, orThrow } from '@cairn/ledger';
@@ -8,10 +9,10 @@ import { CHANNEL } from './cairn-cluster.ts';
 import { payloadOf } from './payload.ts';
 import { type LoadPlan, Meter, runAsClient } from './protocol.ts';
 
-/** More than the library keeps open by default, and than anybody asks for here. */
+/** Higher than the library's default, and than any window used here. */
 const OPEN_MAX = 1_000_000;
 
-/** When each submission was read; outcomes come in the same order. */
+/** A queue of submission times. Outcomes arrive in the same order. */
 class StartTimes {
   readonly #startsMs: Float64Array;
   #begun = 0;

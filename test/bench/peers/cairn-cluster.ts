@@ -1,6 +1,6 @@
 /**
- * Three orderers and one NATS server as separate processes with default settings: what `cairn orderer --config` runs,
- * with its metrics, ids and its disk, nothing left out.
+ * Runs three orderers and one NATS server as separate processes, with default settings and all
+ * features, exactly as `cairn orderer --config` does.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -26,9 +26,9 @@ export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url
 
 export interface Cluster {
   readonly url: string;
-  /** Names say the roles: `leader`, `follower`, `broker` and the like. */
+  /** Each process is named after its role, such as `leader`, `follower` or `broker`. */
   readonly processes: readonly NamedProcess[];
-  /** In good order, for what a process writes when it ends; otherwise at once. */
+  /** Kills the processes, or stops them gracefully so that they can write their profiles. */
   stop(inGoodOrder?: boolean): Promise<void>;
 }
 
@@ -36,15 +36,15 @@ type Wish = Parameters<typeof foundChannel>[0];
 
 export interface CairnOptions {
   readonly folder: string;
-  /** For `node`, by orderer. */
+  /** Returns the Node.js options for an orderer. */
   readonly nodeOptions?: (name: string) => readonly string[];
   readonly batch?: Wish['batch'];
   readonly policies?: Wish['policies'];
-  /** Round trip between two orderers, for which every message crosses the distance to the broker four times. */
+  /** The round-trip time between orderers, which includes four hops to or from the broker. */
   readonly apartMs?: number;
-  /** Besides the one for the load. */
+  /** Channels in addition to the one under load. */
   readonly idleChannels?: readonly string[];
-  /** The built checkout whose orderers run; this one unless told. */
+  /** The built checkout that runs the orderers. Defaults to this one. */
   readonly checkout?: string;
 }
 
@@ -144,7 +144,7 @@ interface ConfigurationInput {
   readonly seedFile: string;
 }
 
-/** JSON is YAML. */
+/** Writes JSON, which is valid YAML. */
 function configurationOf({ name, folder, url, seedFile }: ConfigurationInput): string {
   return JSON.stringify({
     name,
@@ -167,7 +167,7 @@ function startOrderer(options: CairnOptions, { name, path }: OrdererFile): Promi
   });
 }
 
-/** The name of the leader, once there is one and every member is heard. */
+/** Returns the leader's name, once it is in contact with every member. */
 async function untilLed(url: string, orderers: readonly GuardedProcess[]): Promise<string> {
   const client = await connect({ servers: url });
   try {

@@ -1,9 +1,9 @@
 /**
- * Three clustered NATS servers with one stream of three replicas on files: JetStream with its defaults, as
- * Debian installs it; on request with the collector set as our own broker has it.
+ * Runs three clustered NATS servers with one file-based JetStream stream of three replicas. It uses
+ * the default settings, optionally with the garbage collector tuned as in Cairn's broker.
  *
- * JetStream acknowledges before it syncs; Cairn after. The client is connected to the server that leads the stream, so
- * that no message takes a way it need not.
+ * JetStream acknowledges before it syncs, while Cairn syncs first. The client connects to the
+ * stream's leader, so that no message needs an extra hop.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,7 +20,7 @@ const POLL_MS = 100;
 
 export interface JetStreamOptions {
   readonly folder: string;
-  /** `GOGC` of its servers; 0: Go's default. */
+  /** The servers' `GOGC`, or 0 for Go's default. */
   readonly garbagePercent: number;
 }
 
@@ -71,7 +71,7 @@ function configurationOf(
   `;
 }
 
-/** The name of the server that leads the stream. */
+/** Returns the name of the server that leads the stream. */
 async function createStream(servers: string[]): Promise<string> {
   const connection = await connect({ servers, noAsyncTraces: true });
   try {
@@ -88,7 +88,7 @@ async function createStream(servers: string[]): Promise<string> {
   throw new Error(`JetStream has no stream with a leader after ${START_TIMEOUT_MS} ms.`);
 }
 
-/** Null while the cluster is still finding itself. */
+/** Returns null while the cluster is still forming. */
 async function tryToCreate(manager: JetStreamManager): Promise<string | null> {
   try {
     await manager.streams.add({

@@ -1,7 +1,7 @@
-/** The payloads of the benchmark, the same for both systems. */
+/** The benchmark payloads, which are the same for both systems. */
 import { randomBytes } from 'node:crypto';
 
-/** Bytes that do not compress. */
+/** Returns incompressible bytes. */
 export function payloadOf(sizeBytes: number): Uint8Array {
   return new Uint8Array(randomBytes(sizeBytes));
 }

@@ -1,6 +1,6 @@
 /**
- * `peers`: Cairn and JetStream side by side. Rounds are interleaved, because a machine's speed drifts: only figures of
- * one run can be compared, and a median says more than any single round.
+ * `peers`: compares Cairn with JetStream. Rounds are interleaved because machine speed drifts, so
+ * compare only figures from the same run, and prefer medians to single rounds.
  */
 import { resolve } from 'node:path';
 import { type Bench, say, sayMeanwhile } from '../bench.ts';
@@ -38,7 +38,7 @@ const flags = {
 type PeersFlags = Values<typeof flags>;
 
 const QUICK = { rounds: 1, seconds: 6, 'warm-up': 12, lone: 100 };
-/** Requests of the bare client open at once. */
+/** The number of requests that the plain NATS client keeps in flight. */
 const BARE_OPEN = 512;
 const WINDOWS = [4, 8, 16, 32, 64, 128];
 const WINDOW_TRIAL = { warmUpMs: 1000, measureMs: 2000, loneTransactions: 1 };
@@ -83,7 +83,7 @@ interface Variant {
 
 type Pair = readonly [subject: Variant, rival: Variant];
 
-/** Orderers and client of each. */
+/** Compares two checkouts, each with its own orderers and client. */
 function checkouts(other: string): Pair {
   return [
     { name: 'this checkout', options: {} },
@@ -91,7 +91,7 @@ function checkouts(other: string): Pair {
   ];
 }
 
-/** Which of a pair comes first alternates, because it matters. */
+/** Alternates which system runs first, because the order affects the result. */
 async function runPairs(values: PeersFlags, [subject, rival]: Pair): Promise<void> {
   for (const line of describeMachine('.')) say(line);
   const plan = cairnPlan(values);
@@ -133,7 +133,7 @@ async function jetStreamPlan(values: PeersFlags): Promise<RoundPlan> {
   return values.window > 0 ? plan : { ...plan, windowSize: await bestWindow(plan) };
 }
 
-/** The rival gets the window that suits it best on this machine. */
+/** Finds the window size at which the other system is fastest on this machine. */
 async function bestWindow(plan: RoundPlan): Promise<number> {
   const rates: number[] = [];
   for (const windowSize of WINDOWS) {

@@ -1,8 +1,8 @@
 /**
- * What a benchmark tells its client process and hears from it, over Node's own channel between processes.
+ * The IPC protocol between a benchmark and its client process.
  *
- * A client is a process of its own, so that its work is counted as its own; when the benchmark ends, however it ends,
- * the channel closes and the client with it.
+ * The client is a separate process, so that its CPU time is counted separately. It exits when the
+ * benchmark exits and the IPC channel closes.
  */
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
@@ -10,30 +10,30 @@ import { fileURLToPath } from 'node:url';
 import { type LatencyReport, latencyReportOf } from '../support/statistics.ts';
 
 export interface LoadPlan {
-  /** NATS address. */
+  /** The NATS server's address. */
   readonly url: string;
-  /** For bare clients: where transactions go. */
+  /** The subject to which plain NATS clients publish. */
   readonly subject: string;
   readonly sizeBytes: number;
-  /** Open at once: transactions for Cairn, 0 for the default of its library; messages for JetStream. */
+  /** In-flight transactions for Cairn (0 for the library's default), or messages for JetStream. */
   readonly windowSize: number;
-  /** Transactions in a message of JetStream; records in a transaction of Cairn. */
+  /** Transactions per JetStream message, or records per Cairn transaction. */
   readonly packedTransactions: number;
-  /** Signs the transactions of Cairn's library, which is then the channel's only writer. */
+  /** If set, the client signs with this key, and is the channel's only writer. */
   readonly authorSeed?: string;
-  /** Sequential submissions at the idle cluster, before the load. */
+  /** The number of sequential submissions to the idle cluster before the load starts. */
   readonly loneTransactions: number;
   readonly warmUpMs: number;
   readonly measureMs: number;
 }
 
 export interface LoadReport {
-  /** Acknowledged within the measured time. */
+  /** The number acknowledged during the measurement. */
   readonly transactions: number;
   readonly refused: number;
   readonly elapsedMs: number;
   readonly latencyMs: LatencyReport;
-  /** Of one transaction at an idle cluster. */
+  /** The latency of a single transaction on an idle cluster. */
   readonly loneLatencyMs: LatencyReport;
 }
 
@@ -47,19 +47,19 @@ export interface ClientHandlers<Measured> {
   readonly pid: (pid: number) => void;
   readonly measuring: () => void;
   readonly progress: (transactions: number) => void;
-  /** The measured time is over; the client and the cluster still run. */
+  /** Called when the measurement ends, while the client and the cluster are still running. */
   readonly measured: () => Measured;
 }
 
 export interface ClientProgram {
-  /** Beside this file, without its ending. */
+  /** The name of a program in this directory, without its extension. */
   readonly name: 'cairn-client' | 'bare-client';
   readonly nodeOptions?: readonly string[];
-  /** The built checkout whose program runs; this one unless told. */
+  /** The built checkout that runs the client. Defaults to this one. */
   readonly checkout?: string;
 }
 
-/** Runs a client until it has reported. */
+/** Runs a client until it reports its results. */
 export function runClient<Measured>(
   program: ClientProgram,
   plan: LoadPlan,
@@ -94,7 +94,7 @@ export function runClient<Measured>(
   });
 }
 
-/** In the client: what is measured, and when. */
+/** Records the measurements inside the client process. */
 export class Meter {
   readonly #plan: LoadPlan;
   readonly #latenciesMs: number[] = [];
@@ -108,7 +108,7 @@ export class Meter {
     this.#plan = plan;
   }
 
-  /** `submit` one after the other, each when the one before is acknowledged. */
+  /** Measures sequential calls of `submit`. */
   async measureLone(submit: () => Promise<unknown>): Promise<void> {
     const { loneTransactions } = this.#plan;
     const latenciesMs = new Float64Array(loneTransactions);
@@ -120,7 +120,7 @@ export class Meter {
     this.#loneLatencyMs = latencyReportOf(latenciesMs);
   }
 
-  /** The load begins now. */
+  /** Marks the start of the load. */
   startLoad(): void {
     const { warmUpMs, measureMs } = this.#plan;
     setTimeout(() => {
@@ -134,7 +134,7 @@ export class Meter {
     return performance.now() >= this.#endAtMs;
   }
 
-  /** So many transactions, begun at `startMs`, were acknowledged now. */
+  /** Records that this many transactions, submitted at `startMs`, were just acknowledged. */
   acknowledged(startMs: number, transactions: number): void {
     const nowMs = performance.now();
     if (this.#measuringSinceMs === null || nowMs >= this.#endAtMs) return;
@@ -146,7 +146,7 @@ export class Meter {
     this.#refused += transactions;
   }
 
-  /** Tells the benchmark what was measured, at the end of the measured time. */
+  /** Sends the results to the benchmark when the measurement ends. */
   reportAtEnd(): void {
     const timer = setInterval(() => {
       if (!this.isOver) {
@@ -176,10 +176,12 @@ function tell(message: ClientMessage): void {
   process.send?.(message);
 }
 
-/** The main function of a client: one plan, one report; ends when the benchmark does. */
+/**
+ * The client's entry point. It receives one plan, sends one report, and exits with the benchmark.
+ */
 export function runAsClient(run: (plan: LoadPlan) => Promise<void>): void {
   process.on('disconnect', () => process.exit(0));
-  // It may have ended while this program was still being loaded.
+  // The benchmark may have exited while this program was loading.
   if (process.connected !== true) process.exit(0);
   const plan = JSON.parse(process.argv[2] ?? '{}') as LoadPlan;
   run(plan).catch((error: unknown) => {

@@ -1,6 +1,4 @@
-/**
- * The words and tables of `peers`. Pure.
- */
+/** Formats the output of `peers`. */
 import { formatSpread, type Spread, spreadOf } from '../support/statistics.ts';
 import type { Round, SystemName } from './round.ts';
 
@@ -71,7 +69,7 @@ function cell(row: Row, rounds: readonly Round[]): string {
   return Number.isNaN(spread.median) ? '-' : formatSpread(spread, row.digits);
 }
 
-/** Of the medians; and of each round with its neighbour, which says how far the ratio itself can be trusted. */
+/** Reports the ratio of the medians, and the ratios of paired rounds to show its reliability. */
 function ratioLine(rounds: readonly Round[]): string {
   const rates = (name: SystemName) =>
     roundsOf(rounds, name).map(({ transactionsPerSecond }) => transactionsPerSecond);

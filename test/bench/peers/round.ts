@@ -1,6 +1,4 @@
-/**
- * One round of one system: a fresh cluster in a fresh folder, lone transactions, then load.
- */
+/** Runs one round of one system on a new cluster: single transactions first, and then load. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { sayMeanwhile } from '../bench.ts';
@@ -11,17 +9,17 @@ import { type CairnOptions, CHANNEL, type Cluster, startCairn } from './cairn-cl
 import { SUBJECT, startJetStream } from './jetstream-cluster.ts';
 import { type ClientProgram, type LoadPlan, type LoadReport, runClient } from './protocol.ts';
 
-/** `bare`: Cairn, with one request of a stock NATS client a transaction. */
+/** `bare` is Cairn with a plain NATS client that sends one request per transaction. */
 export type SystemName = 'Cairn' | 'JetStream' | 'bare';
 
 export interface RoundPlan extends Omit<LoadPlan, 'url' | 'subject'> {
-  /** Where the folder of the round is made. */
+  /** The parent of the round's temporary directory. */
   readonly parent: string;
-  /** `GOGC` of JetStream's servers; 0: Go's default. */
+  /** The `GOGC` of JetStream's servers, or 0 for Go's default. */
   readonly peerGarbagePercent?: number;
 }
 
-/** What the flags of a benchmark say of its rounds. */
+/** The flags that configure a benchmark's rounds. */
 export interface RoundFlags {
   readonly folder: string;
   readonly open: number;
@@ -29,7 +27,7 @@ export interface RoundFlags {
   readonly 'warm-up': number;
 }
 
-/** Load on Cairn, with payloads of this size, after so many lone transactions. */
+/** Builds a load plan for Cairn, with this payload size and number of single transactions. */
 export const planOf = (
   { folder, open, seconds, 'warm-up': warmUpSeconds }: RoundFlags,
   sizeBytes: number,
@@ -48,21 +46,21 @@ export interface Round {
   readonly system: SystemName;
   readonly report: LoadReport;
   readonly transactionsPerSecond: number;
-  /** Per 1,000 transactions, by process; the client's too. */
+  /** CPU time per 1,000 transactions for each process, including the client. */
   readonly cpuSeconds: CpuSeconds;
-  /** Before the round: what else ran. */
+  /** The load average before the round, which shows other activity. */
   readonly loadAverage: number;
 }
 
 export interface RoundOptions {
-  /** Limits of a block; the defaults unless told. */
+  /** Overrides the default block limits. */
   readonly batch?: CairnOptions['batch'];
   readonly policies?: CairnOptions['policies'];
-  /** The built checkout whose orderers and client run; this one unless told. */
+  /** The built checkout that runs the orderers and the client. Defaults to this one. */
   readonly checkout?: string;
-  /** Round trip between two orderers; 0 unless told. */
+  /** The round-trip time between orderers. Defaults to 0. */
   readonly apartMs?: number;
-  /** For profiles. */
+  /** Used for profiling. */
   readonly ordererNodeOptions?: CairnOptions['nodeOptions'];
   readonly clientNodeOptions?: ClientProgram['nodeOptions'];
 }
@@ -104,7 +102,10 @@ function start(
   const { ordererNodeOptions: nodeOptions, apartMs = 0, batch = {}, policies = {} } = options;
   const { checkout } = options;
   return startCairn({
-    ...{ folder, apartMs, batch, policies },
+    folder,
+    apartMs,
+    batch,
+    policies,
     ...(checkout !== undefined && { checkout }),
     ...(nodeOptions !== undefined && { nodeOptions }),
   });
@@ -151,7 +152,7 @@ async function measure(
   };
 }
 
-/** Which member leads differs from round to round: the role is what can be compared. */
+/** The leader differs between rounds, so results are compared by role. */
 function roleOf(name: string): string {
   return name.split(' ')[0]!;
 }

@@ -1,5 +1,6 @@
 /**
- * `profile`: the Cairn side of `peers` under V8's sampling profiler, and where each process spent its time.
+ * `profile`: runs the Cairn side of `peers` under V8's sampling profiler, and reports each
+ * process's hot functions.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -1,9 +1,7 @@
-/**
- * From a profile as `node --cpu-prof` writes it to the time each function spent in itself. Pure.
- */
+/** Computes each function's self time from the output of `node --cpu-prof`. */
 export interface CpuProfile {
   readonly nodes: readonly ProfileNode[];
-  /** Node of each sample. */
+  /** The node id of each sample. */
   readonly samples: readonly number[];
   /** Microseconds before each sample. */
   readonly timeDeltas: readonly number[];
@@ -25,7 +23,7 @@ export interface SelfTime {
 
 const WAITING = new Set(['(idle)', '(program)']);
 
-/** Busy time leaves out idling and what is not JavaScript; functions are sorted, the most expensive first. */
+/** Sorts functions by descending self time. Busy time excludes idle and non-JavaScript time. */
 export function selfTimes(profile: CpuProfile): {
   readonly busyMs: number;
   readonly functions: readonly SelfTime[];
@@ -45,7 +43,7 @@ export function selfTimes(profile: CpuProfile): {
   return { busyMs, functions };
 }
 
-/** `name file:line`, the file without the way to it; V8's own entries have neither. */
+/** Formats `name file:line`, without the directory. V8's own entries have only a name. */
 function labelOf({ functionName, url, lineNumber }: ProfileNode['callFrame']): string {
   const name = functionName === '' ? '(anonymous)' : functionName;
   if (url === '') return name;

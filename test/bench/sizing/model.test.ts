@@ -8,7 +8,7 @@ const points = [
   { sizeBytes: 256, transactionsInBlock: 50 },
 ] as const;
 
-test('the coefficients are found again in what they predict', () => {
+test('the coefficients can be recovered from their predictions', () => {
   const [a, b, c] = points.map((point) => predict(costs, point)) as [number, number, number];
   const found = coefficientsFrom(points, [a, b, c]);
   expect(found.transaction).toBeCloseTo(costs.transaction);
@@ -18,7 +18,10 @@ test('the coefficients are found again in what they predict', () => {
 
 test('ten times the load needs ten times the cores, besides idle channels', () => {
   const all = {
-    ...{ leader: costs, follower: costs, broker: costs, idleChannel: 0 },
+    leader: costs,
+    follower: costs,
+    broker: costs,
+    idleChannel: 0,
     blockAmongMany: { orderers: 1_000, broker: 100 },
   };
   const load = { channels: 1, sizeBytes: 256, replicas: 3, blocksEveryMs: 1000 };
@@ -30,7 +33,10 @@ test('ten times the load needs ten times the cores, besides idle channels', () =
 
 test('the same load over more channels needs more cores, because their blocks are smaller', () => {
   const all = {
-    ...{ leader: costs, follower: costs, broker: costs, idleChannel: 0 },
+    leader: costs,
+    follower: costs,
+    broker: costs,
+    idleChannel: 0,
     blockAmongMany: { orderers: 1_000, broker: 100 },
   };
   const load = { transactionsPerSecond: 100_000, sizeBytes: 256, replicas: 3, blocksEveryMs: 50 };
@@ -40,7 +46,7 @@ test('the same load over more channels needs more cores, because their blocks ar
   expect(many.channelMax).toBe(few.channelMax);
 });
 
-test('the cost of a block among many channels is found again in what it predicts', () => {
+test('the cost of a block among many channels can be recovered from its prediction', () => {
   const roles = { leader: costs, follower: costs, broker: costs };
   const shares = { orderers: 1_000, broker: 100 };
   const point = { sizeBytes: 256, transactionsInBlock: 70 };

@@ -1,10 +1,10 @@
 /**
- * What a transaction costs each process, as three coefficients, and how many processor cores a load needs. Pure.
+ * A model of each process's CPU cost per transaction, and of the cores that a load needs.
  *
- *   microseconds a transaction = transaction + kibibyte * KiB + block / transactions in a block
+ *   microseconds per transaction = transaction + kibibyte * KiB + block / transactions per block
  */
 
-/** Microseconds of processor time, user and system. */
+/** Microseconds of user and system CPU time. */
 export interface Coefficients {
   readonly transaction: number;
   readonly kibibyte: number;
@@ -12,7 +12,7 @@ export interface Coefficients {
 }
 
 export interface Point {
-  /** Bytes of a payload. */
+  /** The payload size. */
   readonly sizeBytes: number;
   readonly transactionsInBlock: number;
 }
@@ -30,7 +30,7 @@ const determinant = ([a, b, c]: readonly [Row, Row, Row]): number =>
   a[1] * (b[0] * c[2] - b[2] * c[0]) +
   a[2] * (b[0] * c[1] - b[1] * c[0]);
 
-/** From three measured points that are no combination of one another (Cramer's rule). */
+/** Solves for the coefficients from three linearly independent points, by Cramer's rule. */
 export function coefficientsFrom(
   points: readonly [Point, Point, Point],
   microseconds: Row,
@@ -50,14 +50,14 @@ export function predict({ transaction, kibibyte, block }: Coefficients, point: P
   return transaction + kibibyte * kib + block * blocks;
 }
 
-/** A block is full after so many transactions or bytes, by default. */
+/** Returns how many transactions of this size fill a block with the default limits. */
 export const fullBlockOf = (sizeBytes: number): number =>
   Math.max(1, Math.min(2_000, Math.floor((512 * 1024) / (sizeBytes + OVERHEAD_BYTES))));
 
-/** Length, version, flags and an id of 36 characters. */
+/** The length, version, flags and a 36-character id. */
 const OVERHEAD_BYTES = 44;
 
-/** Microseconds of processor time: three orderers together, and the broker. */
+/** Microseconds of CPU time for all three orderers together, and for the broker. */
 export interface Shares {
   readonly orderers: number;
   readonly broker: number;
@@ -65,31 +65,31 @@ export interface Shares {
 
 export interface Costs {
   readonly leader: Coefficients;
-  /** Of one follower. */
+  /** The cost for one follower. */
   readonly follower: Coefficients;
   readonly broker: Coefficients;
   /**
-   * A block where many channels are busy. It costs more than one of a single channel, whose next
-   * blocks travel and are written together with it.
+   * The cost of a block when many channels are busy. It is higher than with one channel, where
+   * consecutive blocks share messages and writes.
    */
   readonly blockAmongMany: Shares;
-  /** Microseconds a second of an idle channel, on one orderer. */
+  /** The microseconds per second that an idle channel costs one orderer. */
   readonly idleChannel: number;
 }
 
 export interface Load {
-  /** Of all channels together. */
+  /** The total for all channels. */
   readonly transactionsPerSecond: number;
   readonly channels: number;
   readonly sizeBytes: number;
   readonly replicas: number;
-  /** Time between two blocks of a channel: the longer, the more transactions share the cost of a block. */
+  /** The interval between a channel's blocks. A longer one spreads a block's cost more widely. */
   readonly blocksEveryMs: number;
 }
 
 type Roles = Pick<Costs, 'leader' | 'follower' | 'broker'>;
 
-/** A transaction without its share of a block. */
+/** Returns a transaction's cost, excluding its share of the block. */
 function transactionCosts({ leader, follower, broker }: Roles, sizeBytes: number): Shares {
   const alone = { sizeBytes, transactionsInBlock: Number.POSITIVE_INFINITY };
   return {
@@ -98,7 +98,7 @@ function transactionCosts({ leader, follower, broker }: Roles, sizeBytes: number
   };
 }
 
-/** The cost of a block among many channels, from what a transaction costs there. */
+/** Derives the cost of a block among many channels from the measured cost per transaction. */
 export function blockAmongMany(roles: Roles, point: Point, measured: Shares): Shares {
   const transaction = transactionCosts(roles, point.sizeBytes);
   return {
@@ -116,7 +116,7 @@ export function predictAmongMany(costs: Omit<Costs, 'idleChannel'>, point: Point
   };
 }
 
-/** Cores that are busy all the time; plan for half as many again. */
+/** Returns the number of fully used cores. Provision 50% more. */
 export function coresFor(costs: Costs, load: Load) {
   const { transactionsPerSecond, channels, sizeBytes, replicas, blocksEveryMs } = load;
   const full = { sizeBytes, transactionsInBlock: fullBlockOf(sizeBytes) };
@@ -130,7 +130,7 @@ export function coresFor(costs: Costs, load: Load) {
     transactionsInBlock,
     orderers: cores(orderers) + idle,
     brokers: cores(broker),
-    /** Its leader then keeps one core busy, and blocks are full. */
+    /** At this rate, the leader uses one full core and blocks are full. */
     channelMax: 1e6 / predict(costs.leader, full),
   };
 }

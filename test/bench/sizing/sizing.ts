@@ -1,6 +1,7 @@
 /**
- * `sizing`: what a transaction, a KiB, a block and an idle channel cost the leader, a follower and the broker; and how many
- * cores another load needs by that. `docs/bench.md` has the figures of one machine.
+ * `sizing`: measures the CPU cost of a transaction, a KiB, a block and an idle channel for each
+ * role, and predicts the cores that other loads need. `docs/bench.md` has the results for one
+ * machine.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, isReceipt } from '@cairn/client';
@@ -53,14 +54,16 @@ const MODEL: readonly [Point, Point, Point] = [
   full(4096),
   { sizeBytes: 256, transactionsInBlock: 50 },
 ];
-/** The model is not made from these. */
+/** These points validate the model, and are not used to fit it. */
 const CHECKS: readonly Point[] = [full(1024), { sizeBytes: 512, transactionsInBlock: 200 }];
 
 const ROLES = ['leader', 'follower', 'broker'] as const;
 type Role = (typeof ROLES)[number];
 
 const IDLE_MS = 20_000;
-/** Until then new channels are still handed over, and heartbeats come more often. */
+/**
+ * Until then, leadership of new channels is still being balanced, and heartbeats are more frequent.
+ */
 const SETTLED_MS = 60_000;
 
 async function runSizing(values: SizingFlags): Promise<void> {
@@ -131,12 +134,12 @@ async function measureAt(point: Point, values: SizingFlags): Promise<Round> {
   return round;
 }
 
-/** Of one follower, where two were measured together. */
+/** The two followers are measured together, so this returns the cost for one. */
 function microsecondsOf({ cpuSeconds }: Round, role: Role): number {
   return (cpuSeconds.get(role) ?? Number.NaN) * 1000 * (role === 'follower' ? 0.5 : 1);
 }
 
-/** Three orderers with so many channels. */
+/** Starts three orderers with this many channels. */
 async function startWithChannels(count: number) {
   const channels = Array.from({ length: count }, (_, at) => `channel${at}`);
   const definitions = channels.map((name) => [name, `channel: ${name}\n`] as const);
@@ -147,15 +150,15 @@ async function startWithChannels(count: number) {
 
 interface Busy {
   readonly channels: number;
-  /** Transactions open at once in each channel, which then also fill a block. */
+  /** The in-flight transactions per channel, which is also the block size. */
   readonly open: number;
 }
 
 const BUSY: Busy = { channels: 50, open: 100 };
-/** The model is not made from this. */
+/** This point validates the model, and is not used to fit it. */
 const BUSY_CHECK: Busy = { channels: 20, open: 400 };
 
-/** Many channels under load at once, from one client. */
+/** Measures many channels under simultaneous load from one client. */
 async function measureBusy(busy: Busy, values: SizingFlags): Promise<{ point: Point } & Shares> {
   const { cluster, channels, orderers } = await startWithChannels(busy.channels);
   try {
@@ -164,8 +167,10 @@ async function measureBusy(busy: Busy, values: SizingFlags): Promise<{ point: Po
     const loads = channels.map((name) => loadOn(client.channel(name), busy.open, endMs));
     const broker = [{ name: 'broker', pid: cluster.natsPid }];
     const read = () => ({
-      ...{ atMs: performance.now(), ...sumOf(loads) },
-      ...{ orderers: totalOf(orderers), broker: totalOf(broker) },
+      atMs: performance.now(),
+      ...sumOf(loads),
+      orderers: totalOf(orderers),
+      broker: totalOf(broker),
     });
     await sleep(values['warm-up'] * 1000);
     const before = read();
@@ -192,7 +197,7 @@ const BUSY_SIZE = 256;
 
 interface ChannelLoad {
   transactions: number;
-  /** Number of the newest block with a receipt. */
+  /** The number of the latest block with a receipt. */
   blocks: number;
   ended: Promise<void>;
 }
@@ -226,7 +231,7 @@ function sumOf(loads: readonly ChannelLoad[]): { transactions: number; blocks: n
 const totalOf = (processes: readonly NamedProcess[]): number =>
   [...cpuSecondsOf(processes).values()].reduce((sum, each) => sum + each, 0);
 
-/** Microseconds a second that one idle channel costs one of its orderers. */
+/** Measures the microseconds per second that an idle channel costs one orderer. */
 async function measureIdle(channels: number): Promise<number> {
   sayMeanwhile(`${channels} idle channels`);
   const costOf = async (count: number): Promise<number> => {

@@ -1,6 +1,6 @@
 /**
- * Processor time by process, user and system together, from /proc (Linux): the same measure for every process, whatever
- * it is written in. Elsewhere it is unknown.
+ * Reads each process's user and system CPU time from /proc, so that programs in any language are
+ * measured alike. It is available only on Linux.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ export interface NamedProcess {
   readonly pid: number;
 }
 
-/** Seconds by name. */
+/** Seconds, keyed by process name. */
 export type CpuSeconds = ReadonlyMap<string, number>;
 
 const ticksPerSecond = readTicksPerSecond();
@@ -23,12 +23,14 @@ function readTicksPerSecond(): number {
   }
 }
 
-/** Since each process began. */
+/** Returns the CPU time since each process started. */
 export function cpuSecondsOf(processes: readonly NamedProcess[]): CpuSeconds {
   return new Map(processes.map(({ name, pid }) => [name, secondsOf(pid)]));
 }
 
-/** Fields 14 and 15 of proc(5); the command before them may itself contain spaces and brackets. */
+/**
+ * Reads fields 14 and 15 of proc(5). The command before them may contain spaces and parentheses.
+ */
 function secondsOf(pid: number): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

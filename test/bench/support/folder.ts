@@ -1,9 +1,9 @@
 /**
- * A temporary folder of one benchmark. A small shell in a process group of its own removes it when its standard input
- * ends, and that happens however the benchmark ends.
+ * A temporary directory for a benchmark. A small shell script removes it when the benchmark exits
+ * for any reason.
  *
- * It is made beside the checkout's own build output unless told, because the usual place for temporary files may be
- * memory, and a benchmark of a disk in memory measures nothing.
+ * By default, it is next to the build output, because the system's temporary directory may be in
+ * memory, which would invalidate disk measurements.
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync } from 'node:fs';
@@ -11,11 +11,11 @@ import { join, resolve } from 'node:path';
 
 export interface Folder {
   readonly path: string;
-  /** Removes it. End the processes that write into it first. */
+  /** Removes the directory. Stop the processes that write to it first. */
   remove(): Promise<void>;
 }
 
-/** The pause lets the other guards end their processes first, should the benchmark have been killed. */
+/** The delay lets the other guards stop their processes first if the benchmark was killed. */
 const guardScript = `
   trap '' INT TERM HUP
   cat > /dev/null

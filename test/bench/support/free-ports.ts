@@ -1,4 +1,4 @@
-/** Ports for servers that cannot choose one themselves because their peers must know it before they start. */
+/** Finds free ports for servers whose peers must know the port before they start. */
 import { createServer } from 'node:net';
 
 export async function freePorts(count: number): Promise<number[]> {

@@ -1,6 +1,6 @@
 /**
- * A process that cannot outlive the benchmark: a small shell in a process group of its own stands between, which kills
- * it when the shell's standard input ends, and that happens however the benchmark ends.
+ * A process that cannot outlive the benchmark. A small shell script starts it, and kills it when
+ * the benchmark exits for any reason.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -9,11 +9,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export interface GuardedProcess {
   readonly name: string;
   readonly pid: number;
-  /** All it has written so far. */
+  /** Returns the output so far. */
   output(): string;
-  /** SIGTERM, then up to `patienceMs`, then SIGKILL. */
+  /** Sends SIGTERM, and SIGKILL if the process is still running after `patienceMs`. */
   stop(patienceMs: number): Promise<void>;
-  /** SIGKILL. */
+  /** Sends SIGKILL. */
   kill(): Promise<void>;
 }
 
@@ -33,7 +33,7 @@ const POLL_MS = 10;
 export interface Command {
   readonly name: string;
   readonly words: readonly string[];
-  /** File that gets its standard output and error. */
+  /** The file for standard output and standard error. */
   readonly outputFile: string;
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -80,7 +80,7 @@ function signal(pid: number, name: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** True also of a process that has ended and that its guard has not waited for yet. */
+/** Also returns true for a zombie process. */
 export function hasEnded(pid: number): boolean {
   if (!signal(pid, 0)) return true;
   try {

@@ -1,6 +1,4 @@
-/**
- * The machine a figure was measured on, in one line each: without it a figure cannot be compared with anything.
- */
+/** Describes the machine, so that results can be compared with others. */
 import { execFileSync } from 'node:child_process';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { findNatsServer } from '../../support/nats-server.ts';
@@ -31,17 +29,17 @@ export function describeMachine(folder: string): string[] {
   ];
 }
 
-/** `tmpfs` and `ramfs` hold nothing when the power goes: what is measured there is not a disk. */
+/** Detects `tmpfs` and `ramfs`, on which disk measurements are meaningless. */
 export function isMemory(folder: string): boolean {
   return ['tmpfs', 'ramfs'].includes(fileSystemOf(folder));
 }
 
-/** Of the last minute: how many threads wanted to run. */
+/** Returns the one-minute load average. */
 export function loadAverage(): number {
   return loadavg()[0] ?? Number.NaN;
 }
 
-/** Lets what the round before wrote reach the disk, so that the next one does not pay for it. */
+/** Flushes the previous round's writes, so that they do not slow down the next round. */
 export function settleDisk(): void {
   outputOf('sync', []);
 }

@@ -1,5 +1,6 @@
 /**
- * Medians, spreads and percentiles. A figure without its spread says nothing on a machine whose speed drifts.
+ * Medians, ranges and percentiles. Machine speed drifts, so every figure is reported with its
+ * range.
  */
 export interface Spread {
   readonly median: number;
@@ -7,13 +8,13 @@ export interface Spread {
   readonly max: number;
 }
 
-/** Nearest rank: the smallest value that is not below `fraction` of all; `sorted` ascends. NaN of nothing. */
+/** Returns the nearest-rank percentile of an ascending list, or NaN if the list is empty. */
 export function percentile(sorted: ArrayLike<number>, fraction: number): number {
   const rank = Math.ceil(sorted.length * fraction);
   return sorted[Math.max(rank, 1) - 1] ?? Number.NaN;
 }
 
-/** Of an even number of values, the mean of the two in the middle. */
+/** For an even number of values, the median is the mean of the middle two. */
 export function spreadOf(values: readonly number[]): Spread {
   const sorted = [...values].sort((left, right) => left - right);
   const middle = sorted.length / 2;
@@ -26,7 +27,7 @@ export function spreadOf(values: readonly number[]): Spread {
   };
 }
 
-/** `median (min..max)`. */
+/** Formats as `median (min..max)`. */
 export function formatSpread({ median, min, max }: Spread, digits: number): string {
   const text = (value: number) =>
     value.toLocaleString('en-US', { minimumFractionDigits: digits, maximumFractionDigits: digits });

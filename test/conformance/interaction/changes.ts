@@ -1,8 +1,8 @@
 /**
- * How configuration changes travel in the entries of this harness, and etcd's text for them.
+ * Encodes configuration changes in this harness's entries, and formats them as etcd does.
  *
- * No data is the empty change, which leaves a joint configuration; otherwise a readable line such as
- * `v2 auto v3 l4`: the entry kind, the transition, the operations.
+ * An entry without data is the empty change, which leaves a joint configuration. Other entries hold
+ * a line such as `v2 auto v3 l4`, with the entry kind, the transition and the operations.
  */
 
 import type { ConfChange, Entry } from '@cairn/raft';

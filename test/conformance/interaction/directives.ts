@@ -1,6 +1,4 @@
-/**
- * The directives of interaction files: what each makes the nodes do and writes to the transcript.
- */
+/** Implements the directives of interaction files, and writes their output to the transcript. */
 
 import { type RaftOptions, toIndex, toMemberId, toTerm } from '@cairn/raft';
 import { EMPTY_CONF, parseOperations } from '../confchange.ts';
@@ -12,7 +10,7 @@ import type { Bootstrap } from './node.ts';
 
 type Directive = (environment: Environment, test: Case) => void;
 
-/** A directive could not do what it says; the text belongs to the transcript. */
+/** A directive failed. The message becomes part of the transcript. */
 class DirectiveError extends Error {}
 
 const electionTicks = 3;
@@ -47,7 +45,7 @@ const directives: Readonly<Record<string, Directive>> = {
   },
 };
 
-/** A handler with the state of one file. */
+/** Returns a handler that holds the state of one file. */
 export function interactionRunner(): (test: Case) => string {
   const environment = new Environment();
   return (test) => {
@@ -58,7 +56,7 @@ export function interactionRunner(): (test: Case) => string {
   };
 }
 
-/** Runs one directive; returns the text of what went wrong, if it is part of the protocol. */
+/** Runs one directive. Returns the message of an expected kind of error, or null. */
 function run(environment: Environment, test: Case): string | null {
   const directive = directives[test.command];
   if (directive === undefined) return `unknown command ${test.command}`;
@@ -75,7 +73,7 @@ const idOf = (test: Case): number => Number(test.args[0]?.key);
 
 const nodeOf = (environment: Environment, test: Case) => environment.node(idOf(test));
 
-/** The ids among the arguments; all nodes if there are none. */
+/** Returns the node ids in the arguments, or all nodes if there are none. */
 function idsOf(environment: Environment, args: readonly Argument[]): number[] {
   const ids = args.filter((arg) => /^\d+$/.test(arg.key)).map((arg) => Number(arg.key));
   return ids.length > 0 ? ids : environment.nodes.map((_, at) => at + 1);
@@ -111,7 +109,7 @@ function isSet(args: readonly Argument[], key: string): boolean {
   return valuesOf(args, key)[0] === 'true';
 }
 
-/** Etcd's harness sets no size limits but those named in the directive. */
+/** The etcd harness sets no size limits except those in the directive. */
 function optionsOf(id: number, args: readonly Argument[]): RaftOptions {
   const unlimited = Number.MAX_SAFE_INTEGER;
   const limit = (key: string): number => Number(valuesOf(args, key)[0] ?? unlimited);

@@ -1,8 +1,8 @@
 /**
- * The world of one interaction file: nodes, messages on their way, and the transcript.
+ * The state of one interaction file: its nodes, the messages in flight, and the transcript.
  *
- * Every directive writes what it did; an empty transcript reads `ok`. At log level `none` only errors
- * are written.
+ * Each directive writes its output, and empty output is shown as `ok`. At log level `none`, only
+ * errors are written.
  */
 
 import { type Message, type RaftEvent, RaftInvariantError } from '@cairn/raft';
@@ -42,7 +42,7 @@ export class Environment {
     return transcript;
   }
 
-  /** Writes whole lines, indented as deep as the work at hand. */
+  /** Writes complete lines at the current indentation. */
   write(text: string): void {
     if (this.isQuiet || text === '') return;
     const lines = text.endsWith('\n') ? text.slice(0, -1) : text;
@@ -77,7 +77,7 @@ export class Environment {
     this.messages.push(...messages);
   }
 
-  /** Delivers, or drops, what is on its way to `recipient`; says how many messages. */
+  /** Delivers or drops the messages in flight to `recipient`, and returns their count. */
   deliver(recipient: Recipient, type: string | null): number {
     const chosen = this.messagesTo(recipient.id, type);
     this.messages = this.messages.filter((message) => !chosen.includes(message));
@@ -94,7 +94,7 @@ export class Environment {
     );
   }
 
-  /** Answers of members that are no longer in the configuration are refused at the door, as in etcd. */
+  /** As in etcd, responses from removed members are rejected before they reach the core. */
   #step(id: number, message: Message): void {
     const node = this.node(id);
     if (responses.includes(message.type) && !knows(node, message.from)) {

@@ -1,7 +1,7 @@
 /**
- * How etcd's Raft writes messages, entries, states and progress: the text its transcripts consist of.
+ * Formats messages, entries, states and progress as etcd's Raft does in its transcripts.
  *
- * Pure. Ids are hexadecimal where etcd prints them so.
+ * Ids are hexadecimal wherever etcd prints them that way.
  */
 
 import type { Entry, HardState, Message, ProgressStatus, Role } from '@cairn/raft';

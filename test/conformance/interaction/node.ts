@@ -1,11 +1,14 @@
 /**
- * One node of the harness: a real core whose effects are gathered into etcd's `Ready`.
+ * A harness node: a real core whose effects are collected into etcd's `Ready`.
  *
- * Where the core means to differ, this adapter restores etcd's order and nothing else: vote requests
- * are listed with what leaves before the write; entries that are committed and about to be written
- * are shown as committed in the same Ready; a configuration proposal that etcd would replace by an
- * empty entry is replaced here, so the core's own validation is off. A joint configuration with
- * `autoLeave` is left here, too, once a whole Ready is acknowledged: that is the host's task.
+ * The core differs from etcd on purpose in a few ways, which this adapter compensates for:
+ *
+ * - Vote requests are listed with the messages that are sent before the write.
+ * - Committed entries that are about to be written appear as committed in the same Ready.
+ * - An invalid configuration proposal is replaced by an empty entry, so the core's own validation
+ *   is turned off.
+ * - A joint configuration with `autoLeave` is left once a Ready is acknowledged, which is normally
+ *   the host's job.
  */
 
 import {
@@ -38,7 +41,7 @@ export interface Ready {
   readonly messages: readonly Message[];
 }
 
-/** What a node knows when it begins: the log begins after this. */
+/** A node's initial state. Its log starts after this index. */
 export interface Bootstrap {
   readonly index: Index;
   readonly term: Term;
@@ -70,7 +73,7 @@ const nothingGathered = (): Gathered => ({
 export class HarnessNode {
   readonly core: RaftCore;
   readonly storage: Storage;
-  /** What the next draw of an election time-out gives; null: the longest. */
+  /** The next random election timeout. Null selects the longest. */
   electionTimeout: number | null = null;
   readonly #settings: NodeSettings;
   readonly #onEvent: (event: RaftEvent) => void;
@@ -115,14 +118,14 @@ export class HarnessNode {
     return this.electionTimeout - this.#settings.options.electionTicks;
   }
 
-  /** Lets the core act and gathers what comes of it. */
+  /** Runs an action on the core, and collects its effects. */
   act<T>(action: (core: RaftCore) => T): T {
     const result = action(this.core);
     while (this.core.hasEffects()) this.#absorb(this.core.take());
     return result;
   }
 
-  /** Etcd answers every append. The core leaves out the answer to one that only tells it the commit index. */
+  /** Unlike etcd, the core does not respond to an append that only carries a new commit index. */
   step(message: Message): void {
     const answers = this.#gathered.after.length;
     this.act((core) => core.step(message));
@@ -146,7 +149,9 @@ export class HarnessNode {
     }
   }
 
-  /** A role change draws a new time-out; a new leader takes its whole log for possible changes. */
+  /**
+   * A role change picks a new timeout. A new leader assumes that any entry may be a pending change.
+   */
   #observe(event: RaftEvent): void {
     if (event.type !== 'role') return;
     if (event.role !== 'preCandidate') this.electionTimeout = null;
@@ -181,7 +186,7 @@ export class HarnessNode {
     return same ? null : { term, vote, commit };
   }
 
-  /** Takes one Ready; `handle` prints it. Then stores, applies and acknowledges it. */
+  /** Passes one Ready to `handle` for printing, and then stores, applies and acknowledges it. */
   processReady(handle: (ready: Ready) => void): readonly Message[] {
     const gathered = this.#gathered;
     const ready = this.#ready(gathered);
@@ -219,7 +224,9 @@ export class HarnessNode {
     };
   }
 
-  /** Entries of this very Ready that are committed: the core hands them out once they are written. */
+  /**
+   * Returns this Ready's committed entries, which the core releases only after they are written.
+   */
   #aboutToCommit(gathered: Gathered): Entry[] {
     const handed = gathered.committed.at(-1)?.index ?? this.#applied;
     const first = gathered.entries[0];
@@ -234,7 +241,7 @@ export class HarnessNode {
     }
   }
 
-  /** False if the proposal was dropped. */
+  /** Returns false if the proposal was dropped. */
   propose(data: Uint8Array): boolean {
     return this.act((core) => core.propose(data)).ok;
   }
@@ -246,7 +253,7 @@ export class HarnessNode {
     return this.act((core) => core.proposeConfig(encodeChange(change, v1))).ok;
   }
 
-  /** Why etcd would put an empty entry in place of `change`, or null. */
+  /** Returns the reason why etcd would replace `change` with an empty entry, or null. */
   unfit(change: EtcdChange): string | null {
     const joint = isJoint(this.core.status.conf);
     const leaves = change.operations.length === 0;

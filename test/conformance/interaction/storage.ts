@@ -1,6 +1,4 @@
-/**
- * The storage of one harness node: a log in memory, which begins after an index.
- */
+/** A harness node's storage: an in-memory log that starts after a base index. */
 
 import { type Entry, type Index, toIndex } from '@cairn/raft';
 
@@ -22,7 +20,7 @@ export class Storage {
     return this.#entries;
   }
 
-  /** At least one entry of [low, high), then as many as fit. */
+  /** Returns as many entries in [low, high) as fit, but at least one. */
   read(low: Index, high: Index, bytesMax: number): readonly Entry[] {
     const entries = this.#entries.slice(low - this.#base - 1, high - this.#base - 1);
     let bytes = 0;

@@ -44,7 +44,9 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
   const kubeconfig = file(
     'kubeconfig',
     JSON.stringify({
-      ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'test' },
+      apiVersion: 'v1',
+      kind: 'Config',
+      'current-context': 'test',
       clusters: [{ name: 'test', cluster: { server, 'certificate-authority': authority.caFile } }],
       users: [{ name: 'test', user: { token } }],
       contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
@@ -53,7 +55,8 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
   // Nothing is inherited, so that no program can find the credentials of a real cluster.
   const env = {
     PATH: `${programs}${delimiter}/usr/bin${delimiter}/bin`,
-    ...{ HOME: directory, KUBECONFIG: kubeconfig },
+    HOME: directory,
+    KUBECONFIG: kubeconfig,
   };
   const run = async (script: string, timeout = 60_000): Promise<string> => {
     const done = await promisify(execFile)('/bin/sh', ['-ec', script], { env, timeout });
@@ -72,18 +75,27 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
   };
 
   await start('etcd', {
-    ...{ 'data-dir': join(directory, 'etcd'), 'unsafe-no-fsync': 'true' },
-    ...{ 'listen-client-urls': etcd, 'advertise-client-urls': etcd },
-    ...{ 'listen-peer-urls': peers, 'initial-advertise-peer-urls': peers },
+    'data-dir': join(directory, 'etcd'),
+    'unsafe-no-fsync': 'true',
+    'listen-client-urls': etcd,
+    'advertise-client-urls': etcd,
+    'listen-peer-urls': peers,
+    'initial-advertise-peer-urls': peers,
     'initial-cluster': `default=${peers}`,
   });
   await start('kube-apiserver', {
-    ...{ 'bind-address': '127.0.0.1', 'advertise-address': '127.0.0.1', 'secure-port': port },
-    ...{ 'etcd-servers': etcd, 'endpoint-reconciler-type': 'none' },
-    ...{ 'tls-cert-file': certFile, 'tls-private-key-file': keyFile },
+    'bind-address': '127.0.0.1',
+    'advertise-address': '127.0.0.1',
+    'secure-port': port,
+    'etcd-servers': etcd,
+    'endpoint-reconciler-type': 'none',
+    'tls-cert-file': certFile,
+    'tls-private-key-file': keyFile,
     'token-auth-file': file('tokens.csv', `${token},test,test,system:masters\n`),
-    ...{ 'anonymous-auth': 'false', 'service-cluster-ip-range': '10.96.0.0/24' },
-    ...{ 'service-account-issuer': server, 'service-account-key-file': accountKey },
+    'anonymous-auth': 'false',
+    'service-cluster-ip-range': '10.96.0.0/24',
+    'service-account-issuer': server,
+    'service-account-key-file': accountKey,
     'service-account-signing-key-file': accountKey,
   });
   const isReady = () => run('kubectl get --raw /readyz').catch(() => null);
@@ -93,7 +105,9 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
     throw new Error(`kube-apiserver did not start:\n${log.slice(-2000)}`, { cause });
   });
   await start('kube-controller-manager', {
-    ...{ kubeconfig, 'secure-port': 0, 'leader-elect': 'false' },
+    kubeconfig,
+    'secure-port': 0,
+    'leader-elect': 'false',
     controllers: 'statefulset,disruption,serviceaccount,job',
   });
   await start('kube-scheduler', { kubeconfig, 'secure-port': 0, 'leader-elect': 'false' });

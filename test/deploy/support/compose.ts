@@ -1,6 +1,4 @@
-/**
- * What deploy/compose says, read as YAML: the parts of it that tests start as processes of this machine.
- */
+/** Parses deploy/compose, so that tests can start its services as local processes. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -27,7 +25,7 @@ export type ComposeService = z.output<typeof serviceSchema>;
 
 export const composeFile = join(checkout, 'deploy', 'compose', 'compose.yaml');
 
-/** The services with their anchors put in. */
+/** Returns the services with their YAML anchors resolved. */
 export function composeServices(): Readonly<Record<string, ComposeService>> {
   const text = readFileSync(composeFile, 'utf8');
   return composeSchema.parse(parse(text, { merge: true })).services;

@@ -1,9 +1,10 @@
 /**
- * The steps of a Dockerfile, executed in folders of this machine instead of containers: enough to prove that the files it
- * copies exist, that its commands succeed on nothing but these files, and that what comes out runs.
+ * Runs a Dockerfile's steps in local directories instead of containers. This shows that the copied
+ * files exist, that the commands need nothing else, and that the result runs.
  *
- * A stage is a folder; absolute paths are paths in it. Commands run in the working directory of the stage with the programs
- * of this machine, so they must not name absolute paths. What only says how a container is run is not carried out.
+ * Each stage is a directory, and absolute paths are relative to it. Commands run with this
+ * machine's programs, so they must not use absolute paths. Instructions that affect only a running
+ * container are ignored.
  */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -15,7 +16,7 @@ export interface Instruction {
   readonly text: string;
 }
 
-/** Comments dropped, continued lines joined. */
+/** Drops comments, and joins continued lines. */
 export function instructionsOf(dockerfile: string): Instruction[] {
   return dockerfile
     .split('\n')
@@ -31,7 +32,7 @@ export function instructionsOf(dockerfile: string): Instruction[] {
     });
 }
 
-/** `.dockerignore`: the last pattern that matches decides. */
+/** Implements `.dockerignore`, in which the last matching pattern wins. */
 export function ignoredBy(patterns: string): (path: string) => boolean {
   const rules = patterns
     .split('\n')
@@ -42,7 +43,7 @@ export function ignoredBy(patterns: string): (path: string) => boolean {
     rules.reduce((ignored, { keeps, pattern }) => (pattern.test(path) ? !keeps : ignored), false);
 }
 
-/** `*` within a part of the path, `**` across parts; a folder stands for all that is in it. */
+/** `*` matches within a path segment and `**` across segments. A directory matches its contents. */
 function patternOf(glob: string): RegExp {
   const source = glob
     .replace(/[.+^${}()|[\]\\]/g, '\\$&')
@@ -53,10 +54,10 @@ function patternOf(glob: string): RegExp {
 }
 
 export interface Build {
-  /** Where the files come from: the checkout. */
+  /** The build context, which is the checkout. */
   readonly context: string;
   readonly dockerfile: string;
-  /** Where the stages go. */
+  /** The directory for the stages. */
   readonly directory: string;
 }
 
@@ -82,7 +83,7 @@ function stagesOf(dockerfile: string): StagePlan[] {
   return plans;
 }
 
-/** Builds every stage, as the engine does at the same time where none waits for another; returns the folder of the last. */
+/** Builds the stages, in parallel where possible, and returns the last stage's directory. */
 export async function build({ context, dockerfile, directory }: Build): Promise<string> {
   const clean = join(directory, 'context');
   copyContext(context, clean);
@@ -97,7 +98,7 @@ export async function build({ context, dockerfile, directory }: Build): Promise<
 interface Surroundings {
   readonly directory: string;
   readonly context: string;
-  /** Those that stand before in the file. */
+  /** The earlier stages in the file. */
   readonly stages: ReadonlyMap<string, Promise<Stage>>;
 }
 
@@ -114,13 +115,13 @@ async function buildStage(plan: StagePlan, surroundings: Surroundings): Promise<
   return stage;
 }
 
-/** What would be sent to the engine. */
+/** Copies the files that would be sent to the Docker engine. */
 function copyContext(context: string, clean: string): void {
   const isIgnored = ignoredBy(readFileSync(join(context, '.dockerignore'), 'utf8'));
   const isWanted = (path: string): boolean => {
     const name = relative(context, path);
     if (name === '' || !isIgnored(name)) return true;
-    // A folder is left out as a whole only if nothing in it could be wanted again.
+    // Skip a whole directory only if no later pattern could include something in it.
     return (
       lstatSync(path).isDirectory() && ['deploy', 'grafana', 'packages', 'test'].includes(name)
     );
@@ -157,13 +158,13 @@ async function copy(text: string, stage: Stage, { context, stages }: Surrounding
   }
 }
 
-/** A folder's content, links as links. */
+/** Copies a directory's contents, preserving symbolic links. */
 async function copyTree(source: string, target: string): Promise<void> {
   mkdirSync(target, { recursive: true });
   await promisify(execFile)('cp', ['-a', `${source}/.`, target]);
 }
 
-/** Into the target if that ends with a slash, otherwise under its name. */
+/** Copies into the target if it ends with a slash, and otherwise to the target itself. */
 function copyFile(source: string, target: string, written: string): void {
   const place = /[/.]$/.test(written) ? join(target, basename(source)) : target;
   mkdirSync(dirname(place), { recursive: true });
@@ -174,7 +175,7 @@ async function run(command: string, { workingDirectory }: Stage): Promise<void> 
   if (/(^|\s)\/(?!dev\/null)/.test(command)) {
     throw new Error(`RUN ${command}: names an absolute path`);
   }
-  // What was downloaded once is not asked for again.
+  // Reuse packages that were already downloaded.
   const env = { ...process.env, NPM_CONFIG_PREFER_OFFLINE: 'true' };
   const settings = { cwd: workingDirectory, env, maxBuffer: 64 * 1024 * 1024, timeout: 280_000 };
   try {

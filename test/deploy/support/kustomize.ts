@@ -1,9 +1,9 @@
 /**
- * As much of kustomize as `deploy/` uses, so that the overlays are proved where no kubectl is: resources, namespace, labels,
- * generated ConfigMaps and Secrets, images, replicas, JSON patches. Anything else in a kustomization is an error here, so
- * nothing is left out silently; where kubectl is, a test holds both to the same manifests.
+ * Implements the subset of Kustomize that `deploy/` uses, so that overlays can be tested without
+ * kubectl. Any other feature is an error. If kubectl is installed, a test checks that both produce
+ * the same manifests.
  *
- * What is generated ends in a hash of its content, as kustomize has it; the hash is another one.
+ * Generated names end in a content hash as in Kustomize, but the hash itself differs.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -52,7 +52,9 @@ const patchSchema = z.array(
   z.strictObject({ op: z.enum(['add', 'replace']), path: z.string(), value: z.unknown() }),
 );
 
-/** The manifests of a folder with a `kustomization.yaml`. Throws if it says something that is not known here. */
+/**
+ * Builds the manifests of a directory with a `kustomization.yaml`. Throws on unsupported fields.
+ */
 export function kustomize(folder: string): Manifest[] {
   const { manifests, renamed } = built(folder);
   return manifests.map((manifest) => withReferences(manifest, renamed));
@@ -60,7 +62,7 @@ export function kustomize(folder: string): Manifest[] {
 
 interface Built {
   readonly manifests: readonly Manifest[];
-  /** From `ConfigMap/name` to the name with its hash. */
+  /** Maps `ConfigMap/name` to the name with its hash. */
   readonly renamed: ReadonlyMap<string, string>;
 }
 
@@ -105,7 +107,7 @@ function filesIn<T>(folder: string, files: readonly string[], read: (bytes: Buff
   return files.map((file) => [basename(file), read(readFileSync(join(folder, file)))] as const);
 }
 
-/** Text under `data`, other bytes under `binaryData`. */
+/** Puts text under `data`, and other bytes under `binaryData`. */
 function configMapContent(folder: string, files: readonly string[]) {
   const all = filesIn(folder, files, (bytes) => bytes);
   const isText = (bytes: Buffer): boolean => Buffer.from(bytes.toString('utf8')).equals(bytes);
@@ -178,7 +180,7 @@ function applyPatch(manifest: Manifest, patch: string): void {
   }
 }
 
-/** What the pods of a manifest are made from, if it makes any. */
+/** Returns the manifest's pod template, if it has one. */
 export function podOf({ spec }: Manifest): Manifest['spec'] {
   return (spec?.jobTemplate?.spec ?? spec)?.template?.spec;
 }

@@ -1,9 +1,9 @@
 /**
- * Machines for tests: each has a network, a host name and system directories of its own, on one switch.
+ * Simulated machines on one switch, each with its own network, host name and system directories.
  *
- * They are namespaces of Linux without names, inside a namespace of processes whose first process
- * reads from the test. When the test ends, however that happens, the kernel ends all processes in it
- * and removes networks and files. Nothing outside is changed.
+ * They are anonymous Linux namespaces inside a PID namespace whose first process reads from the
+ * test. When the test exits for any reason, the kernel kills their processes and removes their
+ * networks and files. The host is not modified.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,18 +13,18 @@ import { findNatsServer } from '../../support/nats-server.ts';
 
 export interface Ended {
   readonly exitCode: number;
-  /** Standard output and error, as they came. */
+  /** Standard output and standard error, interleaved. */
   readonly output: string;
 }
 
 export interface Machines {
-  /** Runs shell commands as root in /root; later commands do not see their variables. */
+  /** Runs shell commands as root in its home directory. Variables do not persist between calls. */
   run(machine: string, script: string): Promise<Ended>;
-  /** Ends everything on all machines. */
+  /** Stops all processes on all machines. */
   close(): Promise<void>;
 }
 
-/** Why there can be no machines here; null if there can. */
+/** Returns the reason why machines cannot be created here, or null. */
 export function whyNoMachines(): string | null {
   if (process.platform !== 'linux') return 'only Linux has network namespaces';
   if (process.getuid?.() !== 0) return 'only root can create network namespaces';
@@ -40,7 +40,7 @@ export function whyNoMachines(): string | null {
   return status === 0 ? null : 'this kernel or container allows no namespaces, bridges or overlays';
 }
 
-/** /mnt is common to all machines: the process that holds each one, and what plays ssh. */
+/** All machines share /mnt, which holds each machine's process id and the ssh stand-in. */
 const roomScript = `
   set -e
   read -r pid rest </proc/self/stat
@@ -63,7 +63,10 @@ const roomScript = `
   cat >/dev/null
 `;
 
-/** Changes to system directories stay on the machine; programs and the checkout are where users have them. */
+/**
+ * Changes to system directories stay on the machine. Programs and the checkout are at their usual
+ * paths.
+ */
 const machineScript = `
   number=$1 name=$2
   shift 2
@@ -122,8 +125,12 @@ export async function startMachines(names: readonly string[]): Promise<Machines>
     stdio: ['pipe', 'pipe', 'pipe'],
     detached: true,
     env: {
-      ...{ PATH: process.env.PATH, CHECKOUT: checkout, NODE: process.execPath },
-      ...{ NATS_SERVER: findNatsServer(), MACHINE: machineScript, SSH: sshScript },
+      PATH: process.env.PATH,
+      CHECKOUT: checkout,
+      NODE: process.execPath,
+      NATS_SERVER: findNatsServer(),
+      MACHINE: machineScript,
+      SSH: sshScript,
     },
   });
   const ended = once(room, 'exit');

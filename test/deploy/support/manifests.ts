@@ -1,8 +1,9 @@
 /**
- * Kubernetes manifests: read, and held against the schemas of Kubernetes and of the Prometheus operator.
+ * Reads Kubernetes manifests, and validates them against the Kubernetes and Prometheus operator
+ * schemas.
  *
- * The API server ignores a field that it does not know, and so do these schemas; a misspelt one would silently do nothing.
- * So the manifest is watched while it is checked: what no schema ever asked for is unknown.
+ * These schemas ignore unknown fields, as the API server does, so a typo would go unnoticed. Field
+ * accesses are therefore recorded during validation, and any field that was never read is reported.
  */
 import * as monitoring from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1';
 import * as apps from 'kubernetes-models/apps/v1';
@@ -43,7 +44,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   'monitoring.coreos.com/v1': monitoring,
 };
 
-/** What is wrong with it, one line each. */
+/** Returns one line for each error in the manifest. */
 export function faultsOf(manifest: Manifest): string[] {
   const { apiVersion, kind, metadata } = manifest;
   const checked = withPlainBase64(manifest);
@@ -52,7 +53,7 @@ export function faultsOf(manifest: Manifest): string[] {
   if (model === undefined) return [`${place}: there is no ${kind} in ${apiVersion}`];
   const asked = new Set<string>();
   try {
-    // Not through an instance: its constructor would read every field to copy it.
+    // Avoid creating an instance, because its constructor would read every field.
     model.prototype.validate.call(watched(checked, '', asked));
   } catch (error) {
     return [`${place}: ${(error as Error).message}`];
@@ -62,7 +63,7 @@ export function faultsOf(manifest: Manifest): string[] {
     .map((path) => `${place}: ${path} is not known`);
 }
 
-/** Kustomize breaks long base64 into lines, which the API server takes and the schema does not. */
+/** Kustomize wraps long base64 lines, which the API server accepts but the schema does not. */
 function withPlainBase64(manifest: Manifest): Manifest {
   const plain = (data: Record<string, string>) =>
     Object.fromEntries(Object.entries(data).map(([key, text]) => [key, text.replace(/\s/g, '')]));
@@ -74,7 +75,7 @@ function withPlainBase64(manifest: Manifest): Manifest {
   };
 }
 
-/** The same value; every field that somebody reads is put into `asked`. */
+/** Returns a proxy that records each field that is read in `asked`. */
 function watched(value: unknown, path: string, asked: Set<string>): unknown {
   if (typeof value !== 'object' || value === null) return value;
   return new Proxy(value, {

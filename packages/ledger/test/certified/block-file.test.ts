@@ -1,4 +1,4 @@
-/** Files of blocks: what is written is read again, one block by its range, and nothing else is accepted. */
+/** Tests the archive's block files, which are read one block at a time by byte range. */
 import {
   BLOCK_LENGTHS_BYTES,
   blockFilePath,
@@ -16,8 +16,8 @@ const lengths = fc.array(fc.integer({ min: 207, max: 2_000 }), { minLength: 1, m
 const fileOf = (blocks: readonly Uint8Array[]): Uint8Array =>
   concatBytes(formatBlockLengths(blocks.map(({ length }) => length)), ...blocks);
 
-describe('a file of blocks', () => {
-  test('gives each block back by its range', () => {
+describe('a block file', () => {
+  test('returns each block by its byte range', () => {
     fc.assert(
       fc.property(lengths, fc.nat(), (sizes, seed) => {
         const blocks = sizes.map((size, at) => new Uint8Array(size).fill(at + seed));
@@ -44,13 +44,13 @@ describe('a file of blocks', () => {
     );
   });
 
-  test('cannot have a block that is larger than any', () => {
+  test('is rejected if a block length is out of range', () => {
     for (const length of [0, 205, 640 * 1024 + 1, 0xffff_ffff]) {
       expectReturned(blockRangesIn(formatBlockLengths([length]), 1), 'BAD_BLOCK_FILE');
     }
   });
 
-  test('is named like the tile of its hashes', () => {
+  test('has a path like that of the corresponding hash tile', () => {
     expect(blockFilePath({ index: 1234, width: 256 })).toBe('blocks/x001/234');
     expect(blockFilePath({ index: 0, width: 17 })).toBe('blocks/000.p/17');
   });

@@ -1,4 +1,4 @@
-/** The tree over blocks: every size, proof and tile agrees with the definition over all leaves. */
+/** Compares the block tree's roots, proofs and tiles with a direct computation over all leaves. */
 import {
   blockConsistency,
   blockInclusion,
@@ -32,7 +32,7 @@ const hashOfBlock = (number: number): Uint8Array => {
   return bytes;
 };
 
-/** The levels as a store keeps them, and the frontier at the end. */
+/** Returns the tree's stored levels and its frontier. */
 function grow(size: number) {
   const levels: Uint8Array[] = [0, 1, 2].map((level) => {
     return new Uint8Array(Math.floor(size / TILE_WIDTH ** level) * 32);
@@ -57,10 +57,10 @@ const { levels, frontier, read } = grow(BLOCKS);
 const leaves = (size: number): Uint8Array => levels[0]!.subarray(0, size * 32);
 const rootOver = (size: number): string => toHex(merkleRoot(crypto, leaves(size), size));
 
-/** Around the borders of subtrees, where mistakes live. */
+/** Sizes near subtree boundaries, where mistakes are most likely. */
 const sizes = [1, 2, 3, 7, 255, 256, 257, 511, 512, 1000, 65_535, 65_536, 65_537, BLOCKS];
 
-describe('the tree over blocks', () => {
+describe('the block tree', () => {
   test('has the root that RFC 6962 defines over all leaves', () => {
     for (const size of [0, ...sizes]) {
       expect(toHex(treeRoot(crypto, read, size)), `${size}`).toBe(rootOver(size));
@@ -68,7 +68,7 @@ describe('the tree over blocks', () => {
     expect(toHex(frontier.root(crypto))).toBe(rootOver(BLOCKS));
   });
 
-  test('proves each block in each size', () => {
+  test('proves the inclusion of blocks at each size', () => {
     for (const size of sizes) {
       const root = treeRoot(crypto, read, size);
       for (const index of [0, size >> 1, size - 1]) {
@@ -82,7 +82,7 @@ describe('the tree over blocks', () => {
     expect(blockInclusion(crypto, read, 600, size).map(toHex)).toEqual(expected);
   });
 
-  test('proves that each size begins with each smaller one', () => {
+  test('proves consistency between each pair of sizes', () => {
     for (const newSize of sizes) {
       for (const oldSize of sizes.filter((each) => each <= newSize)) {
         const proof = blockConsistency(crypto, read, oldSize, newSize);
@@ -101,7 +101,7 @@ describe('the tree over blocks', () => {
 describe('the frontier', () => {
   const rootAt = (size: number): string => toHex(treeRoot(crypto, read, size));
 
-  test('continues from stored hashes', () => {
+  test('resumes from stored hashes', () => {
     for (const size of [0, 1, 255, 256, 65_536, 69_999]) {
       const stored = Frontier.at(crypto, read, size);
       expect(stored.size).toBe(size);
@@ -124,7 +124,7 @@ describe('the frontier', () => {
 });
 
 describe('tiles', () => {
-  test('have the addresses of the specification', () => {
+  test('have the paths in the specification', () => {
     const paths = {
       'tile/0/x001/x234/067': { level: 0, index: 1_234_067, width: 256 },
       'tile/entries/000.p/17': { level: 'entries', index: 0, width: 17 },
@@ -150,7 +150,7 @@ describe('tiles', () => {
     'tile/0/x999/x999/x999/x999/x999/999',
     `tile/0/${'x000/'.repeat(50_000)}000`,
     '',
-  ])('refuses %j', (path) => {
+  ])('reject the path %j', (path) => {
     expectReturned(parseTilePath(path), 'BAD_TILE');
   });
 

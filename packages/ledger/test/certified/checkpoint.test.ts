@@ -1,4 +1,6 @@
-/** Signed notes, checkpoints and cosignatures: the examples of C2SP, and whatever may arrive instead. */
+/**
+ * Tests signed notes, checkpoints and cosignatures with the C2SP examples and with malformed input.
+ */
 import {
   asHash,
   type Checkpoint,
@@ -44,7 +46,7 @@ const lineOf = (id: number, signer: Signer = signerOf(id), of = checkpoint) =>
   noteSignatureOf(crypto, cosign(signer, nameOf(id), of, TIME_S));
 
 describe('a signed note', () => {
-  // The examples of C2SP's signed-note.
+  // The examples from the C2SP signed-note specification.
   const key = 'example.com/foo+530d903a+AekyeRrm56hApGFkyQR4ZCbV54Id2LKaANYcrnKv3U2k';
   const note = `This is an example message.
 
@@ -86,12 +88,12 @@ describe('a signed note', () => {
     ['a signature of nothing but a key id', note.replace(/Uw2Q.*/, 'Uw2QOg==')],
     ['too much text', `${'text\n'.repeat(30_000)}${note}`],
     ['too many signatures', `text\n\n${'\u2014 a AAAAAAA=\n'.repeat(1_001)}`],
-  ])('with %s is refused', (_, text) => {
+  ])('with %s is rejected', (_, text) => {
     expectReturned(parseNote(text), 'BAD_NOTE');
   });
 
   test.each(['-', '?', '\u00d4\u00c7\u00f6', '\u00e2\u20ac\u201d'])(
-    'names the cause if %j stands for the dash',
+    'reports the cause if %j replaces the dash',
     (dash) => {
       const read = parseNote(note.replace('\u2014', dash));
       expect(String(read)).toContain('not saved as UTF-8');
@@ -104,13 +106,13 @@ describe('a signed note', () => {
     key.slice(0, -4),
     'example.com/foo',
     '',
-  ])('has no key %j', (text) => {
+  ])('rejects the key %j', (text) => {
     expectReturned(parseNoteKey(crypto, text), 'BAD_KEY');
   });
 });
 
 describe('a checkpoint', () => {
-  test('survives writing and reading, with its signatures', () => {
+  test('round-trips with its signatures', () => {
     const signatures = [signAsLog(crypto, signerOf(2), checkpoint), lineOf(1), lineOf(2)];
     const read = orThrow(parseCheckpoint(formatCheckpoint(checkpoint, signatures)));
     expect(read).toEqual({ ...checkpoint, text: checkpointText(checkpoint), signatures });
@@ -130,7 +132,7 @@ describe('a checkpoint', () => {
     ['a negative size', good.replace('\n20852163', '\n-1')],
     ['a short root', good.replace(/\n.{44}\n\n/, '\nAAAA\n\n')],
     ['no root', `${origin}\n5\n\n${good.split('\n\n')[1]}`],
-  ])('with %s is refused', (_, note) => {
+  ])('with %s is rejected', (_, note) => {
     expectReturned(parseCheckpoint(note), 'BAD_CHECKPOINT');
   });
 
@@ -139,7 +141,7 @@ describe('a checkpoint', () => {
     `cairn/My/${toHex(genesis.hash)}`,
     `cairn/mychannel/${toHex(genesis.hash).toUpperCase()}`,
     `cairn/mychannel/${toHex(genesis.hash)}\n`,
-  ])('has no origin %j', (text) => {
+  ])('rejects the origin %j', (text) => {
     expectReturned(parseOrigin(text), 'BAD_CHECKPOINT');
   });
 });
@@ -153,7 +155,7 @@ describe('cosignatures', () => {
       cosigners,
     );
 
-  test('count once for each known key, with their times', () => {
+  test('count once for each known key, and include their times', () => {
     const found = orThrow(read(lineOf(1), lineOf(1), lineOf(4), lineOf(3)));
     expect(found.map(({ name, timeS }) => [name, timeS])).toEqual([
       [nameOf(1), TIME_S],
@@ -163,7 +165,7 @@ describe('cosignatures', () => {
     expect(isCertified(config, found.slice(1))).toBe(false);
   });
 
-  test('of another checkpoint, time or key invalidate the note', () => {
+  test('for a different checkpoint, time or key invalidate the note', () => {
     const other = { ...checkpoint, size: checkpoint.size + 1 };
     const later = cosign(signerOf(2), nameOf(2), checkpoint, TIME_S);
     const short = { ...lineOf(2), signature: lineOf(2).signature.subarray(1) };
@@ -177,7 +179,7 @@ describe('cosignatures', () => {
     expectReturned(read(forged), 'BAD_COSIGNATURE');
   });
 
-  test('of a key under the name of a voter do not count', () => {
+  test("by an unknown key under a voter's name do not count", () => {
     expect(read(lineOf(2, signerOf(4)))).toEqual([]);
   });
 
@@ -194,12 +196,12 @@ describe('cosignatures', () => {
     expect(isCertified(joint, by(1, 2))).toBe(true);
   });
 
-  test('of more than half are a majority', () => {
+  test('from more than half of the voters form a majority', () => {
     expect([1, 2, 3, 4, 5].map(majorityOf)).toEqual([1, 2, 2, 3, 3]);
   });
 });
 
-test('no text makes the parser of notes throw', () => {
+test('the note parser never throws', () => {
   const piece = fc.constantFrom('\n', '\u2014 ', 'a', ' ', 'AAAAAAA=', '0', '=', '\r', origin);
   fc.assert(
     fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {

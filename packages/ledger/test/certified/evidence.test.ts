@@ -1,4 +1,4 @@
-/** Evidence names the keys that signed a contradiction, and proves nothing about honest ones. */
+/** Evidence identifies the keys that signed a contradiction, and never implicates honest keys. */
 import {
   blockConsistency,
   encodeKey,
@@ -14,7 +14,7 @@ import { ModelChannel, signerOf, signerOfNode } from '../../../../test/support/m
 import { expectReturned } from '../expect-code.ts';
 import { crypto } from '../sample.ts';
 
-/** Two histories of one channel that differ from block 10 on. */
+/** Two histories of one channel that diverge at block 10. */
 const [left, right] = [new ModelChannel(), new ModelChannel()];
 for (const channel of [left, right]) channel.grow(9);
 left.grow(5);
@@ -46,7 +46,7 @@ describe('two checkpoints of different histories', () => {
     [15, 22],
     [12, 12],
     [15, 15],
-  ])('of %i and %i blocks name the voter that signed both', (firstSize, secondSize) => {
+  ])('with %i and %i blocks identify the voter that signed both', (firstSize, secondSize) => {
     const evidence = formatFork(crypto, forkAt(firstSize, secondSize));
     const verdict = orThrow(judgeEvidence(crypto, evidence));
     expect(verdict).toMatchObject({ kind: 'fork', height: firstSize });
@@ -55,7 +55,7 @@ describe('two checkpoints of different histories', () => {
     expect(judgeEvidence(crypto, evidence.replaceAll('\n', '\r\n'))).toEqual(verdict);
   });
 
-  test('prove nothing where they agree, or where anything was changed', () => {
+  test('prove nothing if they are consistent, or were tampered with', () => {
     const fork = forkAt(15, 22);
     const refused: Fork[] = [
       forkAt(10, 22),
@@ -74,19 +74,19 @@ describe('two checkpoints of different histories', () => {
   });
 });
 
-describe('two blocks of one number', () => {
+describe('two blocks with the same number', () => {
   const [one, other] = [left.blocks[10]!, right.blocks[10]!];
-  const judge = (a: Uint8Array, b: Uint8Array, cosigner = cosigners[0]!) =>
+  const validate = (a: Uint8Array, b: Uint8Array, cosigner = cosigners[0]!) =>
     judgeEvidence(crypto, formatTwoBlocks(crypto, cosigner, [a, b]));
 
-  test('and one term name the orderer that signed both', () => {
-    const verdict = orThrow(judge(one.bytes, other.bytes));
+  test('and term identify the orderer that signed both', () => {
+    const verdict = orThrow(validate(one.bytes, other.bytes));
     expect(verdict).toMatchObject({ kind: 'blocks', height: 11, liars: [signatory(1)] });
   });
 
-  test('prove nothing if they are the same, of two places, or of another key', () => {
-    expectReturned(judge(one.bytes, one.bytes), 'BAD_EVIDENCE');
-    expectReturned(judge(one.bytes, right.blocks[11]!.bytes), 'BAD_EVIDENCE');
-    expectReturned(judge(one.bytes, other.bytes, cosigners[1]), 'BAD_EVIDENCE');
+  test('prove nothing if they are identical, at different heights, or signed by another key', () => {
+    expectReturned(validate(one.bytes, one.bytes), 'BAD_EVIDENCE');
+    expectReturned(validate(one.bytes, right.blocks[11]!.bytes), 'BAD_EVIDENCE');
+    expectReturned(validate(one.bytes, other.bytes, cosigners[1]), 'BAD_EVIDENCE');
   });
 });

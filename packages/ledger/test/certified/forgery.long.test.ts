@@ -1,10 +1,12 @@
 /**
- * Can a false proof pass? Histories with exchanges, rotations, recoveries and thefts of minorities of the keys
- * in force. After some thefts all keys are replaced, the stolen ones first, and after others only those.
+ * Searches for forged proofs in random histories with membership changes, key rotations, recoveries
+ * and thefts of a minority of the current keys. After a theft, either the stolen keys or all keys
+ * are replaced.
  *
- * A model walks from block 0 and from every state over all that was ever signed, and over what the thief can
- * sign. If it meets voters of whom he has a majority, his file has to pass. Otherwise none may.
- * `HISTORIES=10000` judges more of them than the everyday run, and `FIRST=17 HISTORIES=1` repeats one.
+ * Starting from block 0 and from each trusted state, a model explores everything that was signed or
+ * that the thief can sign. A forged proof must pass exactly when the model reaches a configuration
+ * in which the thief has a majority. Set `HISTORIES=10000` for a longer search, or `FIRST=17
+ * HISTORIES=1` to repeat one history.
  */
 import {
   assert,
@@ -55,12 +57,12 @@ const FIRST = Number(process.env.FIRST ?? 1);
 const channel = parseChannelName('mychannel');
 const createdMs = 1_795_000_000_000;
 
-/** An orderer and how often its key was replaced: `3.1`. */
+/** An orderer's id and key generation, such as `3.1`. */
 type Key = string;
 
 const signers = new Map<Key, Signer>();
 const verifiers = new Map<string, Verifier>();
-/** Remembers what it verified, because all files of a history repeat the same signatures. */
+/** Memoizes verification, because all proofs in a history repeat the same signatures. */
 const crypto: Crypto = {
   ...nodeCrypto,
   createVerifier(publicKey) {
@@ -106,15 +108,15 @@ function signerOf(key: Key): Signer {
   return known;
 }
 
-/** No proof contains the signature of a block. */
+/** Proofs do not contain block signatures, so a dummy is enough. */
 const leader: Signer = { ...signerOf('1.0'), sign: () => new Uint8Array(64) };
 
 const nameOf = (key: Key) => parseOrdererName(`orderer${key.split('.')[0]}`);
 const isMajority = (voters: readonly Key[], signed: ReadonlySet<Key>): boolean =>
   voters.filter((key) => signed.has(key)).length >= majorityOf(voters.length);
 
-/** A small generator of chance, so that a seed names a history. */
-function chanceOf(seed: number) {
+/** A small seeded generator, so that each seed identifies one history. */
+function createRng(seed: number) {
   let state = seed * 2_654_435_761 + 1;
   const next = (): number => {
     state = (Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 0x9e3779b9) | 0;
@@ -130,7 +132,7 @@ function chanceOf(seed: number) {
   return { below, some };
 }
 
-/** The voters since a config block, and who has signed the tree that ends with it. */
+/** The voters after a config block, and the signers of the tree that ends with that block. */
 interface Configuration {
   readonly number: number;
   readonly voters: readonly Key[];
@@ -140,7 +142,9 @@ interface Configuration {
 
 const configOf = (voters: readonly Key[]) => {
   const members = voters.map((key) => ({
-    ...{ name: nameOf(key), key: encodeKey(signerOf(key).publicKey), role: 'voter' as const },
+    name: nameOf(key),
+    key: encodeKey(signerOf(key).publicKey),
+    role: 'voter' as const,
   }));
   members.sort((left, right) => (left.name < right.name ? -1 : 1));
   let directory = 1_000;
@@ -152,14 +156,14 @@ class History {
   readonly stolen = new Set<Key>();
   readonly blocks: Block[] = [];
   readonly #leaves: Hash[] = [];
-  readonly #chance: ReturnType<typeof chanceOf>;
-  /** Keys that were made since block 0. */
+  readonly #rng: ReturnType<typeof createRng>;
+  /** The number of keys generated since block 0. */
   #keys = 0;
 
   constructor(seed: number) {
-    const chance = chanceOf(seed);
-    this.#chance = chance;
-    const voters = Array.from({ length: 3 + 2 * chance.below(3) }, (_, at) => `${at + 1}.0`);
+    const rng = createRng(seed);
+    this.#rng = rng;
+    const voters = Array.from({ length: 3 + 2 * rng.below(3) }, (_, at) => `${at + 1}.0`);
     this.#add(genesisBlock(configOf(voters)));
     this.configurations.push({
       number: 0,
@@ -169,7 +173,7 @@ class History {
     });
     this.#append('data', encodeBodyTransaction({ id: parseTxId('true'), payload: utf8('true') }));
     this.#append('data', encodeBodyTransaction({ id: parseTxId('more'), payload: utf8('more') }));
-    for (let events = 2 + chance.below(4); events > 0; events--) this.#happen();
+    for (let events = 2 + rng.below(4); events > 0; events--) this.#happen();
   }
 
   get newest(): Configuration {
@@ -177,7 +181,7 @@ class History {
   }
 
   #happen(): void {
-    const { below, some } = this.#chance;
+    const { below, some } = this.#rng;
     const { voters } = this.newest;
     switch (below(6)) {
       case 0:
@@ -199,7 +203,9 @@ class History {
 
   readonly #another = (): Key => `${100 + ++this.#keys}.0`;
 
-  /** Each one leaves, and its successor is added: with an odd number of voters no step needs fewer keys. */
+  /**
+   * Removes each key and adds its successor. With an odd voter count, no step lowers the quorum.
+   */
   #replace(leaving: readonly Key[], successorOf: (key: Key) => Key): void {
     for (const key of leaving) {
       const others = this.newest.voters.filter((each) => each !== key);
@@ -208,9 +214,9 @@ class History {
     }
   }
 
-  /** A majority of the voters before signs, and a majority of the next ones. */
+  /** A majority of the outgoing voters signs, and so does a majority of the incoming ones. */
   #exchange(voters: readonly Key[], origin = this.newest.origin): void {
-    const { some, below } = this.#chance;
+    const { some, below } = this.#rng;
     const number = this.#configure(voters);
     const majority = (all: readonly Key[]) =>
       some(all, majorityOf(all.length) + below(all.length - majorityOf(all.length) + 1));
@@ -218,7 +224,7 @@ class History {
     this.configurations.push({ number, voters, origin, signed });
   }
 
-  /** One voter continues alone in a new history, until others have joined it. */
+  /** One voter continues alone in a new history, until others join it. */
   #recover(voters: readonly Key[]): void {
     const number = this.#configure(voters);
     const origin = this.#originAt(number);
@@ -264,7 +270,7 @@ class History {
     this.#leaves.push(blockLeaf(crypto, block.hash));
   }
 
-  /** The tree of the first blocks, followed by another one if it is given. */
+  /** Returns the tree of the first `size` blocks, optionally followed by one more block. */
   #tree(size: number, last?: Block) {
     const leaves = this.#leaves.slice(0, size);
     if (last !== undefined) leaves.push(blockLeaf(crypto, last.hash));
@@ -274,7 +280,10 @@ class History {
     return { read, root: treeRoot(crypto, read, leaves.length), size: leaves.length };
   }
 
-  /** The tree that ends with a config block (that of block 0: with the data after it), with the signatures that were made or that the thief can add. */
+  /**
+   * Returns the tree that ends with a config block, with its real signatures and any that the thief
+   * can add. For block 0, the tree includes the following data.
+   */
   #source(at: Configuration, keys: Iterable<Key>) {
     const { read, ...tree } = this.#tree(Math.max(3, at.number + 1));
     return { crypto, read, checkpoint: signedBy({ ...tree, origin: at.origin }, keys) };
@@ -291,12 +300,12 @@ class History {
     return { trust, checkpoint: this.#source(configuration, []).checkpoint };
   }
 
-  /** Proves the one true transaction in the tree of this state. */
+  /** Proves the genuine transaction in this state's tree. */
   inTreeOf(state: Configuration): string {
     return proveTransaction(this.#source(state, []), this.blocks[1]!, 0, []);
   }
 
-  /** Proves the same in the last tree of this history, with as few handovers as orderers need. */
+  /** Proves the genuine transaction in the history's last tree, with the minimum of handovers. */
   truth(from: Configuration): string {
     const last = this.#after(from).at(-1) ?? from;
     const handovers: string[] = [];
@@ -309,7 +318,7 @@ class History {
     return proveTransaction(this.#source(last, last.signed), this.blocks[1]!, 0, handovers);
   }
 
-  /** A transaction that was never ordered, in a tree that these keys alone have signed. */
+  /** Proves a transaction that was never ordered, in a tree that only these keys signed. */
   lie(origin: string, handovers: readonly string[], keys: Iterable<Key>): string {
     const height = this.blocks.length;
     const part = encodeBodyTransaction({ id: parseTxId('lie'), payload: utf8('lie') });
@@ -320,10 +329,10 @@ class History {
   }
 
   /**
-   * The handovers that lead from there to voters of whom the thief has a majority; null if none do. He may add his
-   * signatures to true trees.
+   * Returns the handovers that lead to a configuration in which the thief has a majority, or null.
+   * The thief may add signatures to genuine trees.
    */
-  wayOfTheThief(from: Configuration): readonly string[] | null {
+  pathToStolenMajority(from: Configuration): readonly string[] | null {
     const ways = new Map<Configuration, readonly (() => string)[]>([[from, []]]);
     for (const [here, way] of ways) {
       if (isMajority(here.voters, this.stolen)) return way.map((handover) => handover());
@@ -340,15 +349,15 @@ class History {
     return null;
   }
 
-  /** Later configurations of the same history. */
+  /** Returns the later configurations in the same history. */
   #after({ number, origin }: Configuration): readonly Configuration[] {
     return this.configurations.filter((each) => each.number > number && each.origin === origin);
   }
 
-  /** Handovers of all kinds, one of them to keys of his own. */
+  /** Tries a mix of handovers, including one to the thief's own keys. */
   attempt(from: Configuration): string {
     const { origin } = from;
-    const { some, below } = this.#chance;
+    const { some, below } = this.#rng;
     const own = ['90.0', '91.0', '92.0'];
     const later = this.#after(from);
     const chosen = some(later, 5).sort((left, right) => left.number - right.number);
@@ -375,14 +384,14 @@ class History {
     return this.lie(origin, handovers, [...this.stolen, ...own]);
   }
 
-  /** Block 0, the newest state, and some between. */
+  /** Block 0, the latest state, and some states in between. */
   get roots(): readonly Configuration[] {
     const states = this.configurations.filter(({ voters }) => voters.length > 1);
-    return [...new Set([...this.#chance.some(states, 2), this.newest])];
+    return [...new Set([...this.#rng.some(states, 2), this.newest])];
   }
 }
 
-/** A note has at least one signature, and readers ignore those of keys that they do not know. */
+/** A note needs at least one signature, and readers ignore those of unknown keys. */
 const strange = {
   name: 'example.org/log',
   keyId: new Uint8Array(4),
@@ -397,7 +406,7 @@ function signedBy(checkpoint: Checkpoint, keys: Iterable<Key>): SignedCheckpoint
   return orThrow(parseCheckpoint(formatCheckpoint(checkpoint, [strange, ...lines])));
 }
 
-test(`no false proof passes in ${HISTORIES} histories, unless a majority of one configuration was stolen`, {
+test(`no forged proof passes in ${HISTORIES} histories, unless a majority of one configuration was stolen`, {
   timeout: 60_000 + HISTORIES * 1_000,
 }, () => {
   const found = { forged: 0, refused: 0, true: 0 };
@@ -405,18 +414,18 @@ test(`no false proof passes in ${HISTORIES} histories, unless a majority of one 
     const history = new History(seed);
     const genesis = history.blocks[0]!.bytes;
     const [first] = history.configurations;
-    const judge = (proof: string, state?: Root) => checkProof(proof, { crypto, genesis, state });
+    const validate = (proof: string, state?: Root) => checkProof(proof, { crypto, genesis, state });
     const roots = history.roots.map((at) => ({ at, state: history.stateAt(at) }));
     for (const { at, state } of [{ at: first!, state: undefined }, ...roots]) {
       const where = `history ${seed}, from block ${at.number}${state === undefined ? '' : ', with its state'}`;
-      const way = history.wayOfTheThief(at);
+      const way = history.pathToStolenMajority(at);
       const lie = way === null ? history.attempt(at) : history.lie(at.origin, way, history.stolen);
-      expect(judge(lie, state) instanceof LedgerError, where).toBe(way === null);
+      expect(validate(lie, state) instanceof LedgerError, where).toBe(way === null);
       if (at === history.newest) expect(way, where).toBeNull();
       found[way === null ? 'refused' : 'forged'] += 1;
-      expect(judge(history.truth(at), state), where).toMatchObject({ id: 'true' });
+      expect(validate(history.truth(at), state), where).toMatchObject({ id: 'true' });
       if (state !== undefined) {
-        expect(judge(history.inTreeOf(at), state), where).toMatchObject({ restsOn: null });
+        expect(validate(history.inTreeOf(at), state), where).toMatchObject({ restsOn: null });
       }
       found.true += 1;
     }

@@ -12,7 +12,7 @@ import {
   utf8,
 } from '../../src/index.ts';
 
-/** As C2SP tlog-policy demands: each name is defined once, before it is used, and `none` never. */
+/** C2SP tlog-policy requires each name to be defined once, before use, and reserves `none`. */
 function checkNames(policy: string): void {
   const defined = ['none'];
   for (const line of policy.trimEnd().split('\n')) {
@@ -25,7 +25,7 @@ function checkNames(policy: string): void {
   }
 }
 
-test('a policy is valid, whatever the orderers are called', () => {
+test('a policy is valid for any orderer names', () => {
   const members = ['none', 'voters', 'orderer1'].map((name) => {
     const { publicKey } = nobleCrypto.createSigner(nobleCrypto.sha256(utf8(name)));
     return { name: parseOrdererName(name), key: encodeKey(publicKey), role: 'voter' } as const;

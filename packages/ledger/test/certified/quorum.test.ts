@@ -19,7 +19,9 @@ const config = initialConfig(
     channel: parseChannelName('orders'),
     createdMs: 1_700_000_000_000,
     members: [1, 2, 3].map((at) => ({
-      ...{ name: parseOrdererName(`orderer${at}`), key: keyOf(at), role: 'voter' as const },
+      name: parseOrdererName(`orderer${at}`),
+      key: keyOf(at),
+      role: 'voter' as const,
     })),
   },
   (name) => Number(name.at(-1)),
@@ -29,7 +31,7 @@ const by = (...seeds: readonly number[]) =>
   seeds.map((seed) => ({ publicKey: orThrow(decodeKey(keyOf(seed))) }));
 
 describe('a majority', () => {
-  test('counts a key once, however many nodes have it and however often it has signed', () => {
+  test('counts each key once, even if several nodes share it or it signs twice', () => {
     const shared = config.nodes.map((node) => (node.id === 2 ? { ...node, key: keyOf(1) } : node));
     expect(signersIn(shared, by(1, 1))).toBe(1);
     expect(isCertified({ ...config, nodes: shared }, by(1, 1))).toBe(false);
@@ -38,7 +40,7 @@ describe('a majority', () => {
     expect(isCertified(config, by(1, 2))).toBe(true);
   });
 
-  test('is one of the previous voters too while voters are exchanged', () => {
+  test('also requires the outgoing voters during a membership change', () => {
     const nodes = config.nodes.map((node) => ({ ...node, votes: node.id !== 1 }));
     const joint = { ...config, nodes, outgoing: [1, 2, 3] };
     expect(isCertified(joint, by(2, 3))).toBe(true);

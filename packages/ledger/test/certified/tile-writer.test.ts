@@ -1,4 +1,4 @@
-/** The tiles that are written while a tree grows are those that an orderer would serve. */
+/** The tiles written while a tree grows must match those that an orderer serves. */
 import {
   blockLeaf,
   nobleCrypto as crypto,
@@ -44,14 +44,14 @@ function requireServed(files: readonly TileFile[], size: number): void {
   }
 }
 
-test('each tile is written once, when it is complete, and the rest at the end', () => {
+test('each tile is written once when it is complete, and partial tiles are written at the end', () => {
   const tiles = new TileWriter();
   const written = hashes.flatMap((hash) => tiles.append(crypto, hash));
   requireServed(written, BLOCKS);
   requireServed(tiles.rest(), BLOCKS);
   const paths = [...written, ...tiles.rest()].map(({ tile }) => tilePath(tile));
   expect(new Set(paths).size).toBe(paths.length);
-  // 257 of hashes and of entries, one of level 1, and four that are not complete.
+  // 257 hash tiles, 257 entry tiles, one tile at level 1, and four partial tiles.
   expect(paths).toHaveLength(257 * 2 + 1 + 4);
   expect(paths).toContain('tile/1/000');
   expect(paths).toContain('tile/1/001.p/1');

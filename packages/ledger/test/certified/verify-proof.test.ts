@@ -1,4 +1,4 @@
-/** Proofs of transactions: valid from block 0 alone, and refused as soon as anything is not as it was. */
+/** Transaction proofs verify from block 0 alone, and are rejected after any modification. */
 import {
   asHash,
   checkProof,
@@ -44,7 +44,7 @@ const options = { crypto, genesis };
 
 const valid = (verdict: ReturnType<typeof checkProof>): VerifiedProof => orThrow(verdict);
 
-/** The same proof with parts exchanged; its own checks are right. */
+/** Returns the proof with some parts replaced, and with a valid checksum. */
 function changed(change: (proof: ParsedProof) => Partial<ParsedProof>): string {
   const proof = orThrow(parseProof(crypto, text));
   return formatProof(crypto, { ...proof, ...change(proof) });
@@ -53,8 +53,8 @@ function changed(change: (proof: ParsedProof) => Partial<ParsedProof>): string {
 const withContent = (fields: object): string =>
   changed(({ content }) => ({ content: { ...content, ...fields } as ParsedProof['content'] }));
 
-describe('a proof of a transaction', () => {
-  test('shows what is in the ledger, from block 0 alone', () => {
+describe('a transaction proof', () => {
+  test('verifies from block 0 alone', () => {
     const { id, payload } = transactionAt(block.body, 1);
     expect(valid(checkProof(text, options))).toEqual({
       channel: 'mychannel',
@@ -86,7 +86,7 @@ describe('a proof of a transaction', () => {
     expect(valid(checkProof(saved, options)).block).toBe(217);
   });
 
-  test('names the broken link', () => {
+  test('identifies the broken link', () => {
     const other = channel.blocks[218]!;
     const header = other.bytes.slice(0, 142);
     const foreign = new ModelChannel([[4, 0]]);
@@ -110,20 +110,20 @@ describe('a proof of a transaction', () => {
     expectReturned(checkProof(text, { crypto, genesis: block.bytes }), 'CONFIG_FIELD');
   });
 
-  test('about a block is none of a transaction', () => {
+  test('cannot be replaced by a header proof or a config proof', () => {
     const source = { crypto, read: channel.read, checkpoint };
     expectReturned(checkProof(proveHeader(source, block), options), 'FALSE_PROOF');
     expectReturned(checkProof(proveConfig(source, channel.blocks[0]!), options), 'FALSE_PROOF');
   });
 
-  test('may leave the transaction out, and is valid with the same one only', () => {
+  test('may omit the transaction, and then verifies only with the right one', () => {
     const short = withContent({ transaction: null });
     const [other, transaction] = [transactionAt(block.body, 0), transactionAt(block.body, 1)];
     expect(valid(checkProof(short, { ...options, transaction })).id).toBe(transaction.id);
     expectReturned(checkProof(short, { ...options, transaction: other }), 'FALSE_PROOF');
   });
 
-  test('needs a majority of the voters, or as many as the reader asks for', () => {
+  test('needs a majority of the voters, or as many as the reader requires', () => {
     const by = (...ids: number[]) =>
       changed(() => ({
         checkpoint: channel.checkpoint({ by: ids.map((id) => channel.config.nodes[id - 1]!) }),
@@ -135,7 +135,7 @@ describe('a proof of a transaction', () => {
     expect(valid(checkProof(by(1, 2, 3), { ...options, signatures: 3 })).voters).toHaveLength(3);
   });
 
-  test('needs the witnesses that the reader names, and ignores others', () => {
+  test('needs the witnesses that the reader lists, and ignores others', () => {
     const name = 'witness.example/w1';
     const signer = signerOf(9);
     const type = signatureTypes.cosignature;
@@ -153,23 +153,23 @@ describe('a proof of a transaction', () => {
     expectReturned(checkProof(seen, { ...options, witnesses: [log] }), 'BAD_KEY');
   });
 
-  test('needs each of two witnesses that call themselves alike, or that share a key', () => {
+  test('needs both of two witnesses that share a name or a key', () => {
     const [honest, liar] = [signerOf(8), signerOf(9)];
     const keyAs = (name: string, { publicKey }: typeof honest) =>
       formatNoteKey(crypto, { name, type: signatureTypes.cosignature, publicKey });
     const lineOf = (name: string, signer: typeof honest) =>
       noteSignatureOf(crypto, cosign(signer, name, checkpoint, channel.timeS));
-    const judge = (lines: ReturnType<typeof lineOf>[], witnesses: readonly string[]) => {
+    const validate = (lines: ReturnType<typeof lineOf>[], witnesses: readonly string[]) => {
       const signatures = [...checkpoint.signatures, ...lines];
       const proof = changed(() => ({ checkpoint: { ...checkpoint, signatures } }));
       return checkProof(proof, { ...options, witnesses });
     };
     const both = [keyAs('a.example/w', honest), keyAs('a.example/w', liar)];
-    expectReturned(judge([lineOf('a.example/w', liar)], both), 'TOO_FEW_SIGNATURES');
+    expectReturned(validate([lineOf('a.example/w', liar)], both), 'TOO_FEW_SIGNATURES');
     const lines = [lineOf('a.example/w', honest), lineOf('a.example/w', liar)];
-    expect(valid(judge(lines, both)).witnesses).toHaveLength(2);
+    expect(valid(validate(lines, both)).witnesses).toHaveLength(2);
     const oneKey = [keyAs('a.example/w', liar), keyAs('b.example/w', liar)];
-    expectReturned(judge([lineOf('a.example/w', liar)], oneKey), 'TOO_FEW_SIGNATURES');
+    expectReturned(validate([lineOf('a.example/w', liar)], oneKey), 'TOO_FEW_SIGNATURES');
   });
 
   test('identifies an ML-DSA-44 witness key in the error', () => {
@@ -180,7 +180,7 @@ describe('a proof of a transaction', () => {
     expect(refusal).toMatchObject({ message: expect.stringMatching(/ML-DSA-44.*Ed25519 key/) });
   });
 
-  test('dates a transaction by the voters of whom at least one is honest', () => {
+  test('dates a transaction so that at least one honest voter vouches for the time', () => {
     const [first, second, third] = channel.config.nodes;
     const signedAt = (node: typeof first, timeS: number) =>
       noteSignatureOf(
@@ -192,7 +192,7 @@ describe('a proof of a transaction', () => {
     expect(valid(checkProof(dated, options)).existedAtMs).toBe(701_000);
   });
 
-  test('names an author only if the signature is the author’s', () => {
+  test("reports an author only if the author's signature is valid", () => {
     const author = signerOf(7);
     const channelId = asHash(channel.blocks[0]!.hash);
     const content = { id: parseTxId('signed'), payload: utf8('by hand') };
@@ -210,7 +210,7 @@ describe('a proof of a transaction', () => {
   });
 });
 
-describe('after every voter was replaced twice and all keys were changed', () => {
+describe('after every voter was replaced twice and all keys were rotated', () => {
   const old = new ModelChannel();
   old.grow(3);
   const sets: Voter[][] = [
@@ -253,24 +253,24 @@ describe('after every voter was replaced twice and all keys were changed', () =>
   const handovers = old.handovers.map((each) => each.text);
   const prove = (texts: readonly string[]): string =>
     proveTransaction(source, old.blocks[1]!, 0, texts);
-  const judge = (texts: readonly string[]) =>
+  const validate = (texts: readonly string[]) =>
     checkProof(prove(texts), { crypto, genesis: old.genesis });
 
-  test('a transaction of block 1 is proved from block 0', () => {
-    expect(valid(judge(handovers))).toMatchObject({ block: 1, height: old.size });
+  test('a transaction in block 1 verifies from block 0', () => {
+    expect(valid(validate(handovers))).toMatchObject({ block: 1, height: old.size });
     expect(handovers.length).toBeGreaterThan(4);
   });
 
-  test('no handover can be left out or exchanged, and one too many changes nothing', () => {
-    expectReturned(judge([]), 'TOO_FEW_SIGNATURES');
-    expectReturned(judge(handovers.slice(0, -4)), 'TOO_FEW_SIGNATURES');
-    expect(valid(judge([handovers[0]!, ...handovers])).height).toBe(old.size);
-    expectReturned(judge(handovers.toReversed()), 'TOO_FEW_SIGNATURES');
+  test('no handover can be omitted or swapped, and a redundant one is harmless', () => {
+    expectReturned(validate([]), 'TOO_FEW_SIGNATURES');
+    expectReturned(validate(handovers.slice(0, -4)), 'TOO_FEW_SIGNATURES');
+    expect(valid(validate([handovers[0]!, ...handovers])).height).toBe(old.size);
+    expectReturned(validate(handovers.toReversed()), 'TOO_FEW_SIGNATURES');
     const header = proveHeader(source, old.blocks[2]!);
-    expectReturned(judge([header]), 'BAD_HANDOVER');
+    expectReturned(validate([header]), 'BAD_HANDOVER');
   });
 
-  test('a configuration that the voters did not certify hands over nothing', () => {
+  test('a handover that the voters did not certify is rejected', () => {
     const own = new ModelChannel();
     own.exchange([
       [1, 0],
@@ -288,7 +288,7 @@ describe('after every voter was replaced twice and all keys were changed', () =>
   });
 });
 
-test('one flipped bit anywhere is refused', () => {
+test('flipping any bit invalidates a proof', () => {
   const other = new ModelChannel(firstVoters);
   other.grow(5);
   other.exchange([
@@ -300,20 +300,20 @@ test('one flipped bit anywhere is refused', () => {
   const source = { crypto, read: other.read, checkpoint: other.checkpoint() };
   const handovers = other.handovers.map((each) => each.text);
   const bytes = utf8(proveTransaction(source, other.blocks[3]!, 1, handovers));
-  const judge = (file: Uint8Array) =>
+  const validate = (file: Uint8Array) =>
     checkProof(new TextDecoder().decode(file), { crypto, genesis: other.genesis });
-  expect(valid(judge(bytes)).block).toBe(3);
+  expect(valid(validate(bytes)).block).toBe(3);
   fc.assert(
     fc.property(fc.nat(bytes.length * 8 - 1), (bit) => {
       const damaged = Uint8Array.from(bytes);
       damaged[bit >> 3]! ^= 1 << (bit & 7);
-      expect(judge(damaged)).toBeInstanceOf(Error);
+      expect(validate(damaged)).toBeInstanceOf(Error);
     }),
     { numRuns: 500, seed: 26 },
   );
 });
 
-test('no text makes the verifier throw', () => {
+test('the verifier never throws', () => {
   const lines = text.split('\n');
   const line = fc.oneof(fc.constantFrom(...lines), fc.string());
   fc.assert(

@@ -1,4 +1,4 @@
-/** From which state, or block 0, a checkpoint counts, and who has to have signed it. */
+/** Tests which signatures a checkpoint needs, starting from block 0 or from a trusted state. */
 import {
   checkProof,
   type LedgerError,
@@ -14,7 +14,7 @@ import { crypto } from '../sample.ts';
 
 const voters = (...ids: number[]): Voter[] => ids.map((id) => [id, 0]);
 
-/** Block 1 holds a transaction; then all three voters are exchanged, one after the other. */
+/** Block 1 holds a transaction. All three voters are then replaced, one at a time. */
 const channel = new ModelChannel();
 channel.grow(2);
 const early = stateOf(channel);
@@ -41,54 +41,54 @@ function prove({ from = channel, handovers: texts = handovers, checkpoint }: Giv
   return proveTransaction(source, from.blocks[1]!, 0, texts);
 }
 
-const judge = (proof: string, state?: Root, signatures?: number): VerifiedProof | LedgerError =>
+const validate = (proof: string, state?: Root, signatures?: number): VerifiedProof | LedgerError =>
   checkProof(proof, { crypto, genesis, state, signatures });
 
-describe('a proof of a block that is older than the state', () => {
+describe('a proof of a block that is older than the trusted state', () => {
   const unsigned = { ...late.checkpoint!, signatures: late.checkpoint!.signatures.slice(0, 1) };
   const own = prove({ handovers: [], checkpoint: unsigned });
 
-  test('counts in the tree of the state without handovers and without a majority', () => {
-    expect(orThrow(judge(own, late))).toMatchObject({
+  test("verifies against that state's tree without handovers or a majority", () => {
+    expect(orThrow(validate(own, late))).toMatchObject({
       block: 1,
       height: late.checkpoint!.size,
       restsOn: null,
     });
-    expectReturned(judge(own, early), 'TOO_FEW_SIGNATURES');
-    expectReturned(judge(own), 'TOO_FEW_SIGNATURES');
+    expectReturned(validate(own, early), 'TOO_FEW_SIGNATURES');
+    expectReturned(validate(own), 'TOO_FEW_SIGNATURES');
   });
 
-  test('has as many signatures as the reader asks for', () => {
+  test('needs as many signatures as the reader requires', () => {
     const signed = prove({ handovers: [], checkpoint: late.checkpoint! });
-    expect(orThrow(judge(signed, late, 3)).voters).toHaveLength(3);
-    expectReturned(judge(own, late, 2), 'TOO_FEW_SIGNATURES');
+    expect(orThrow(validate(signed, late, 3)).voters).toHaveLength(3);
+    expectReturned(validate(own, late, 2), 'TOO_FEW_SIGNATURES');
   });
 });
 
 describe('a newer checkpoint', () => {
-  test('counts from every state, with the handovers since then', () => {
-    for (const state of [early, late]) expect(orThrow(judge(prove({}), state)).block).toBe(1);
-    expect(orThrow(judge(prove({ handovers: [] }), late)).restsOn).toMatchObject({ keys: 2 });
+  test('verifies from every state, given the later handovers', () => {
+    for (const state of [early, late]) expect(orThrow(validate(prove({}), state)).block).toBe(1);
+    expect(orThrow(validate(prove({ handovers: [] }), late)).restsOn).toMatchObject({ keys: 2 });
   });
 
-  test('that only former voters signed counts from block 0, and from no later state', () => {
+  test('signed only by former voters verifies from block 0, but not from a later state', () => {
     const forged = new ModelChannel();
     forged.grow(1, 'forged');
     const proof = prove({ from: forged, handovers: [] });
-    expect(orThrow(judge(proof)).block).toBe(1);
-    const verdict = judge(proof, late);
+    expect(orThrow(validate(proof)).block).toBe(1);
+    const verdict = validate(proof, late);
     expectReturned(verdict, 'OLD_KEYS');
     expect(String(verdict)).toContain('cairn prove tx-1-a -c mychannel --state FILE --out FILE');
   });
 
-  test('of the size of the state with other blocks is evidence', () => {
+  test("with the trusted state's size but different blocks is evidence of a fork", () => {
     const other = new ModelChannel();
     other.grow(2, 'other');
-    expectReturned(judge(prove({ from: other, handovers: [] }), early), 'TWO_HISTORIES');
+    expectReturned(validate(prove({ from: other, handovers: [] }), early), 'TWO_HISTORIES');
   });
 });
 
-test('the fewest keys on the way are named', () => {
+test('the result reports the smallest quorum on the path from block 0', () => {
   const founded = new ModelChannel(voters(1));
   founded.grow(1);
   founded.exchange(voters(1, 2, 3, 4, 5));

@@ -1,6 +1,6 @@
 /**
- * One orderer's NATS login in other hands: what is sent with it beside the orderer's own frames ends no
- * other orderer and stops no channel, with processes, a NATS server and LMDB.
+ * Simulates the theft of one orderer's NATS login. Frames sent with it must not stop another
+ * orderer or any channel. These tests use real processes, NATS and LMDB.
  */
 import { fromBase64, fromHex, nodeOf, orThrow, parseConfig } from '@cairn/ledger';
 import { encodeMemberNotice, encodeRaftMessage, type FramedMessage } from '@cairn/orderer/frames';
@@ -14,7 +14,7 @@ describe('With the login of one orderer', () => {
   let cluster: TestCluster;
   let nats: NatsConnection;
   let channelId: Uint8Array;
-  /** The number of the hostile orderer's data directory, without which nothing is heard. */
+  /** The hostile orderer's data directory number, without which its frames are ignored. */
   let directory = 0;
 
   const publish = (to: string, bytes: Uint8Array) =>
@@ -28,7 +28,7 @@ describe('With the login of one orderer', () => {
   const term = async () =>
     (await cluster.metrics('orderer2'))!.get('cairn_raft_term{channel="mychannel"}')!;
 
-  /** Every orderer is ready, and orders. */
+  /** Checks that every orderer is ready, and that a submission commits. */
   async function expectWell(text: string): Promise<void> {
     await nats.flush();
     await cluster.waitForLeader();
@@ -53,7 +53,7 @@ describe('With the login of one orderer', () => {
 
   afterAll(() => cluster?.close());
 
-  test('a vote for an absurd term leaves the terms as they are, also after a restart', async () => {
+  test('a vote request with an absurd term changes no term, even after a restart', async () => {
     const vote = { type: 'vote', lastIndex: 1, lastTerm: 1, pre: false, force: true };
     for (const to of ['orderer2', 'orderer3']) say(to, { ...vote, term: 2 ** 52 });
     await expectWell('after the vote');
@@ -63,7 +63,7 @@ describe('With the login of one orderer', () => {
     expect(await term()).toBeLessThan(1_000);
   });
 
-  test('a snapshot with an absurd index is not counted up to', async () => {
+  test('a snapshot with an absurd index does not make an orderer hang', async () => {
     const conf = { voters: [1, 2, 3], outgoing: [], learners: [], learnersNext: [] };
     const at = { index: 2 ** 40, term: await term(), data: new Uint8Array() };
     const snapshot = { ...at, conf };
@@ -71,7 +71,7 @@ describe('With the login of one orderer', () => {
     await expectWell('after the snapshot');
   });
 
-  test('"you have lost data" ends nobody', async () => {
+  test('a false notice of lost data stops no orderer', async () => {
     const position = { term: 2 ** 50, index: 2 ** 50, seal: new Uint8Array(8) };
     for (const notice of [
       { kind: 'invitation', replaced: 2 },
@@ -84,7 +84,7 @@ describe('With the login of one orderer', () => {
     expect(cluster.names.every((name) => cluster.isRunning(name))).toBe(true);
   });
 
-  test('an append with an absurd commit index makes nobody unready for long', async () => {
+  test('an append with an absurd commit index affects readiness only briefly', async () => {
     const nothing = { prevIndex: 0, prevTerm: 0, entries: [] };
     const append = { type: 'append', ...nothing, commit: 2 ** 53 - 2 };
     const newest = await term();

@@ -1,8 +1,8 @@
 /**
- * Founding is an act: two of three orderers that start on empty directories never begin a second history, and a founding
- * can be interrupted anywhere.
+ * Channel creation is explicit: two of three orderers that start with empty directories never begin
+ * a second history, and creation can be interrupted at any step.
  *
- * CAIRN_ROUNDS=20 plays the loss of a majority twenty times instead of three.
+ * Set CAIRN_ROUNDS=20 to repeat the loss of a majority twenty times instead of three.
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ afterAll(() => cluster?.close());
 
 const aside = (name: string): string => `${cluster.place(name).data}.aside`;
 
-/** What an orderer says of itself when its volume is not mounted. */
+/** Returns whether the orderer reports that it lacks the channel, as with an unmounted volume. */
 async function isWithoutChannel(name: string): Promise<boolean> {
   const readiness = (await cluster.readiness(name)) as { code?: string } | null;
   return readiness?.code === 'NOT_FOUNDED';
@@ -38,7 +38,7 @@ async function isWithoutChannel(name: string): Promise<boolean> {
 
 describe('two of three orderers on empty directories', () => {
   test(
-    `found nothing, give no receipt, and go on when their directories are back (${ROUNDS} rounds)`,
+    `create no channel, issue no receipt, and resume when their directories return (${ROUNDS} rounds)`,
     async () => {
       const nats = await cluster.bare();
       for (let round = 0; round < ROUNDS; round++) {
@@ -63,7 +63,7 @@ describe('two of three orderers on empty directories', () => {
         ]);
         expect(again.exitCode).not.toBe(0);
 
-        // The third one comes back, has everything, and is not disturbed.
+        // The third orderer returns with all its data, and is unaffected.
         await cluster.start(kept);
         // The readiness endpoint responds before the orderer has subscribed to its channels.
         await until(`${kept} serves the channel`, async () => {
@@ -94,7 +94,7 @@ describe('two of three orderers on empty directories', () => {
   );
 });
 
-describe('a founding', () => {
+describe('channel creation', () => {
   const names = ['orderer1', 'orderer2', 'orderer3'];
   let bus: Bus;
   let kept: Uint8Array | null;
@@ -106,7 +106,7 @@ describe('a founding', () => {
   });
   afterAll(() => bus?.close());
 
-  /** `requestsMax`: after so many requests the one who founds is gone. */
+  /** Simulates a crash of the creating client after `requestsMax` requests. */
   function found(name: string, requestsMax = Number.POSITIVE_INFINITY) {
     let left = requestsMax;
     const request: Bus['request'] = (subject, payload, options, done) => {
@@ -133,9 +133,9 @@ describe('a founding', () => {
     );
   }
 
-  // Three questions, three times step 1, three times step 2.
+  // Creation takes nine requests: a query, step 1 and step 2 for each of three orderers.
   test.each([0, 1, 2, 3, 4, 5, 6, 7, 8])(
-    'that ends after %i requests is finished by the next one, under one identity',
+    'that stops after %i requests is finished by the next attempt, with the same channel id',
     async (requests) => {
       const name = `interrupted-${requests}`;
       for (const keeps of [true, false]) {
@@ -153,7 +153,7 @@ describe('a founding', () => {
     60_000,
   );
 
-  test('by the command adds a channel to orderers that run', async () => {
+  test('through the CLI adds a channel to running orderers', async () => {
     const file = join(cluster.directory, '..', 'later.yaml');
     writeFileSync(file, 'channel: later\nmembers: [orderer1, orderer3]\n');
     const words = ['channel', 'create', '-f', file, '--dir', cluster.directory, '--json'];
@@ -169,7 +169,7 @@ describe('a founding', () => {
     expect(await later.submit('x')).toMatchObject({ block: 1 });
   });
 
-  test('is refused to clients', async () => {
+  test('is denied to ordinary clients', async () => {
     const nkey = join(cluster.directory, 'keys', 'client.nk');
     const file = join(cluster.definitions, 'mychannel.yaml');
     const words = ['channel', 'create', '-f', file, '--dir', cluster.directory, '--nkey', nkey];

@@ -1,5 +1,6 @@
 /**
- * Every door of a channel, asked with a stock NATS client that knows nothing of Cairn but subjects and headers.
+ * Tests every endpoint of a channel with a plain NATS client that knows only the subjects and
+ * headers.
  */
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -24,7 +25,7 @@ beforeAll(async () => {
   channelId = verifier.channelId;
 });
 
-// Leadership may move at any time: a test that names the leader asks for today's.
+// Leadership can move at any time, so each test looks up the current leader.
 beforeEach(async () => {
   leader = await cluster.waitForLeader();
   follower = cluster.names.find((name) => name !== leader)!;
@@ -35,7 +36,10 @@ afterAll(() => cluster?.close());
 const submit = (payload: string | Uint8Array, fields: Record<string, string> = {}) =>
   askAnswered(nats, 'cairn.mychannel.submit', payload, fields);
 
-/** A refusal says the same in its body and in the headers of NATS services, and which channel it speaks of. */
+/**
+ * An error must have the same code in its body and its NATS service headers, and identify its
+ * channel.
+ */
 function expectRefusal(answer: Answer, status: number, code: string): void {
   expect(answer.json).toMatchObject({ status, channelId, error: { code } });
   const { message, retryable } = answer.json.error;
@@ -45,8 +49,8 @@ function expectRefusal(answer: Answer, status: number, code: string): void {
   expect(answer.headers['Nats-Service-Error']).toBe(message);
 }
 
-describe('The door submit', () => {
-  test('answers with a receipt, under the id in Nats-Msg-Id', async () => {
+describe('The submit endpoint', () => {
+  test('returns a receipt for the id in Nats-Msg-Id', async () => {
     const { json, headers } = await submit('hello', { 'Nats-Msg-Id': 'order-17' });
     expect(json).toEqual({
       status: 200,
@@ -64,7 +68,7 @@ describe('The door submit', () => {
     expect(headers['Nats-Service-Error']).toBeUndefined();
   });
 
-  test('makes an id where none is given', async () => {
+  test('generates an id if none is given', async () => {
     const { json } = await submit('no id');
     expect(json.status).toBe(200);
     expect(json.id).toMatch(
@@ -72,30 +76,30 @@ describe('The door submit', () => {
     );
   });
 
-  test('answers the same id and bytes with the first receipt', async () => {
+  test('returns the original receipt for the same id and payload', async () => {
     const first = await submit('twice', { 'Nats-Msg-Id': 'twice-1' });
     const second = await submit('twice', { 'Nats-Msg-Id': 'twice-1' });
     expect(second.json).toEqual({ ...first.json, duplicate: true });
   });
 
-  test('answers the same id submitted 20 times at once with one place', async () => {
+  test('returns one position for 20 concurrent submissions of the same id', async () => {
     const asked = Array.from({ length: 20 }, () => submit('at once', { 'Nats-Msg-Id': 'once-1' }));
     const answers = (await Promise.all(asked)).map(({ json }) => json);
     expect(new Set(answers.map(({ block, index }) => `${block}/${index}`)).size).toBe(1);
     expect(answers.filter(({ duplicate }) => !duplicate)).toHaveLength(1);
   });
 
-  test('refuses the same id with other bytes: 409', async () => {
+  test('rejects the same id with a different payload with 409', async () => {
     await submit('one thing', { 'Nats-Msg-Id': 'conflict-1' });
     const answer = await submit('another thing', { 'Nats-Msg-Id': 'conflict-1' });
     expectRefusal(answer, 409, 'ID_CONFLICT');
   });
 
-  test('refuses an empty payload: 400', async () => {
+  test('rejects an empty payload with 400', async () => {
     expectRefusal(await submit(''), 400, 'EMPTY_TRANSACTION');
   });
 
-  test('refuses what is larger than the channel allows, and takes what just fits: 413', async () => {
+  test('rejects an oversized payload with 413, and accepts one that just fits', async () => {
     const idBytes = 'large-1'.length;
     const fitting = 256 * 1024 - 3 - idBytes;
     const over = await submit(Buffer.alloc(fitting + 1, 'x'), { 'Nats-Msg-Id': 'large-1' });
@@ -107,21 +111,21 @@ describe('The door submit', () => {
   test.each([
     ['with a space', 'a b'],
     ['of 65 bytes', 'x'.repeat(65)],
-  ])('refuses an id %s: 400', async (_, id) => {
+  ])('rejects an id %s with 400', async (_, id) => {
     expectRefusal(await submit('x', { 'Nats-Msg-Id': id }), 400, 'BAD_ID');
   });
 
-  test('takes an id of 64 bytes with every printable kind of character', async () => {
+  test('accepts a 64-byte id with every kind of printable character', async () => {
     const id = '!"#$%&\'()*+,-./:;<=>?@[\\]^_`{|}~'.padEnd(64, 'z');
     expect((await submit('x', { 'Nats-Msg-Id': id })).json).toMatchObject({ status: 200, id });
   });
 
-  test('refuses an id that configurations use: 400', async () => {
+  test('rejects an id that is reserved for configurations with 400', async () => {
     const answer = await submit('x', { 'Nats-Msg-Id': 'config-7' });
     expectRefusal(answer, 400, 'RESERVED_ID');
   });
 
-  test.each([['soon'], ['-1'], ['1.5']])('refuses Cairn-Timeout-Ms %s: 400', async (text) => {
+  test.each([['soon'], ['-1'], ['1.5']])('rejects Cairn-Timeout-Ms %s with 400', async (text) => {
     expectRefusal(await submit('x', { 'Cairn-Timeout-Ms': text }), 400, 'BAD_HEADER');
   });
 
@@ -129,25 +133,25 @@ describe('The door submit', () => {
     ['an author without signature', { 'Cairn-Author': 'UABC' }],
     ['a signature without author', { 'Cairn-Signature': '00' }],
     ['an author that is no key', { 'Cairn-Author': 'UABC', 'Cairn-Signature': '00'.repeat(64) }],
-  ])('refuses %s: 400', async (_, fields) => {
+  ])('rejects %s with 400', async (_, fields) => {
     expectRefusal(await submit('x', fields), 400, 'BAD_HEADER');
   });
 
-  test('of a follower, asked by name, answers 503 and says who leads', async () => {
+  test("of a specific follower returns 503 and the leader's name", async () => {
     const answer = await askAnswered(nats, `cairn.mychannel.submit.${follower}`, 'x');
     expectRefusal(answer, 503, 'NOT_LEADER');
     expect(answer.json.error).toMatchObject({ leader, retryable: true });
     expect(answer.json.error.retryAfterMs).toEqual(expect.any(Number));
   });
 
-  test('of the leader, asked by name, takes it', async () => {
+  test('of the leader accepts a submission that is addressed to it by name', async () => {
     const answer = await askAnswered(nats, `cairn.mychannel.submit.${leader}`, 'x');
     expect(answer.json).toMatchObject({ status: 200, channelId });
   });
 });
 
-describe('The door batch', () => {
-  /** Patient, because other tests may keep this machine busy. */
+describe('The batch endpoint', () => {
+  /** The timeout is long, because other tests may keep the machine busy. */
   const batch = (bytes: Uint8Array) =>
     askAnswered(nats, 'cairn.mychannel.batch', bytes, { 'Cairn-Timeout-Ms': '30000' });
   const linesOf = ({ data }: Answer) =>
@@ -157,7 +161,7 @@ describe('The door batch', () => {
       .split('\n')
       .map((line) => JSON.parse(line));
 
-  test('answers each transaction with a line, in the order of the frame', async () => {
+  test('replies with one line per transaction, in request order', async () => {
     const ids = Array.from({ length: 500 }, (_, i) => `batch-${i}`);
     const lines = linesOf(await batch(batchFrame(ids.map((id) => transactionBytes(id, `${id}!`)))));
     expect(lines.map(({ id }) => id)).toEqual(ids);
@@ -165,7 +169,7 @@ describe('The door batch', () => {
     expect(lines.every((line) => line.channelId === channelId)).toBe(true);
   });
 
-  test('takes the good ones of a frame and refuses the bad ones', async () => {
+  test("accepts a batch's valid transactions and rejects its invalid ones", async () => {
     const frame = batchFrame([
       transactionBytes('mixed-1', 'good'),
       transactionBytes('mixed-2', ''),
@@ -197,35 +201,35 @@ describe('The door batch', () => {
     ['a count that is too low', withCount(0)],
     ['a byte left over', Buffer.concat([withCount(1), Buffer.from([0])])],
     ['a length beyond its end', withCount(1).subarray(0, -1)],
-  ])('refuses a frame with %s: 400', async (_, bytes) => {
+  ])('rejects a batch with %s with 400', async (_, bytes) => {
     expectRefusal(await batch(bytes), 400, 'MALFORMED_REQUEST');
   });
 
-  test('refuses more than 2,000 transactions: 413', async () => {
+  test('rejects more than 2,000 transactions with 413', async () => {
     const many = Array.from({ length: 2_001 }, (_, i) => transactionBytes(`many-${i}`, 'x'));
     expectRefusal(await batch(batchFrame(many)), 413, 'BATCH_TOO_LARGE');
     const one = await askAnswered(nats, 'cairn.mychannel.transaction', 'many-0');
     expect(one.json.state).toBe('unknown');
   });
 
-  test('refuses more than 512 KiB: 413', async () => {
+  test('rejects more than 512 KiB with 413', async () => {
     const large = [1, 2, 3].map((i) => transactionBytes(`wide-${i}`, 'x'.repeat(180 * 1024)));
     expectRefusal(await batch(batchFrame(large)), 413, 'BATCH_TOO_LARGE');
   });
 });
 
-/** A frame of one transaction that says it has so many. */
+/** Builds a batch of one transaction that claims to have `count`. */
 function withCount(count: number): Buffer {
   const frame = batchFrame([transactionBytes('count-1', 'x')]);
   frame.writeUInt32BE(count, 1);
   return frame;
 }
 
-describe('The door fetch', () => {
+describe('The fetch endpoint', () => {
   const fetchBlock = (what: string, fields: Record<string, string> = {}, by?: string) =>
     askAnswered(nats, `cairn.mychannel.fetch${by === undefined ? '' : `.${by}`}`, what, fields);
 
-  test('gives a block by number, as JSON', async () => {
+  test('returns a block by number, as JSON', async () => {
     const receipt = (await submit('to be fetched', { 'Nats-Msg-Id': 'fetch-1' })).json;
     const { json } = await fetchBlock(String(receipt.block));
     expect(json).toEqual({
@@ -253,19 +257,19 @@ describe('The door fetch', () => {
     expect(Date.parse(json.block.timestamp)).toBe(json.block.timestampMs);
   });
 
-  test.each([['oldest'], ['config'], ['0']])('gives block 0 for %s', async (what) => {
+  test.each([['oldest'], ['config'], ['0']])('returns block 0 for %s', async (what) => {
     const { json } = await fetchBlock(what);
     expect(json.block).toMatchObject({ number: 0, kind: 'config', hash: channelId, proposerId: 0 });
   });
 
-  test('gives the newest', async () => {
+  test('returns the latest block', async () => {
     const receipt = (await submit('newest')).json;
     await cluster.waitForHeight(receipt.block + 1);
     const { json } = await fetchBlock('newest');
     expect(json.block).toMatchObject({ number: receipt.block, hash: receipt.blockHash });
   });
 
-  test('gives the canonical bytes where they are accepted, the same from every orderer', async () => {
+  test('returns the same canonical bytes from every orderer if the client accepts them', async () => {
     const receipt = (await submit('bytes')).json;
     const bytesOf = (by: string) =>
       fetchBlock(String(receipt.block), { Accept: 'application/octet-stream' }, by);
@@ -276,7 +280,7 @@ describe('The door fetch', () => {
     }
   });
 
-  test('reads its own writes, from whichever orderer', async () => {
+  test('lets a client read its own writes from any orderer', async () => {
     for (let round = 0; round < 10; round++) {
       const { block, blockHash } = (await submit(`round ${round}`)).json;
       const by = cluster.names[round % cluster.names.length];
@@ -284,7 +288,7 @@ describe('The door fetch', () => {
     }
   });
 
-  test('refuses at once what is far beyond the height, with the height: 404', async () => {
+  test('immediately returns 404 and the height for a block far beyond the height', async () => {
     const startMs = performance.now();
     const answer = await fetchBlock('999999', { 'Cairn-Wait-Ms': '10000' });
     expectRefusal(answer, 404, 'BLOCK_NOT_FOUND');
@@ -292,7 +296,7 @@ describe('The door fetch', () => {
     expect(performance.now() - startMs).toBeLessThan(8_000);
   });
 
-  test('waits for a block that is about to be made as long as Cairn-Wait-Ms says', async () => {
+  test('waits up to Cairn-Wait-Ms for the next block', async () => {
     const next = (await submit('before')).json.block + 1;
     const startMs = performance.now();
     const refused = await fetchBlock(String(next), { 'Cairn-Wait-Ms': '300' });
@@ -304,22 +308,22 @@ describe('The door fetch', () => {
   });
 
   test.each([['-1'], ['1.5'], ['latest'], [''], ['99999999999999999999']])(
-    'refuses %j as the name of a block: 400',
+    'rejects %j as a block reference with 400',
     async (what) => {
       expectRefusal(await fetchBlock(what), 400, 'BAD_NUMBER');
     },
   );
 
-  test('refuses a Cairn-Wait-Ms that is no number, in JSON even where bytes are accepted', async () => {
+  test('rejects an invalid Cairn-Wait-Ms in JSON, even if the client accepts bytes', async () => {
     const fields = { 'Cairn-Wait-Ms': 'x', Accept: 'application/octet-stream' };
     expectRefusal(await fetchBlock('0', fields), 400, 'BAD_HEADER');
   });
 });
 
-describe('The doors transaction and info', () => {
+describe('The transaction and info endpoints', () => {
   const transaction = (id: string) => askAnswered(nats, 'cairn.mychannel.transaction', id);
 
-  test('transaction tells where one stands', async () => {
+  test("transaction returns a committed transaction's position", async () => {
     const receipt = (await submit('where', { 'Nats-Msg-Id': 'where-1' })).json;
     const { json } = await until('it is committed everywhere', async () => {
       const answer = await transaction('where-1');
@@ -332,16 +336,16 @@ describe('The doors transaction and info', () => {
     expect(json).toEqual({ ...about, state: 'committed', height, ...place });
   });
 
-  test('transaction tells that it does not know one', async () => {
+  test('transaction reports an unknown id', async () => {
     const { json } = await transaction('never-submitted');
     expect(json).toMatchObject({ status: 200, channelId, state: 'unknown' });
   });
 
-  test('transaction refuses what is no id: 400', async () => {
+  test('transaction rejects an invalid id with 400', async () => {
     expectRefusal(await transaction('a b'), 400, 'BAD_ID');
   });
 
-  test('info tells about the channel, and of each orderer by its name', async () => {
+  test('info describes the channel, and each orderer by name', async () => {
     const subjects = ['', ...cluster.names.map((name) => `.${name}`)];
     for (const suffix of subjects) {
       const { json } = await askAnswered(nats, `cairn.mychannel.info${suffix}`);
@@ -366,8 +370,8 @@ describe('The doors transaction and info', () => {
   });
 });
 
-describe('The door events', () => {
-  test('tells every new block without its transactions', async () => {
+describe('The events subject', () => {
+  test('announces every new block without its transactions', async () => {
     const events = nats.subscribe('cairn.mychannel.events', { max: 1 });
     await nats.flush();
     const receipt = (await submit('an event')).json;

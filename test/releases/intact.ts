@@ -1,4 +1,4 @@
-/** Everything that a release has noted about its data, compared with a data directory. */
+/** Compares a data directory with the receipts and blocks that a release recorded. */
 import { createHash } from 'node:crypto';
 import { decodeBlock, orThrow, toHex, transactionAt } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -9,8 +9,8 @@ export type Noted = Pick<ReleaseData, 'channels' | 'blocks' | 'receipts'>;
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Throws unless it holds every receipt, id and block file. Returns the number of receipts. */
-export async function requireWhole(noted: Noted, directory: string): Promise<number> {
+/** Throws unless every receipt, id and block is present. Returns the number of receipts. */
+export async function requireIntact(noted: Noted, directory: string): Promise<number> {
   const fatal = (error: Error): never => {
     throw error;
   };

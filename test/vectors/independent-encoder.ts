@@ -1,6 +1,6 @@
 /**
- * The byte format written a second time, with Node's Buffer and crypto only and nothing of the
- * ledger package, to make the golden vectors. Plain on purpose: it is read beside the specification.
+ * An independent encoder for the binary format, which generates the golden vectors. It uses only
+ * Node.js APIs, and is deliberately simple so that it can be read next to the specification.
  */
 import { createHash, createPrivateKey, createPublicKey, sign } from 'node:crypto';
 
@@ -54,7 +54,7 @@ export function leaf(transactionBytes: Buffer): Buffer {
   return hash(Buffer.of(0x00), transactionBytes);
 }
 
-/** RFC 6962 section 2.1, as it stands there. */
+/** A literal implementation of RFC 6962, section 2.1. */
 export function root(leaves: readonly Buffer[]): Buffer {
   if (leaves.length === 1) return leaves[0]!;
   let split = 1;
@@ -127,7 +127,7 @@ export function ed25519(seed: Buffer, message: Buffer): Buffer {
   return sign(null, message, privateKey(seed));
 }
 
-/** `U...`: base32 of prefix 0xA0, key and CRC-16/XMODEM, by way of a string of bits. */
+/** Encodes a `U...` key: base32 of the prefix 0xA0, the key and its CRC-16/XMODEM. */
 export function nkey(key: Buffer): string {
   const prefixed = Buffer.concat([Buffer.of(0xa0), key]);
   const checksum = Buffer.alloc(2);

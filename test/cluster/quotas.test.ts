@@ -1,6 +1,6 @@
 /**
- * Users have shares of their own, on a real NATS server with the permissions that `cairn init` writes: what one user asks
- * for counts towards its share, whatever inbox it names.
+ * Tests per-user quotas on a real NATS server with the permissions from `cairn init`. A request
+ * counts toward its sender's quota, regardless of its reply inbox.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
@@ -25,7 +25,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.close());
 
-/** The statuses with which streams of this user ended at once; none for one that goes on. */
+/** Opens streams for the user, and returns the statuses of those that were rejected. */
 async function follow(connection: NatsConnection, user: string, reply: string): Promise<string[]> {
   const ended: string[] = [];
   const subscription = connection.subscribe(`_INBOX.${user}.stream`, {
@@ -42,7 +42,7 @@ async function follow(connection: NatsConnection, user: string, reply: string): 
   return ended;
 }
 
-test("a flood that names another user's inbox leaves that user's share untouched", async () => {
+test("a flood with another user's reply inbox does not use up that user's quota", async () => {
   const answered: string[] = [];
   honest.subscribe('_INBOX.honest.victim', {
     callback: (_error, message) => answered.push(message.headers?.get('Status') ?? ''),
@@ -74,7 +74,7 @@ test('a user cannot send requests in the name of another', async () => {
   expect(refused).toEqual(forged);
 });
 
-test('submissions of a user are ordered beside a flood of others', async () => {
+test("one user's submissions are ordered during another user's flood", async () => {
   let isOver = false;
   const flooding = (async () => {
     while (!isOver) {

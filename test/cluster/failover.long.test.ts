@@ -1,6 +1,6 @@
 /**
- * The story everybody tries first, on five orderers: who leads; stop it; another leads and submitting goes on; start it
- * again; it rejoins without disturbing anybody. Told in the status, the log and the metrics at every step.
+ * The basic failover demonstration on five orderers: stop the leader, keep submitting under its
+ * successor, and restart it without an election. Each step checks the status, logs and metrics.
  */
 import type { ChannelClient } from '@cairn/client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -46,13 +46,13 @@ async function status() {
 
 const gauge = (name: string) => cluster.metricOfAll(`${name}{channel="mychannel"}`);
 
-/** Exactly one leads, as Prometheus would sum it. */
+/** Counts the leaders as a Prometheus sum would. */
 async function leadersCounted(): Promise<number> {
   const values = [...(await gauge('cairn_raft_is_leader')).values()];
   return values.filter((value) => value === 1).length;
 }
 
-/** What an orderer logged since, in order. */
+/** An orderer's log lines since a given point. */
 class LogSince {
   readonly #name: string;
   readonly #from: number;
@@ -74,11 +74,11 @@ class LogSince {
   }
 }
 
-/** What is a moment late in another process's log or metrics, and must come. */
+/** Retries a check, because another process's logs and metrics can lag slightly. */
 const eventually = (check: () => Promise<void> | void): Promise<void> =>
   vi.waitFor(check, { timeout: 15_000, interval: 50 });
 
-/** The patterns come in this order, others between them allowed. */
+/** Expects the patterns in this order, possibly with other lines between them. */
 const expectInOrder = (log: LogSince, patterns: readonly RegExp[]) =>
   eventually(() => checkOrder(log.texts, patterns));
 
@@ -91,8 +91,8 @@ function checkOrder(texts: readonly string[], patterns: readonly RegExp[]): void
   }
 }
 
-describe.sequential('The story of a leader', () => {
-  test('status names the leader, and everybody agrees', async () => {
+describe.sequential('Leader failover', () => {
+  test('status reports the leader, and all orderers agree', async () => {
     const leader = await cluster.waitForLeader();
     const seen = await status();
     expect(seen).toMatchObject({ leader, voters: 5, up: 5, quorum: 3, problems: [] });
@@ -114,7 +114,7 @@ describe.sequential('The story of a leader', () => {
   });
 
   test.each(endings)(
-    'the leader ends by %s, another leads, and it comes back quietly',
+    'after the leader gets %s, another orderer leads and the first rejoins without an election',
     async (signal) => {
       const leader = await cluster.waitForLeader();
       const before = await status();
@@ -125,7 +125,7 @@ describe.sequential('The story of a leader', () => {
       if (signal === 'SIGTERM') expect(await cluster.stop(leader)).toBe(0);
       else await cluster.kill(leader);
 
-      // Another leads, in the metrics, the status and the log.
+      // The metrics, status and log all show the new leader.
       const next = await cluster.waitForLeader('mychannel', leader);
       expect(await leadersCounted()).toBe(1);
       const led = await until('status names the new leader', async () => {
@@ -149,7 +149,8 @@ describe.sequential('The story of a leader', () => {
         return Math.max(...actives.map((value) => value ?? 0)) === 4;
       });
 
-      // It comes back: a pre-candidate until it receives the leader, then a follower, in the same term, caught up.
+      // The old leader returns as a pre-candidate, and then follows and catches up in the same
+      // term.
       const termBefore = (await gauge('cairn_raft_term')).get(next);
       const ownLog = new LogSince(leader);
       await cluster.start(leader);
@@ -184,7 +185,7 @@ describe.sequential('The story of a leader', () => {
   );
 });
 
-/** A planned stop hands over: the next leader was told to campaign, without pre-votes. A kill is noticed by silence. */
+/** A graceful stop transfers leadership without pre-votes. A kill is detected by a timeout. */
 function expectElection(log: LogSince, election: { signal: string; id: number }): Promise<void> {
   const { signal, id } = election;
   const preVotes = [
@@ -205,7 +206,7 @@ function expectElection(log: LogSince, election: { signal: string; id: number })
   ]);
 }
 
-/** One transaction after the other until told to stop: none may fail while leaders come and go. */
+/** Submits sequentially until stopped. No submission may fail during leader changes. */
 function keepSubmitting() {
   let isStopped = false;
   let count = 0;
