@@ -10,9 +10,18 @@ const names = ['orderer1', 'orderer2', 'orderer3'];
 
 function infoOf(orderer: string, height: number): InfoReply {
   return {
-    ...{ status: 200, channel: 'mychannel', channelId: 'ab', newestHash: 'cd', settledBy: 'ef' },
-    ...{ newestTimestampMs: 0, timeAheadMs: 0, term: 3, configNumber: 0, frozen: false },
-    ...{ removed: false, node: names.indexOf(orderer) + 1 },
+    status: 200,
+    channel: 'mychannel',
+    channelId: 'ab',
+    newestHash: 'cd',
+    settledBy: 'ef',
+    newestTimestampMs: 0,
+    timeAheadMs: 0,
+    term: 3,
+    configNumber: 0,
+    frozen: false,
+    removed: false,
+    node: names.indexOf(orderer) + 1,
     voters: names.map((name, at) => ({ id: at + 1, name })),
     height,
     leader: 'orderer1',

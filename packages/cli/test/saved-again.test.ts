@@ -38,18 +38,28 @@ const { channelId } = model;
 const source = { crypto, read: model.read, checkpoint: model.checkpoint() };
 const proof = proveTransaction(source, model.blocks.at(-1)!, 0, []) as string;
 const state = JSON.stringify({
-  ...{ version: 1, channelId, configBlock: null },
+  version: 1,
+  channelId,
+  configBlock: null,
   checkpoint: formatNote(stateOf(model).checkpoint!),
 });
 const seed = encodeSeed(new Uint8Array(32).fill(7));
 const hash = 'ab'.repeat(32);
 const receipt = {
-  ...{ status: 200, channel: 'mychannel', channelId: hash, id: '17', block: 1, index: 0 },
-  ...{ blockHash: hash, duplicate: false },
+  status: 200,
+  channel: 'mychannel',
+  channelId: hash,
+  id: '17',
+  block: 1,
+  index: 0,
+  blockHash: hash,
+  duplicate: false,
 };
 const { key } = model.config.members[0]!;
 const change = formatChangeFile({
-  ...{ channelId, settledBy: channelId, approvals: [] },
+  channelId,
+  settledBy: channelId,
+  approvals: [],
   settings: {
     ...settingsOf(model.config),
     policies: { admins: { keys: [key], required: 1 }, writers: { keys: [key] } },
@@ -57,12 +67,10 @@ const change = formatChangeFile({
 });
 const user = { name: 'web', tokenSha256: hash, maySubmit: true, channels: ['mychannel'] };
 const cluster = {
-  ...{
-    nats: 'nats://127.0.0.1:1',
-    console: null,
-    creds: '/keys/client.nk',
-    channels: ['mychannel'],
-  },
+  nats: 'nats://127.0.0.1:1',
+  console: null,
+  creds: '/keys/client.nk',
+  channels: ['mychannel'],
   orderers: [
     { name: 'orderer1', pid: 17, http: 'http://a', operations: 'http://b', data: 'd', log: 'l' },
   ],

@@ -55,7 +55,8 @@ test.each(realms)(
     const stop = new AbortController();
     const { signal } = stop;
     const other = {
-      ...{ aborted: false, reason: undefined },
+      aborted: false,
+      reason: undefined,
       addEventListener: signal.addEventListener.bind(signal),
       removeEventListener: signal.removeEventListener.bind(signal),
     };

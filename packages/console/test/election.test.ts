@@ -6,11 +6,15 @@ import { Replay } from '../src/election.ts';
 const at = (atMs: number) => ({ atMs, term: 4 });
 const asked = (atMs: number, to: string, isPreVote: boolean): LiveStep => ({
   ...at(atMs),
-  ...{ what: 'asked', to, isPreVote },
+  what: 'asked',
+  to,
+  isPreVote,
 });
 const granted = (atMs: number, isPreVote: boolean): LiveStep => ({
   ...at(atMs),
-  ...{ what: 'granted', to: 'one', isPreVote },
+  what: 'granted',
+  to: 'one',
+  isPreVote,
 });
 
 /** The leader "old" has ended; "one" is elected by "two" and "three". */

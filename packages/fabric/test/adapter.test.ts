@@ -1,5 +1,13 @@
 import { once } from 'node:events';
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { get } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { request } from 'node:https';
@@ -15,10 +23,36 @@ import { Metrics } from '../src/adapter/metrics.ts';
 import { applyUpdate } from '../src/configuration/update.ts';
 import { batchSize, type ConfigGroup, consensusType, values } from '../src/configuration/values.ts';
 import { readEnvelope } from '../src/envelopes.ts';
-import { createSigner, type RunningAdapter, type ServeOptions, serveAdapter } from '../src/index.ts';
-import { configEnvelope, deliverResponse, envelope, headerTypes, seekInfo } from '../src/messages.ts';
+import {
+  createSigner,
+  type RunningAdapter,
+  type ServeOptions,
+  serveAdapter,
+} from '../src/index.ts';
+import {
+  configEnvelope,
+  deliverResponse,
+  envelope,
+  headerTypes,
+  seekInfo,
+} from '../src/messages.ts';
 import { certify, ed25519Key } from './support/certificates.ts';
-import { capability, channelGroup, enroll, genesisBlock, type Member, makeEd25519Organization, makeOrganization, makeTransaction, makeUpdate, pemOf, setsBetween, signedEnvelope, value, withV3 } from './support/network.ts';
+import {
+  capability,
+  channelGroup,
+  enroll,
+  genesisBlock,
+  type Member,
+  makeEd25519Organization,
+  makeOrganization,
+  makeTransaction,
+  makeUpdate,
+  pemOf,
+  setsBetween,
+  signedEnvelope,
+  value,
+  withV3,
+} from './support/network.ts';
 import { OrderedLog } from './support/ordered-log.ts';
 import { edit, withValue } from './support/random-updates.ts';
 
@@ -403,12 +437,10 @@ describe('an adapter', () => {
     const call = async (method: string, path: string, form?: FormData) => {
       const body = form && new Response(form);
       const sent = request({
-        ...{
-          host: 'localhost',
-          port: adapter.adminPort,
-          path: `/participation/v1/channels${path}`,
-          method,
-        },
+        host: 'localhost',
+        port: adapter.adminPort,
+        path: `/participation/v1/channels${path}`,
+        method,
         ca: tlsRoot.pem,
         cert: admin.pem,
         key: pemOf(admin),

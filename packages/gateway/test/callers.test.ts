@@ -25,7 +25,10 @@ async function start(callerLimits: Partial<CallerLimits>) {
   app.get('/large', (context) => context.text('x'.repeat(24 * MEBIBYTE)));
   app.get('/', (context) => context.text('here'));
   const server = await startServer(app, {
-    ...{ host: '127.0.0.1', port: 0, setting: 'http', hosts: new AllowedHosts([]) },
+    host: '127.0.0.1',
+    port: 0,
+    setting: 'http',
+    hosts: new AllowedHosts([]),
     callerLimits: { connections: 100, requests: 100, memoryBytes: 100 * MEBIBYTE, ...callerLimits },
   });
   cleanups.push(() => server.close());

@@ -12,8 +12,14 @@ const channel = 'mychannel';
 const channelId = 'ab'.repeat(32);
 const otherId = 'ef'.repeat(32);
 const receipt = {
-  ...{ status: 200, channel, channelId, id: 'a' },
-  ...{ block: 1, index: 0, blockHash: 'cd'.repeat(32), duplicate: false },
+  status: 200,
+  channel,
+  channelId,
+  id: 'a',
+  block: 1,
+  index: 0,
+  blockHash: 'cd'.repeat(32),
+  duplicate: false,
 };
 
 let served: ServedGateway;
@@ -60,7 +66,9 @@ describe('a submission over HTTP', () => {
     leaderThat(refusal('NO_LEADER', { channel, channelId }));
     const idOf = async (headers: Record<string, string>) => {
       const response = await fetch(`${served.url}/${channel}/transactions?id=order%2F17`, {
-        ...{ method: 'POST', body: 'x', headers: { ...headers, 'Cairn-Timeout-Ms': '200' } },
+        method: 'POST',
+        body: 'x',
+        headers: { ...headers, 'Cairn-Timeout-Ms': '200' },
       });
       return await response.json();
     };
@@ -133,7 +141,8 @@ describe('the name of a channel', () => {
   test('of an old channel in the orderer of this process does not keep the new one away', async () => {
     await served.close();
     const orderer = {
-      ...{ name: 'orderer1', channelNames: () => [channel] },
+      name: 'orderer1',
+      channelNames: () => [channel],
       channelIdOf: () => channelId,
     };
     served = await serveGateway({ orderer });

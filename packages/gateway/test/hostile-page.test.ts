@@ -102,8 +102,11 @@ test.skipIf(!hasChromium)(
     const ended = new Promise((resolve) => browser.once('exit', resolve));
     try {
       expect(await attacker.report).toEqual({
-        ...{ 'rebound read': 421, 'rebound write': 421, 'rebound setting': 421 },
-        ...{ 'simple write': null, 'asked write': null },
+        'rebound read': 421,
+        'rebound write': 421,
+        'rebound setting': 421,
+        'simple write': null,
+        'asked write': null,
       });
       expect(reached).toEqual([]);
     } finally {

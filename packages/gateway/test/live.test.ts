@@ -13,7 +13,11 @@ let served: ServedGateway;
 afterEach(() => served.close());
 
 const state = {
-  ...{ atMs: 5, role: 'leader', term: 2, leader: 'orderer1', height: 7 },
+  atMs: 5,
+  role: 'leader',
+  term: 2,
+  leader: 'orderer1',
+  height: 7,
   fill: { transactions: 1, transactionsMax: 2, bytes: 3, bytesMax: 4, waitedMs: 5, timeoutMs: 6 },
   steps: [{ atMs: 4, term: 2, what: 'asked', to: 'orderer2', isPreVote: false }],
 };

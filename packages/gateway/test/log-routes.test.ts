@@ -43,7 +43,9 @@ async function get(path: string, headers: Record<string, string> = {}) {
 
 test('checkpoints are text that is kept for a second, tiles are bytes that caches ask for with their tag', async () => {
   expect(await get(`/log/${channelId}/checkpoint`)).toMatchObject({
-    ...{ status: 200, type: 'text/plain; charset=utf-8', caching: 'public, max-age=1' },
+    status: 200,
+    type: 'text/plain; charset=utf-8',
+    caching: 'public, max-age=1',
     text: 'answer to checkpoint',
   });
   expect(await get(`/log/${channelId}/update/17`)).toMatchObject({ text: 'answer to update 17' });
@@ -52,7 +54,9 @@ test('checkpoints are text that is kept for a second, tiles are bytes that cache
   for (const tile of ['tile/0/x001/234', 'tile/entries/000.p/17']) {
     const found = await get(`/log/${channelId}/${tile}`);
     expect(found).toMatchObject({
-      ...{ status: 200, type: 'application/octet-stream', text: `answer to ${tile}` },
+      status: 200,
+      type: 'application/octet-stream',
+      text: `answer to ${tile}`,
       caching: 'no-cache',
     });
     const tag = found.headers.get('ETag')!;

@@ -22,7 +22,7 @@ test.each([
   ['17\ta\n18\tb\n', '1'],
   ['\ufeff"17";"a; b"\r\n"18";"c"\r\n', '1'],
   ['{"Nr":17}\n{"Nr":"18"}\n', 'Nr'],
-])('%j has the ids of its column %s', async (text, column) => {
+])('%j takes its ids from column %s', async (text, column) => {
   expect(await idsIn(text, column)).toEqual(['17', '18']);
   expect(await idsIn(text, column, 'may')).toEqual(['may-17', 'may-18']);
 });
@@ -32,7 +32,7 @@ test('a JSON integer is an id with all its digits', async () => {
   expect(await idsIn(text, 'Nr')).toEqual(['1790000000000000001', '1790000000000000002', '17']);
 });
 
-test('any text of a column is an id, and the same one in each Unicode form', async () => {
+test('any text in a column is a valid id, and is the same in each Unicode form', async () => {
   const [id = ''] = await idsIn('Nr,a\nBüro 17,b\n', 'Nr');
   expect(id).toMatch(/^sha256-/);
   expect(await idsIn('Nr,a\n Bu\u0308ro 17\u200b,b\n', 'Nr')).toEqual([id]);
@@ -46,7 +46,7 @@ test.each([
   ['{"Nr":null}\n{"Nr":{}}\n', 'Nr', /line 1 has null .*; line 2 has an object/],
   ['{"a":{"Nr":1}}\n', 'Nr', /line 1 has no such top-level property/],
   ['{Nr: 1}\n', 'Nr', /line 1 is not valid JSON/],
-])('%j is refused before anything is ordered', async (text, column, cause) => {
+])('%j is rejected before anything is ordered', async (text, column, cause) => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, text);
   const input = await openLines(path, {
@@ -59,14 +59,14 @@ test.each([
   });
 });
 
-test('a column that the table does not have is refused with those that it has', async () => {
+test('an unknown column is rejected with a list of the existing ones', async () => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Name\n17,a\n');
   const input = await openLines(path, { columnName: 'Number', headerRows: 1 });
   await expect(ColumnIds.of('Number', input)).rejects.toThrow(/its columns are "Nr", "Name"/);
 });
 
-test('units below the titles are no record, and the advice leaves them out', async () => {
+test('a row of units below the header is not a record, and the advice skips it', async () => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Amount\n-,EUR\n17,12.50\n');
   await expect(openLines(path, { columnName: 'Nr' })).rejects.toThrow(

@@ -14,23 +14,23 @@ async function recordsIn(text: string): Promise<string[]> {
   return found;
 }
 
-/** The line with which a record of several lines begins. */
+/** Returns the line on which the first multi-line record starts, or null. */
 async function severalLinesIn(text: string): Promise<number | null> {
   const watch = new MultilineDetector();
   for await (const row of rowsIn(text)) watch.see(row);
   return watch.found;
 }
 
-describe('a record of several lines', () => {
+describe('a multi-line record', () => {
   test.each([
     ['17,"two boxes\nat the back door"\n', 1],
     ['a\r\n"b ""c""\r\n\r\nd";5\r\n', 2],
     ['x\t"\n"\n', 1],
-  ])('is noticed in %j', async (text, line) => {
+  ])('is detected in %j', async (text, line) => {
     expect(await severalLinesIn(text)).toBe(line);
   });
 
-  test('is not looked for in a line that is too long for any transaction', async () => {
+  test('is not searched for in a line that is too long for any transaction', async () => {
     expect(await severalLinesIn(`"${'""a"":1,'.repeat(5_000_000)}"\n5\n`)).toBeNull();
   });
 
@@ -42,18 +42,18 @@ describe('a record of several lines', () => {
     ['"never closed\nb\nc\n'],
     ['say "hello\nworld"\n'],
     [''],
-  ])('is not seen in %j', async (text) => {
+  ])('is not detected in %j', async (text) => {
     expect(await severalLinesIn(text)).toBeNull();
   });
 
-  test('is given whole, with the number of its first line, however its lines end', async () => {
+  test('is returned complete, with its first line number, for any line endings', async () => {
     const expected = ['1 a,b', '2 17,"two\n\nboxes"', '5 18,c'];
     const text = 'a,b\n17,"two\n\nboxes"\n18,c\n';
     expect(await recordsIn(text)).toEqual(expected);
     expect(await recordsIn(text.replaceAll('\n', '\r\n'))).toEqual(expected);
   });
 
-  test('comes back as any table was written', async () => {
+  test('round-trips for any table', async () => {
     const cell = fc.string({ unit: fc.constantFrom('a', '"', ',', '\n', ';', ' ') });
     const quoted = (text: string) => `"${text.replaceAll('"', '""')}"`;
     await fc.assert(
@@ -69,7 +69,7 @@ describe('a record of several lines', () => {
     ['a\n"b" c,d\n', 2],
     ['a\n\n"b\nc\n', 3],
     [`"${'x'.repeat(1_000)}\n`.repeat(3), 1],
-  ])('that is none is named by its line', async (text, line) => {
+  ])('that is malformed is reported with its line number', async (text, line) => {
     await expect(recordsIn(text)).rejects.toMatchObject({
       code: 'FILE_UNREADABLE',
       message: expect.stringContaining(

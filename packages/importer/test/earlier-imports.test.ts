@@ -10,7 +10,7 @@ import { RecordReader } from '../src/records.ts';
 const hashOf = (content: string | Buffer): string =>
   createHash('sha256').update(content).digest('hex').slice(0, 20);
 
-/** The prefixes that the releases gave to a file. */
+/** The id prefix that each release derived from a file. */
 const releases: Readonly<Record<string, (file: string) => string>> = {
   '0.2': (file) => hashOf(file),
   '0.3': (file) => hashOf(file.replace(/^\ufeff/, '')),
@@ -39,7 +39,7 @@ class Ledger {
   }
 }
 
-/** The lines of the file that would be ordered now. */
+/** Returns the lines of the file that would be ordered now. */
 async function newLinesOf(ledger: Ledger, file: string): Promise<number[]> {
   const texts = () => textParts(Readable.from([Buffer.from(file)]), 'x');
   const records = () =>
@@ -56,7 +56,7 @@ async function newLinesOf(ledger: Ledger, file: string): Promise<number[]> {
 
 const text = 'pay 1\npay 2\n\npay 2\npay 3\n';
 
-describe.each(Object.keys(releases))('what release %s has imported', (release) => {
+describe.each(Object.keys(releases))('a file that release %s imported', (release) => {
   test.each([
     ['as it was', text],
     ['with the line ends of Windows', text.replaceAll('\n', '\r\n')],
@@ -66,26 +66,26 @@ describe.each(Object.keys(releases))('what release %s has imported', (release) =
     const ledger = new Ledger();
     ledger.imported(release, file);
     expect(await newLinesOf(ledger, file)).toEqual([]);
-    // Another program has saved it since.
+    // Another program has saved the file since.
     expect(await newLinesOf(ledger, text)).toEqual([]);
     expect(await newLinesOf(ledger, text.replaceAll('\n', '\r\n'))).toEqual([]);
   });
 
-  test('is completed after an interruption, also if the file has grown', async () => {
+  test('is completed after an interruption, even if the file has grown', async () => {
     const ledger = new Ledger();
     ledger.imported(release, text, (line) => line !== 4);
     expect(await newLinesOf(ledger, text)).toEqual([4]);
     expect(await newLinesOf(ledger, `${text}pay 4\npay 1\n`)).toEqual([4, 6, 7]);
   });
 
-  test('is found where its first frame was lost', async () => {
+  test('is recognized even if its first batch was lost', async () => {
     const ledger = new Ledger();
     const file = `${'0123456789'.repeat(1_000)}\n`.repeat(9);
     ledger.imported(release, file, (line) => line === 5);
     expect(await newLinesOf(ledger, file)).toEqual([1, 2, 3, 4, 6, 7, 8, 9]);
   });
 
-  test('several times while the file grew has each line once', async () => {
+  test('several times while it grew has each line ordered once', async () => {
     const ledger = new Ledger();
     ledger.imported(release, text);
     ledger.imported(release, `${text}pay 4\npay 5\n`, (line) => line < 3 || line === 7);
@@ -93,12 +93,12 @@ describe.each(Object.keys(releases))('what release %s has imported', (release) =
   });
 });
 
-test('a text that no earlier release has imported costs about a question a line', async () => {
+test('a file that no earlier release imported costs about one lookup per line', async () => {
   const ledger = new Ledger();
   const file = Array.from({ length: 3_000 }, (_, at) => `pay ${at}\n`).join('');
   expect(await newLinesOf(ledger, file)).toHaveLength(3_000);
   expect(ledger.asked).toBeLessThan(3_100);
-  // Once this release has ordered it, a few are enough, also if it has grown.
+  // Once this release has ordered the file, a few lookups are enough, even if it has grown.
   const ids = new ContentIds();
   for (const [at, line] of file.trim().split('\n').entries())
     ledger.ids.add(ids.idOf({ number: at + 1, bytes: Buffer.from(line) }));

@@ -4,14 +4,14 @@ import { countHeaderRows } from '../src/header-rows.ts';
 const titleRowsOf = (text: string, isTable: boolean): number =>
   countHeaderRows(text.split(/\r?\n/), isTable);
 
-describe('titles at the beginning', () => {
+describe('header rows', () => {
   test.each([
     ['item,note\n17,two boxes\n18,one\n', 1],
     ['"Item","Price"\r\n"17","5,00 EUR"\r\n', 1],
     ['Datum;Betrag\n2026-01-02;5,00\n', 1],
     ['at\tcount\n2026-01-02T10:00:00Z\t5\n', 1],
     ['Orders of May\n\nitem,note\n17,a\n', 3],
-  ])('are seen in %j, whatever the name of the file', (text, count) => {
+  ])('are detected in %j, regardless of the file name', (text, count) => {
     expect(titleRowsOf(text, false)).toBe(count);
     expect(titleRowsOf(text, true)).toBe(count);
   });
@@ -23,11 +23,11 @@ describe('titles at the beginning', () => {
     ['hello, world\nhello, you\n'],
     ['transfer,alice\ntransfer,5\ntransfer,bob\n'],
     [''],
-  ])('are not seen in %j', (text) => {
+  ])('are not detected in %j', (text) => {
     expect(titleRowsOf(text, false)).toBe(0);
   });
 
-  test('are suspected in a table of mere words, but only where the file is called one', () => {
+  test('are assumed in a table of only words, but only if the file name indicates a table', () => {
     expect(titleRowsOf('name,city\nalice,Paris\n', false)).toBe(0);
     expect(titleRowsOf('name,city\nalice,Paris\n', true)).toBe(1);
     expect(titleRowsOf('amount\n5\n6\n', true)).toBe(1);
@@ -36,8 +36,8 @@ describe('titles at the beginning', () => {
   });
 });
 
-/** Model-labelled: the rows of titles that a person sees. */
-describe('titles of tables as spreadsheets of several countries save them', () => {
+/** Model-labelled: the header rows that a person would identify. */
+describe('header rows in spreadsheets from several countries', () => {
   test.each([
     ['US', 'customer,amount,date\nWeber,"$1,300.00",12/23/2026\nKaya,$7.25,1/5/2026\n', 1],
     ['Germany', 'Kunde;Betrag;Notiz\nWeber;12,50;zwei Kisten\nNowak;1.300,00 €;\n', 1],
@@ -62,7 +62,7 @@ describe('titles of tables as spreadsheets of several countries save them', () =
     expect(titleRowsOf(text, true)).toBe(count);
   });
 
-  test('a record without a value between others is no title', () => {
+  test('a record without a value among other records is not a header row', () => {
     expect(titleRowsOf('alice,5\nbob,unknown\ncarol,7\ndave,8\n', true)).toBe(0);
   });
 });

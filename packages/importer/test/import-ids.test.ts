@@ -16,7 +16,7 @@ const written = (rows: readonly Row[], separator: string, end: string, quote: bo
     )
     .join(end);
 
-/** The same table as editors and spreadsheets save it. */
+/** The same table, as different editors and spreadsheets save it. */
 const saves: Readonly<Record<string, (rows: readonly Row[]) => Buffer>> = {
   plain: (rows) => Buffer.from(`${written(rows, ',', '\n', false)}\n`),
   'without a last line end': (rows) => Buffer.from(written(rows, ',', '\n', false)),
@@ -66,14 +66,14 @@ const edit = fc.oneof(
   fc.constant((rows: readonly Row[]) => rows.toSorted()),
 );
 
-/** How often each record is in the list. */
+/** Counts the occurrences of each record. */
 function countsOf(records: Iterable<string>): Map<string, number> {
   const counts = new Map<string, number>();
   for (const record of records) counts.set(record, (counts.get(record) ?? 0) + 1);
   return counts;
 }
 
-test('after any edits and saves the ledger has each record as often as some version of the file had it', async () => {
+test('after any edits and saves, the ledger has each record as often as some version of the file had it', async () => {
   const versions = fc.array(fc.tuple(edit, fc.constantFrom(...Object.values(saves))), {
     maxLength: 8,
   });
@@ -140,22 +140,22 @@ describe('records share a content id', () => {
     ['{"a":[1,2]}', '{"a":[2,1]}'],
     ['{"a":12345678901234567890}', '{"a":12345678901234567891}'],
     ['{"a":{"b":1},"c":2}', '{"a":{"b":1,"c":2}}'],
-  ])('%j is not %j', (one, other) => {
+  ])('%j differs from %j', (one, other) => {
     expect(normalizeRecord(Buffer.from(one))).not.toBe(normalizeRecord(Buffer.from(other)));
   });
 
-  test('however deep JSON is', () => {
+  test('at any depth of JSON nesting', () => {
     const deep = Buffer.from('['.repeat(100_000));
     expect(normalizeRecord(deep)).toHaveLength(100_000);
   });
 });
 
-test('ids of a prefix ascend with the lines', () => {
+test('prefix ids ascend with the line numbers', () => {
   const ids = [1, 2, 10, 99, 100, 12_345].map((line) => lineId('x', line));
   expect(ids.toSorted()).toEqual(ids);
 });
 
-test('ids fit into a ledger, however often a record comes', () => {
+test('ids stay valid however often a record repeats', () => {
   const ids = new ContentIds();
   const record = { number: 1, bytes: Buffer.from('open') };
   const all = Array.from({ length: 5_000 }, () => ids.idOf(record));

@@ -16,7 +16,7 @@ async function recordsIn(text: string): Promise<string[]> {
 const withoutLines = (records: readonly string[]) =>
   records.map((each) => each.replace(/^\d+ /, ''));
 
-test('the same values are the same records in each form in which people keep them', async () => {
+test('the same values yield the same records in every common JSON layout', async () => {
   const value = fc.record({
     order: fc.integer(),
     note: fc.string(),
@@ -39,7 +39,7 @@ test('the same values are the same records in each form in which people keep the
   );
 });
 
-test('lines that are arrays of words and numbers are records, and records know their lines', async () => {
+test('lines that are arrays of strings and numbers are records, with their line numbers', async () => {
   expect(await recordsIn('["alice",5]\n["bob",6]\n')).toEqual(['1 ["alice",5]', '2 ["bob",6]']);
   expect(await recordsIn('[\n  {\n "a": 1.50\n },\n "b"\n]')).toEqual(['2 {"a":1.50}', '5 "b"']);
 });
@@ -50,7 +50,7 @@ test.each([
   ['[\n{"a":1}\n', /never closed/],
   ['{"a":NaN}', /line 1 has NaN/],
   ['{"a" 1}', /line 1 is malformed/],
-])('%j is refused with the cause', async (text, cause) => {
+])('%j is rejected with the reason', async (text, cause) => {
   await expect(recordsIn(text)).rejects.toThrow(cause);
 });
 

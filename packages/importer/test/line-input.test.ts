@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import { ContentIds, lineId } from '../src/import-ids.ts';
+import { ContentIds } from '../src/import-ids.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 
 const open = (path: string, options: LineOptions = {}) => openLines(path, options);
@@ -21,7 +21,7 @@ async function idsOf(input: Awaited<ReturnType<typeof openLines>>): Promise<stri
   return found;
 }
 
-test('a file is read as often as needed, and its records have their ids in any other file', async () => {
+test('a file can be read repeatedly, and its records have the same ids in any other file', async () => {
   const folder = temporaryFolder();
   const [path, copy] = [join(folder, 'a'), join(folder, 'b')];
   for (const each of [path, copy]) writeFileSync(each, 'same\nsame\n\nlast');
@@ -37,7 +37,7 @@ test('a file is read as often as needed, and its records have their ids in any o
   expect((await open(copy, { idPrefix: 'mine' })).idPrefix).toBe('mine');
 });
 
-test('what is appended after a file was opened is another submission', async () => {
+test('lines appended after a file was opened belong to a later submission', async () => {
   const path = join(temporaryFolder(), 'log');
   writeFileSync(path, 'a\nb\n');
   const input = await open(path);
@@ -45,12 +45,12 @@ test('what is appended after a file was opened is another submission', async () 
   expect(await textsOf(input)).toEqual(['1 a', '2 b']);
 });
 
-test('a pipe with a name is read once, and its ids are its own', async () => {
+test('a named pipe is read once, and gets unique ids', async () => {
   const folder = temporaryFolder();
   const prefixes = new Set<string>();
   for (let run = 0; run < 2; run++) {
-    // A new pipe each time: while the last reader has one open its next writer does not wait for us, and where it has ended
-    // before we open the pipe, opening it blocks this process for ever.
+    // Use a new pipe each time. If the previous reader still has it open, the next writer can
+    // finish before this process opens it, and the open then blocks forever.
     const path = join(folder, `pipe${run}`);
     execFileSync('mkfifo', [path], { timeout: 10_000 });
     spawn('sh', ['-c', `printf 'a\\nb\\n' > "${path}"`]);
@@ -62,7 +62,7 @@ test('a pipe with a name is read once, and its ids are its own', async () => {
   expect(prefixes.size).toBe(2);
 });
 
-describe('a file as Windows, spreadsheets and editors save it', () => {
+describe('a file saved by Windows, a spreadsheet or an editor', () => {
   const text = '{"pay":"5 €"}\r\n{"pay":6}\r\n';
   const files: Readonly<Record<string, Buffer>> = {
     'with a byte order mark': Buffer.from(`\ufeff${text}`),
@@ -71,7 +71,7 @@ describe('a file as Windows, spreadsheets and editors save it', () => {
     'with the line ends of old spreadsheets': Buffer.from(text.replaceAll('\r\n', '\r')),
   };
 
-  test.each(Object.entries(files))('%s gives its lines in UTF-8', async (_how, bytes) => {
+  test.each(Object.entries(files))('%s yields its lines in UTF-8', async (_how, bytes) => {
     const path = join(temporaryFolder(), 'orders.txt');
     writeFileSync(path, bytes);
     const input = await open(path);
@@ -79,7 +79,7 @@ describe('a file as Windows, spreadsheets and editors save it', () => {
     expect(await textsOf(input)).toEqual(['1 {"pay":"5 €"}', '2 {"pay":6}']);
   });
 
-  test('in another encoding is refused by name before a line is read', async () => {
+  test('in another encoding is rejected by name before any line is read', async () => {
     const path = join(temporaryFolder(), 'orders.txt');
     writeFileSync(path, Buffer.from(`${'{"pay":5}\n'.repeat(20_000)}Gr\u00fc\u00dfe\n`, 'latin1'));
     await expect(open(path)).rejects.toMatchObject({
@@ -88,7 +88,7 @@ describe('a file as Windows, spreadsheets and editors save it', () => {
     });
   });
 
-  test('has the same ids as the one that it was saved from', async () => {
+  test('has the same ids as the original file', async () => {
     const folder = temporaryFolder();
     const plain = text.replaceAll('\r\n', '\n');
     const all = [
@@ -111,7 +111,7 @@ describe('a file as Windows, spreadsheets and editors save it', () => {
   });
 });
 
-describe('a table, of which nobody has said what a transaction is', () => {
+describe('a table without a specified record format', () => {
   const table = 'item,note\r\n17,"two boxes\nat the back door"\r\n\r\n18,one\r\n';
   const fileWith = (text: string, name = 'orders.csv') => {
     const path = join(temporaryFolder(), name);
@@ -119,7 +119,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
     return path;
   };
 
-  test('is refused before a line is read, with the options that say it', async () => {
+  test('is rejected before any line is read, with the options that specify it', async () => {
     const path = fileWith(table);
     await expect(open(path)).rejects.toMatchObject({
       code: 'USAGE',
@@ -131,7 +131,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
     });
   });
 
-  test('gives whole records without the titles, or every line, as it is told', async () => {
+  test('yields whole records without the header, or every line, depending on the options', async () => {
     const path = fileWith(table);
     expect(await textsOf(await open(path, { headerRows: 1, records: 'csv' }))).toEqual([
       '2 17,"two boxes\nat the back door"',
@@ -141,7 +141,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
     expect((await textsOf(lines)).map((line) => Number.parseInt(line, 10))).toEqual([1, 2, 3, 5]);
   });
 
-  test('has rows of empty cells, which are left out and counted, unless each line is meant', async () => {
+  test('has its empty rows skipped and counted, unless each line is a record', async () => {
     const text = '1,a\n,\n;;;\n"",""\n" ", \n",",\n"""",\n,b\n';
     const kept = ['1 1,a', '6 ",",', '7 """",', '8 ,b'];
     for (const [name, options] of [
@@ -158,7 +158,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
   test.each([
     ['', 1, 0],
     ['a,b\n1,2\n3,4\n', 9, 3],
-  ])('%j with fewer rows than titles is refused', async (text, titles, rows) => {
+  ])('%j with fewer rows than header rows is rejected', async (text, titles, rows) => {
     for (const records of [undefined, 'lines', 'csv'] as const) {
       await expect(open(fileWith(text), { headerRows: titles, records })).rejects.toMatchObject({
         code: 'USAGE',
@@ -167,12 +167,12 @@ describe('a table, of which nobody has said what a transaction is', () => {
     }
   });
 
-  test('that is no CSV is refused before a line is read', async () => {
+  test('that is not valid CSV is rejected before any line is read', async () => {
     const path = fileWith(`${'1,a\n'.repeat(30_000)}2,"b" c\n`);
     await expect(open(path, { records: 'csv' })).rejects.toThrow(/on line 30001 .*closing quote/);
   });
 
-  test('in a pipe is refused at the first such record, and what came before is named', async () => {
+  test('in a pipe is rejected at the first such record, and the earlier ones are reported', async () => {
     const read = async (path: string) => {
       const texts: string[] = [];
       const input = await openLines(path, { headerRows: 0 });
@@ -199,13 +199,8 @@ test('an empty file has no lines', async () => {
   expect([input.lineCount, await textsOf(input)]).toEqual([0, []]);
 });
 
-test('what cannot be read is named', async () => {
+test('an unreadable file is reported by name', async () => {
   const folder = temporaryFolder();
   await expect(open(join(folder, 'none'))).rejects.toThrow(/none: no such file/);
   await expect(open(folder).then(textsOf)).rejects.toThrow(/it is a directory/);
-});
-
-test('ids ascend with the lines', () => {
-  const ids = [1, 2, 10, 99, 100, 12_345].map((line) => lineId('x', line));
-  expect(ids.toSorted()).toEqual(ids);
 });

@@ -26,7 +26,7 @@ const adviceIn = (message: string): LineOptions => {
   );
 };
 
-/** The records that are submitted if the advice of the command is followed. */
+/** Returns the records that are submitted if the user follows the command's advice. */
 async function asAdvised(path: string): Promise<{ records: string[]; message: string }> {
   try {
     return { records: await recordsOf(path, {}), message: '' };
@@ -86,7 +86,7 @@ const line = (cells: readonly string[], separator: string): string =>
     .map((cell) => (/["\n]/.test(cell) || cell.includes(separator) ? `"${cell}"` : cell))
     .join(separator);
 
-/** What people do to a table before they save it. */
+/** The edits that people make to a table before saving it. */
 const shapes: Readonly<Record<string, (country: Country) => readonly (readonly string[])[]>> = {
   'with titles': ({ titles, rows }) => [titles, ...rows],
   'below the name of the report': ({ titles, rows }) => [
@@ -114,9 +114,9 @@ const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
   'a plain file': (text) => Buffer.from(text.trimEnd()),
 };
 
-describe.each(Object.entries(countries))('a table from a spreadsheet of %s', (_, country) => {
+describe.each(Object.entries(countries))('a spreadsheet table from %s', (_, country) => {
   test.each(Object.entries(shapes))(
-    '%s gives its orders to whoever does as told',
+    '%s yields its records if the user follows the advice',
     async (shape, of) => {
       const folder = temporaryFolder();
       const rows = of(country);
@@ -152,7 +152,7 @@ describe('JSON', () => {
     ['in one line', JSON.stringify(orders)],
     ['one order a line', lines.join('\n')],
     ['one order a line, with commas', lines.join(',\n')],
-  ])('%s gives whole orders to whoever does as told', async (_, text) => {
+  ])('%s yields complete records if the user follows the advice', async (_, text) => {
     const path = join(temporaryFolder(), 'orders.json');
     for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
       writeFileSync(path, bytes);
@@ -164,7 +164,7 @@ describe('JSON', () => {
     ['orders of May\n{"order":1}\n{"order":2}\n', /not valid JSON: .* line 1 has orders/],
     ['```\n{"order":1}\n```\n', /starts with a code fence/],
     ['{\n"order":1 2\n}\n', /is malformed/],
-  ])('%j is refused with the cause', async (text, cause) => {
+  ])('%j is rejected with the reason', async (text, cause) => {
     const path = join(temporaryFolder(), 'orders.json');
     writeFileSync(path, text);
     await expect(recordsOf(path, {})).rejects.toThrow(cause);
@@ -179,7 +179,7 @@ describe('a row of totals', () => {
     ['customer,amount\nWeber,"1,300.00"\nKaya,7.25\nTotal,"1,307.25"\n'],
     ['Kunde;Betrag;Notiz\nWeber;1.300,00 €;\nKaya;7,25 €;x\nSumme;1.307,25 €;\n'],
     ['Klient;Kwota\nNowak;1\u00a0300,00 zł\nLis;7,25 zł\nRazem;1\u00a0307,25 zł\n'],
-  ])('below %j is no order', async (text) => {
+  ])('below %j is not a record', async (text) => {
     const path = join(temporaryFolder(), 'orders.csv');
     writeFileSync(path, text);
     await expect(recordsOf(path, { headerRows: 1 })).rejects.toThrow(/totals \(line 4\)/);
@@ -189,7 +189,7 @@ describe('a row of totals', () => {
   test.each([
     ['customer,amount\nWeber,5\nKaya,7\nNowak,12\n'],
     ['customer,amount\nWeber,5\nKaya,7\nTotal SE,9\n'],
-  ])('is not seen in %j', async (text) => {
+  ])('is not detected in %j', async (text) => {
     const path = join(temporaryFolder(), 'orders.csv');
     writeFileSync(path, text);
     expect(await recordsOf(path, { headerRows: 1 })).toHaveLength(3);

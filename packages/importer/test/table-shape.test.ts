@@ -35,7 +35,7 @@ describe.each([
     [`Bank\nDate,2026-05-01\n\n${header}${rows}`, /Add --header-rows 4 to submit 2 transactions/],
     ['name,city\nalice,Paris\nname,city\n', /line 3 repeats the header row/],
     ['name,city\nalice,Paris\nbob,Paris,Texas\n', /line 3 has 3 columns/],
-  ])('rejects %j, unless each line is meant', async (text, message) => {
+  ])('rejects %j, unless each line is a record', async (text, message) => {
     await expect(open(name, text, options)).rejects.toThrow(message);
     await open(name, text, { headerRows: 1, records: 'lines' });
   });
@@ -86,14 +86,14 @@ test.each([
   ['a.txt', 'pay 1 to bob\n\0\0\0\0\npay 3 to bob\n', /line 2 starts with a NUL byte/],
   ['a.csv', `${rows}\0\0\0\x0013,carol,9\n`, /line 3 starts with a NUL byte/],
 ])(
-  '%s with the stray line in %j is rejected, unless each line is meant',
+  '%s with the stray line in %j is rejected, unless each line is a record',
   async (name, text, message) => {
     await expect(open(name, text, {})).rejects.toThrow(message);
     expect((await open(name, text, { records: 'lines' })).recordCount).toBe(3);
   },
 );
 
-test('a last line that may be cut within its last cell gets a warning', async () => {
+test('a last line that may be truncated within its last cell gets a warning', async () => {
   const { notes } = await open('a.csv', `${header}13,carol,12`, { headerRows: 1 });
   expect(notes).toEqual([expect.stringMatching(/^Line 2 has no line ending/)]);
 });

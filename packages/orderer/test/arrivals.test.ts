@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Arrivals } from '../src/peers/arrivals.ts';
 
-/** One orderer's view of another, whose frames it is given. */
+/** Creates one orderer's replay protection for a peer, and feeds it that peer's frames. */
 function arriving() {
   let drawn = 0;
   const bytes = () => Uint8Array.of(0xff, 0, 0, 0, 0, 0, 0, ++drawn);
@@ -13,8 +13,8 @@ function arriving() {
   return { arrivals, frame, open };
 }
 
-describe('frames of a process', () => {
-  test('count once it has answered, and only later ones', () => {
+describe("a process's frames", () => {
+  test('are accepted only after it has answered the challenge', () => {
     const { arrivals, frame, open } = arriving();
     expect([frame(7, 100, 0, 7), arrivals.isOpen]).toEqual(['unproven', false]);
     expect([open(7, 101), arrivals.isOpen]).toEqual(['opened', true]);
@@ -23,7 +23,7 @@ describe('frames of a process', () => {
     ]);
   });
 
-  test('count once, in any order within the window', () => {
+  test('are accepted once, in any order within the window', () => {
     const { frame, open } = arriving();
     open(7, 1);
     const counts = Array.from({ length: 3_000 }, (_, at) => at + 2);
@@ -35,7 +35,7 @@ describe('frames of a process', () => {
     expect(frame(7, 9_000 - 1_023)).toBe('repeated');
   });
 
-  test('end with the next process, whose response cannot be replayed', () => {
+  test('are no longer accepted after the next process starts, whose response cannot be replayed', () => {
     const { arrivals, frame, open } = arriving();
     open(7, 50);
     const { question } = arrivals.greeting;
@@ -47,8 +47,8 @@ describe('frames of a process', () => {
   });
 });
 
-describe('a process that was running before is recognised', () => {
-  test('by an answer in its first frame', () => {
+describe('a process that was already running is recognized', () => {
+  test('by a response in its first frame', () => {
     expect(arriving().open(7, 101)).toBe('answered');
   });
 
@@ -62,7 +62,7 @@ describe('a process that was running before is recognised', () => {
   });
 });
 
-test('a question is answered with the next heartbeat frame', () => {
+test('a challenge is answered in the next heartbeat frame', () => {
   const { arrivals, frame } = arriving();
   expect(arrivals.greeting.answer).toBe(0);
   frame(7, 1, 0, 33);

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import type { BackupOutcome } from '../src/endpoints/orderer-endpoints.ts';
 import { backupsOf } from '../src/process/backups.ts';
 
-test('a backup that found no room is made once there is some', async () => {
+test('a backup that failed for lack of space succeeds once space is available', async () => {
   let freeBytes = 100;
   const copyTo = vi.fn(() => Promise.resolve());
   const sizes = { diskBytes: () => 1_060, reusableBytes: () => 1_000 };

@@ -1,4 +1,7 @@
-/** Memory for old blocks: bounded before requests leave, shared by all who read, and given back. */
+/**
+ * Memory for archived blocks is reserved before requests are sent, shared by all readers, and
+ * released.
+ */
 import { beforeEach, expect, test } from 'vitest';
 import {
   BLOCK_CACHE_BYTES,
@@ -26,7 +29,10 @@ interface Blocks extends CacheEntry {
 
 function enter(bytes = STEP): Blocks {
   const entry: Blocks = {
-    ...{ bytes, isSpare: false, readAtMs: world.nowMs, hasLeft: false },
+    bytes,
+    isSpare: false,
+    readAtMs: world.nowMs,
+    hasLeft: false,
     leave: () => {
       entry.hasLeft = true;
     },
@@ -46,7 +52,7 @@ test('memory is reserved before a request is sent, and the unused part is releas
   expect(cache.take(STEP)).toBe(true);
 });
 
-test('blocks stay until they are read, unless their reader rests while others wait', () => {
+test('blocks are kept until they are read, unless their reader is idle while others wait', () => {
   const [first, second, ...others] = fill();
   expect(cache.take(STEP)).toBe(false);
   second!.isSpare = true;
@@ -82,7 +88,7 @@ test('unread blocks are evicted after ten seconds', () => {
   expect([entry.hasLeft, cache.takenBytes]).toEqual([true, 0]);
 });
 
-test('a reader alone gets large pieces, and twenty get smaller ones', () => {
+test('a single reader gets large ranges, and twenty readers get smaller ones', () => {
   expect(cache.shareBytes).toBe(BLOCK_CACHE_BYTES / 2);
   for (let each = 0; each < 40; each += 1) enter(MEBIBYTE / 2);
   expect(cache.shareBytes).toBeLessThan(MEBIBYTE / 2);

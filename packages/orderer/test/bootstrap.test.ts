@@ -5,7 +5,7 @@ import { ChannelBootstrap } from '../src/channel/bootstrap.ts';
 import { INVITED_MAX } from '../src/channel/invited-channels.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
-/** Three orderers that run and have no channel; what one of them says to `join`. */
+/** Starts three orderers without a channel, and returns helpers for their `join` endpoint. */
 function unfounded(seed: number) {
   const cluster = new MemoryCluster({ seed, orderers: 3 });
   const genesis = cluster.genesis.get('mychannel')!;
@@ -22,7 +22,7 @@ function unfounded(seed: number) {
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 
 describe('creating a channel', () => {
-  test('takes two steps on every member, each harmless when repeated', () => {
+  test('takes two idempotent steps on every member', () => {
     const { cluster, join, prepare, begin, ask } = unfounded(81);
     const { channelId, genesis } = { ...begin, ...prepare };
     for (const name of NAMES) {
@@ -41,7 +41,7 @@ describe('creating a channel', () => {
     expect(join('orderer1', prepare)).toMatchObject({ state: 'active' });
   });
 
-  test('begins at no orderer that is not prepared, also after a restart', () => {
+  test('never begins on an unprepared orderer, even after a restart', () => {
     const { cluster, join, prepare, begin } = unfounded(82);
     expect(join('orderer1', begin)).toMatchObject({ state: 'none' });
     join('orderer1', prepare);
@@ -52,7 +52,7 @@ describe('creating a channel', () => {
     expect(join('orderer1', begin)).toMatchObject({ state: 'active' });
   });
 
-  test('is completed by the first message of a member that has begun', () => {
+  test('is completed by the first message from a member that has begun', () => {
     const { cluster, join, prepare, begin } = unfounded(83);
     for (const name of NAMES) join(name, prepare);
     join('orderer2', begin);
@@ -61,7 +61,7 @@ describe('creating a channel', () => {
     for (const name of NAMES) expect(cluster.channelOf(name).leaderName).not.toBeNull();
   });
 
-  test('is refused for another block 0 of the same name, unless it takes the place of the first', () => {
+  test('is rejected for a different block 0 with the same name, unless it replaces the first', () => {
     const { cluster, join, prepare, begin } = unfounded(84);
     const wider = { ...new MemoryCluster({ seed: 84, orderers: 3, batch: { timeoutMs: 7 } }) };
     const other = wider.genesis.get('mychannel')!;
@@ -77,7 +77,7 @@ describe('creating a channel', () => {
     expect(cluster.node('orderer1').orderer!.channels).toHaveLength(1);
   });
 
-  test('is refused to an orderer that block 0 does not name by its key', () => {
+  test('is rejected by an orderer whose key is not in block 0', () => {
     const { join, prepare } = unfounded(85);
     const strangers = new MemoryCluster({ seed: 99, orderers: 3 }).genesis.get('mychannel')!;
     const step = { ...prepare, genesis: toBase64(strangers.bytes) };
@@ -93,7 +93,7 @@ describe('creating a channel', () => {
     ['no block 0', '{"step":"prepare","genesis":"AAAA","instead":null}'],
     ['a name that is none', '{"step":"ask","channel":"a.b"}'],
     ['a megabyte', `{"step":"prepare","genesis":"${'A'.repeat(1_000_000)}","instead":null}`],
-  ])('refuses %s', (_what, payload) => {
+  ])('rejects %s', (_what, payload) => {
     const { cluster } = unfounded(86);
     const answer = cluster.ask(subjects.admin('orderer1', 'join'), payload);
     expect(answer.json).toMatchObject({ status: 400, error: { code: 'MALFORMED_REQUEST' } });
@@ -115,7 +115,10 @@ function invited(
   const named = new Set<string>();
   const bootstrap = new ChannelBootstrap({
     store: {
-      ...{ created, prepared: () => new Map(), channels: () => [], left: () => [] },
+      created,
+      prepared: () => new Map(),
+      channels: () => [],
+      left: () => [],
       hasLeft: () => hasLeft,
     } as never,
     crypto: nodeCrypto,
@@ -150,8 +153,8 @@ test('one orderer can invite to only a few channels that do not list this data d
   expect(begun).toHaveLength(INVITED_MAX + 2);
 });
 
-describe('a channel that one orderer alone has', () => {
-  test('comes to no other one on the word of that orderer', () => {
+describe('a channel that only one orderer has', () => {
+  test("is not adopted by another orderer on that orderer's invitation alone", () => {
     const { invite, begun } = invited(['mychannel'], ['orderer1']);
     invite('orderer1', 'mychannel');
     expect(begun).toEqual([]);
@@ -175,7 +178,7 @@ describe('a channel that one orderer alone has', () => {
   test.each([
     ['a new data directory, which may have lost it', { created: true }],
     ['a directory that held it before', { hasLeft: true }],
-  ])('comes to %s, unless another one may have sent the invitation', (_, directory) => {
+  ])('reaches %s, unless another orderer may have sent the invitation', (_, directory) => {
     const { invite, begun } = invited(['mychannel'], ['orderer1'], directory);
     invite('orderer1', 'mychannel');
     expect(begun).toEqual(['mychannel']);

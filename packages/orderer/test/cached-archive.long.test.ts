@@ -1,6 +1,6 @@
 /**
- * An archive behind a cache that still has what the archive has lost: no orderer deletes its copy. With nginx as its manual
- * begins, and with one that is configured to ignore query strings and says nothing about it.
+ * No orderer may prune blocks that the archive has lost but a cache still serves. The tests use
+ * nginx with a basic cache configuration, and with one that silently ignores query strings.
  */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,18 +16,18 @@ import { findFreePorts } from '../../../test/support/ports.ts';
 import { until } from '../../../test/support/until.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
-/** Each in its own block. The first 512 may leave. */
+/** Each transaction gets its own block. The first 512 may be pruned. */
 const TRANSACTIONS = 800;
 const hasNginx = spawnSync('nginx', ['-v']).error === undefined;
 
 interface Caches {
   /** nginx serves the files itself, behind its own cache. */
   readonly usual: string;
-  /** In front of `cairn archive --serve`. */
+  /** A cache in front of `cairn archive --serve`. */
   readonly ignoringQueries: string;
 }
 
-/** `folder` has the archive in `archive`, which is also served at `served`. */
+/** The archive is in `folder`'s `archive` directory, and is also served on port `served`. */
 async function startCaches(folder: string, served: number): Promise<Caches> {
   const { nats: port } = await findFreePorts();
   const cached = (at: number, to: number, key: string) => `
@@ -40,12 +40,13 @@ async function startCaches(folder: string, served: number): Promise<Caches> {
   const http = `access_log off; ${temporary} proxy_cache_path ${folder}/kept keys_zone=kept:1m;
     server { listen 127.0.0.1:${port}; root ${folder}/archive; }
     ${cached(port + 1, port, '')} ${cached(port + 2, served, 'proxy_cache_key silent$uri;')}`;
-  // Started by root, it reads files as another user.
+  // When root starts nginx, it reads files as another user.
   chmodSync(folder, 0o755);
   const main = `daemon off; pid ${folder}/pid; error_log ${folder}/log;`;
   writeFileSync(join(folder, 'nginx.conf'), `${main} events {} http { ${http} }`);
   const nginx = await startGuarded({
-    ...{ command: 'nginx', parameters: ['-p', folder, '-c', join(folder, 'nginx.conf')] },
+    command: 'nginx',
+    parameters: ['-p', folder, '-c', join(folder, 'nginx.conf')],
     outputFile: join(folder, 'output'),
   });
   onTestFinished(async () => {
@@ -74,7 +75,9 @@ test.skipIf(!hasNginx)(
     onTestFinished(() => folder.remove());
     const archive = join(folder.path, 'archive');
     const cluster = await RunningCluster.start({
-      ...{ orderers: 1, channels: { mychannel: ['orderer1'] }, batch: { maxTransactions: 1 } },
+      orderers: 1,
+      channels: { mychannel: ['orderer1'] },
+      batch: { maxTransactions: 1 },
     });
     onTestFinished(() => cluster.end());
     await order(cluster.nats.url);
@@ -113,7 +116,7 @@ test.skipIf(!hasNginx)(
     };
     const kept = 'cairn_archive_kept_block{channel="mychannel"}';
     const faulty = await metricsAfter(caches.usual, /^cairn_archive_faulty\{.*blocks\/001"/m);
-    // The first file was whole, so the cache alone keeps nothing here.
+    // The first file was intact, so its blocks were pruned despite the cache.
     expect(parseMetrics(faulty).get(kept)).toBe(256);
     const hidden = await metricsAfter(
       caches.ignoringQueries,

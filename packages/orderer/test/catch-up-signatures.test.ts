@@ -1,4 +1,4 @@
-/** Proposer signatures that are verified ahead of `ChainLog`, against a leader that forges blocks. */
+/** Tests verifying proposer signatures ahead of `ChainLog`, against a leader that forges blocks. */
 import { decodeBlock, HEADER_BYTES, orThrow, startChain } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
@@ -72,13 +72,13 @@ test.each([
   expect(counts).toEqual(expected);
 });
 
-test.each([0, 17, 39])('a false signature at position %i drops a long append', (position) => {
+test.each([0, 17, 39])('an invalid signature at position %i drops a long append', (position) => {
   const blocks = copies(40);
   blocks[position]![HEADER_BYTES + 3]! ^= 1;
   expect(follower().receive(blocks)).toEqual({ kind: 'drop', reason: 'SIGNATURE' });
 });
 
-test("a signature that was verified with another key than the proposer's does not count", () => {
+test("a signature that was verified with a key other than the proposer's does not count", () => {
   const { authors, receive } = follower();
   const [block] = copies(1);
   block![HEADER_BYTES + 3]! ^= 1;

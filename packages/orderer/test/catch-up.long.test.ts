@@ -1,6 +1,6 @@
 /**
- * Orderers without a data directory receive the whole chain, whatever happens to their messages on
- * the way. Until the block that names their node has arrived, they do not know their node id.
+ * Orderers without a data directory must catch up, whatever happens to their messages. They do not
+ * know their node id until they receive the block that adds their node.
  */
 import { expect, test } from 'vitest';
 import { catchUpBytesOf } from '../src/peers/catch-up-share.ts';
@@ -9,8 +9,8 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 const CHANNEL = 'mychannel';
 const MEBIBYTE = 1024 * 1024;
 /**
- * Blocks that fill several appends, and so many that an orderer with the first append has not caught
- * up: until then, the channel has both its lost node and its new one.
+ * Enough blocks for several appends, so that one append is not enough to catch up. Until then, the
+ * channel has both the orderer's lost node and its new one.
  */
 const CHAIN = 32;
 const LARGE = 'x'.repeat(60_000);
@@ -23,7 +23,7 @@ function submit(cluster: MemoryCluster, count: number, payload = 'x'): void {
   }
 }
 
-/** The orderer loses its data directory, and is cut off when it has a part of the chain. */
+/** Deletes the orderer's data directory, and partitions it once it has part of the chain. */
 function wipeAndCutOff(cluster: MemoryCluster, name: string): void {
   cluster.kill(name);
   cluster.wipe(name);
@@ -57,7 +57,7 @@ test.each([
   expect(cluster.leader()?.name).toBe(leader);
 });
 
-test('little is in flight to an orderer that hangs while it receives a long channel', () => {
+test('little data is in flight to an orderer that hangs while catching up', () => {
   const cluster = new MemoryCluster({ seed: 72, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();
@@ -74,13 +74,13 @@ test('little is in flight to an orderer that hangs while it receives a long chan
   expect(sentBytes() - beforeBytes - receivedBytes).toBeLessThan(17 * MEBIBYTE);
 });
 
-test('the channels of an orderer share what may be in flight to it', () => {
+test("an orderer's channels share its catch-up budget", () => {
   for (const channels of [0, 1]) expect(catchUpBytesOf(channels)).toBe(16 * MEBIBYTE);
   expect(100 * catchUpBytesOf(100)).toBeLessThanOrEqual(16 * MEBIBYTE);
   expect(1_000 * catchUpBytesOf(1_000)).toBeLessThanOrEqual(16 * MEBIBYTE);
 });
 
-test('a block that the others have is never missing, whichever orderer is asked', () => {
+test('a block that the others have is never reported as missing by any orderer', () => {
   const cluster = new MemoryCluster({ seed: 73, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();

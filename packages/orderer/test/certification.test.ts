@@ -1,6 +1,4 @@
-/**
- * Checkpoints of a whole cluster: which orderer signs what and when, and what readers get of it.
- */
+/** Tests checkpoints in a whole cluster: what each orderer signs and when, and what readers get. */
 import {
   type Block,
   blockLeaf,
@@ -44,7 +42,7 @@ const checkpointOf = (world: MemoryCluster, from: string): SignedCheckpoint =>
 
 const genesisOf = (world: MemoryCluster): Block => world.genesis.get('mychannel')!;
 
-/** How many voters have validly signed it. */
+/** Counts the voters with a valid signature on the checkpoint. */
 function signers(world: MemoryCluster, checkpoint: SignedCheckpoint): number {
   const { cosigners, config } = orThrow(trustGenesis(nodeCrypto, genesisOf(world).bytes));
   const cosignatures = orThrow(cosignaturesOf(nodeCrypto, checkpoint, cosigners));
@@ -52,7 +50,7 @@ function signers(world: MemoryCluster, checkpoint: SignedCheckpoint): number {
   return cosignatures.length;
 }
 
-describe('the checkpoint of a channel', () => {
+describe("a channel's checkpoint", () => {
   test('is the same on every orderer, and all voters have signed it', () => {
     const world = cluster();
     for (const id of ['a', 'b', 'c']) submit(world, id);
@@ -67,7 +65,7 @@ describe('the checkpoint of a channel', () => {
     expect(texts[0]).toMatch(/^cairn\/mychannel\/[0-9a-f]{64}\n4\n/);
   });
 
-  test('covers a lone submission within 20 ms if a reader waits for it, whenever it comes', () => {
+  test('covers a single submission within 20 ms if a reader is waiting for it', () => {
     const world = cluster();
     const channel = world.channelOf(world.leader()!.name);
     for (let at = 0; at < 10; at++) {
@@ -99,7 +97,7 @@ describe('the checkpoint of a channel', () => {
     expect(checkpointOf(world, leader).size).toBe(2);
   });
 
-  test('covers what is committed, never what only stands in the log', () => {
+  test('covers only committed blocks', () => {
     const world = cluster();
     submit(world, 'a');
     world.world.runFor(500);
@@ -112,7 +110,7 @@ describe('the checkpoint of a channel', () => {
     expect([certification.tree.size, certification.height]).toEqual([2, 2]);
   });
 
-  test('is there again after a start, with the signatures of those that kept running', () => {
+  test('is restored after a restart, with the signatures of the orderers that kept running', () => {
     const world = cluster();
     for (const id of ['a', 'b', 'c']) submit(world, id);
     world.world.runFor(2_000);
@@ -128,7 +126,7 @@ describe('the checkpoint of a channel', () => {
     expect([checkpoint.size, signers(world, checkpoint)]).toEqual([4, 3]);
   });
 
-  test('keeps up while transactions never pause, also after all followers were restarted', () => {
+  test('keeps up under constant load, even after all followers were restarted', () => {
     const world = cluster();
     const leader = world.leader()!.name;
     const followers = world.nodes.map(({ name }) => name).filter((name) => name !== leader);
@@ -153,7 +151,7 @@ describe('the checkpoint of a channel', () => {
     }
   });
 
-  test('of an idle channel is signed again each minute, and costs nothing else', () => {
+  test('of an idle channel is signed again each minute, with no other cost', () => {
     const world = cluster();
     submit(world, 'a');
     world.world.runFor(5_000);
@@ -177,7 +175,7 @@ describe('the checkpoint of a channel', () => {
 });
 
 describe('a reader', () => {
-  test('links two checkpoints, and proves a block and a transaction in one', () => {
+  test('links two checkpoints, and proves a block and a transaction against one', () => {
     const world = cluster();
     submit(world, 'a');
     world.world.runFor(300);
@@ -191,7 +189,10 @@ describe('a reader', () => {
     expect(verifyConsistency(nodeCrypto, { ...sizes, ...roots })).toBe(true);
     const options = { crypto: nodeCrypto, genesis: genesisOf(world).bytes };
     expect(orThrow(checkProof(textOf(world, 'proof 3 0'), options))).toMatchObject({
-      ...{ id: 'c', block: 3, index: 0, height: 5 },
+      id: 'c',
+      block: 3,
+      index: 0,
+      height: 5,
       voters: [{ name: 'cairn/orderer1' }, { name: 'cairn/orderer2' }, { name: 'cairn/orderer3' }],
     });
     const kindOf = (request: string) =>
@@ -199,7 +200,7 @@ describe('a reader', () => {
     expect([kindOf('proof 0'), kindOf('proof 2')]).toEqual(['config', 'header']);
   });
 
-  test('gets tiles of the blocks that there are', () => {
+  test('gets tiles for the existing blocks', () => {
     const world = cluster();
     for (const id of ['a', 'b', 'c']) submit(world, id);
     world.awaitHeight(4);
@@ -231,7 +232,7 @@ describe('a reader', () => {
     }
   });
 
-  test('that asks for the proof of the next block waits until a majority has signed it', () => {
+  test("that requests the next block's proof waits until a majority has signed it", () => {
     const world = cluster();
     const proof = world.request(subjects.fetch('mychannel'), 'proof 1 0', {
       'Cairn-Wait-Ms': '5000',

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import type { Certification } from '../src/certify/certification.ts';
 import { Certifier } from '../src/certify/certifier.ts';
 
-/** A channel that lacks one handover forever, as during an exchange whose voters are down. */
+/** A channel that permanently lacks one handover, as during a change whose voters are down. */
 const lacking = (name: string, number: number) =>
   channelWith(name, false, { missing: [number], notFound() {}, giveUp() {}, accept: () => false });
 
@@ -30,7 +30,7 @@ function channelWith(
   };
 }
 
-test('a handover that no member has does not keep other channels from asking', () => {
+test("a handover that no member has does not block other channels' requests", () => {
   const asked: string[] = [];
   const channels = [lacking('first', 5), lacking('second', 7)];
   const certifier = new Certifier({
@@ -47,7 +47,7 @@ test('a handover that no member has does not keep other channels from asking', (
   expect(asked).toEqual(['first handover 5', 'second handover 7']);
 });
 
-test('a node that is down does not keep those of other channels waiting for their votes', () => {
+test('a node that is down does not delay the votes of nodes in other channels', () => {
   const asked: string[] = [];
   const channels = [waiting('first'), waiting('second')];
   const certifier = new Certifier({
@@ -64,8 +64,8 @@ test('a node that is down does not keep those of other channels waiting for thei
   expect(asked).toEqual(['first', 'second', 'first', 'second']);
 });
 
-describe('a handover that an orderer lacks', () => {
-  /** What becomes of handover 7 if each of the others answers so. */
+describe('a missing handover', () => {
+  /** Searches for handover 7, given each other member's answer. */
   function search(answers: Readonly<Record<string, object | null>>) {
     const said: string[] = [];
     const others = Object.keys(answers).map((name) => ({ name }));
@@ -96,7 +96,7 @@ describe('a handover that an orderer lacks', () => {
   }
   const none = refusal('BLOCK_NOT_FOUND');
 
-  test('is given up once every other member reports that it has none', () => {
+  test('is abandoned once every other member reports that it has none', () => {
     expect(search({ orderer2: none, orderer3: none })).toEqual([
       ...['orderer2', 'orderer3', 'given up'],
     ]);
@@ -111,7 +111,7 @@ describe('a handover that an orderer lacks', () => {
     },
   );
 
-  test('is asked of all members, also after another one that was found meanwhile', () => {
+  test('is requested from all members, even if another one was found meanwhile', () => {
     const asked: string[] = [];
     const missing = [5];
     const handovers = { missing, accept: () => false, notFound() {}, giveUp() {} };
@@ -123,7 +123,7 @@ describe('a handover that an orderer lacks', () => {
       monotonicMs: () => 0,
       fetch: (orderer, _channel, request, done) => {
         asked.push(`${orderer} ${request}`);
-        // This orderer makes it itself now, and lacks another one.
+        // The orderer has now created this handover itself, and lacks another one.
         if (asked.length === 2) missing[0] = 7;
         done(utf8(JSON.stringify(none)));
       },

@@ -1,6 +1,6 @@
 /**
- * Every rule a block can break, broken by a proposer who signs it: the channel stops. Everything nobody entitled has
- * signed: it is dropped.
+ * An invalid block that a valid proposer has signed stops the channel. Input without an authorized
+ * signature is only dropped.
  */
 import {
   type Block,
@@ -119,8 +119,8 @@ const configWish = (next: typeof config, after = start): Wish => ({
   after,
 });
 
-describe('what an entitled proposer signed', () => {
-  test('passes when it keeps the rules, block after block', () => {
+describe('a block signed by an authorized proposer', () => {
+  test('is accepted if it is valid, block after block', () => {
     const first = blockFor({});
     const noop = entry(new Uint8Array(0), 'noop', 3);
     const verdict = judge(entry(first.bytes), noop);
@@ -136,7 +136,7 @@ describe('what an entitled proposer signed', () => {
     ['CONFIG_NUMBER', { header: { configNumber: parseBlockNumber(1) } }],
     ['TERM', { header: { term: 3 } }],
     ['TERM', { header: { term: 1 } }],
-  ])('%s is dropped: the block may have been made for another place (%#)', (reason, wish) => {
+  ])('%s is dropped, because the block may be meant for another position (%#)', (reason, wish) => {
     const { bytes, header } = blockFor(wish);
     expect(judge(entry(bytes, header.kind))).toEqual({ kind: 'drop', reason });
   });
@@ -157,7 +157,7 @@ describe('what an entitled proposer signed', () => {
     expect(verdict.kind === 'violation' && verdict.evidence).toBe(bytes);
   });
 
-  test('AUTHOR, in a channel that names its writers, stops it: a leader has to ask first', () => {
+  test('AUTHOR stops a channel with a writer policy, because the leader must check it first', () => {
     const writers = { keys: [encodeKey(stranger.publicKey)] };
     const log = newLog();
     const closing = blockFor(configWish(changeSettings(config, { policies: { writers } })));
@@ -168,20 +168,20 @@ describe('what an entitled proposer signed', () => {
     expect(log.checkAppend(message, view)).toMatchObject({ kind: 'violation', reason: 'AUTHOR' });
   });
 
-  test('ROOT, a byte of the body changed, is dropped: no signature covers the body itself', () => {
+  test('ROOT after a changed body byte is dropped, because no signature covers the body itself', () => {
     const bytes = Uint8Array.from(blockFor({}).bytes);
     bytes[bytes.length - 1]! ^= 1;
     expect(judge(entry(bytes))).toEqual({ kind: 'drop', reason: 'ROOT' });
   });
 
-  test('a body that cannot be read is dropped', () => {
+  test('an unreadable body is dropped', () => {
     const { bytes } = blockFor({});
     for (const broken of [bytes.subarray(0, bytes.length - 1), Buffer.concat([bytes, one[0]!])]) {
       expect(judge(entry(broken))).toEqual({ kind: 'drop', reason: 'MALFORMED' });
     }
   });
 
-  test('a block in an entry of another kind is dropped: its signer did not write the kind', () => {
+  test('a block in an entry of the wrong kind is dropped, because its signer did not write the kind', () => {
     const next = changeSettings(config, { batch: { ...config.batch, timeoutMs: 20 } });
     const changed = blockFor(configWish(next));
     const dropped = { kind: 'drop', reason: 'KIND' };
@@ -189,7 +189,7 @@ describe('what an entitled proposer signed', () => {
     expect(judge(entry(blockFor({}).bytes, 'config'))).toEqual(dropped);
   });
 
-  test('a good block before the bad one does not help it', () => {
+  test('a valid block before the invalid one makes no difference', () => {
     const good = blockFor({});
     const bad = blockFor({ header: { number: parseBlockNumber(2) } });
     expect(judge(entry(good.bytes), entry(bad.bytes, 'data', 3))).toMatchObject({
@@ -209,14 +209,14 @@ describe('input from an unauthorized sender', () => {
     expect(judge(entry(blockFor(wish).bytes))).toEqual({ kind: 'drop', reason });
   });
 
-  test('bytes that are no block, and a no-op with content, are dropped', () => {
+  test('bytes that are not a block, and a no-op with content, are dropped', () => {
     const dropped = { kind: 'drop', reason: 'MALFORMED' };
     expect(judge(entry(Uint8Array.of(1, 2, 3)))).toEqual(dropped);
     expect(judge(entry(new Uint8Array(0)))).toEqual(dropped);
     expect(judge(entry(Uint8Array.of(1), 'noop'))).toEqual(dropped);
   });
 
-  test('any byte changed in header or signature is dropped, never evidence', () => {
+  test('any changed byte in the header or signature is dropped, and is never evidence', () => {
     const { bytes } = blockFor({});
     for (let at = 0; at < 206; at++) {
       const forged = Uint8Array.from(bytes);
@@ -226,25 +226,25 @@ describe('input from an unauthorized sender', () => {
   });
 });
 
-describe('what is not judged', () => {
+describe('input that is not validated', () => {
   const forged = entry(Uint8Array.of(1));
 
   test.each<[string, Partial<AppendMessage>]>([
     ['an older term', { term: 1 as Term }],
     ['a previous entry that is not here', { prevIndex: 5 as Index }],
     ['no entries', { entries: [] }],
-  ])('%s: Raft answers it', (_, change) => {
+  ])('%s is left to Raft', (_, change) => {
     const message = { ...append(forged), ...change };
     expect(newLog().checkAppend(message, raft)).toEqual({ kind: 'pass', fresh: [] });
   });
 
-  test('entries the log holds already', () => {
+  test('entries that the log already holds', () => {
     const view = { ...raft, lastIndex: 2 as Index, termAt: (at: Index) => at as unknown as Term };
     expect(newLog().checkAppend(append(forged), view)).toEqual({ kind: 'pass', fresh: [] });
   });
 });
 
-describe('a leader that contradicts what is committed', () => {
+describe('a leader that contradicts committed entries', () => {
   const own = blockFor({});
   const other = blockFor({ header: { timestampMs: own.header.timestampMs + 1 } });
 
@@ -262,17 +262,17 @@ describe('a leader that contradicts what is committed', () => {
     return log.checkAppend({ ...append(), ...change }, view);
   };
 
-  test('has another term before its entries', () => {
+  test('with a different previous term', () => {
     const conflict = { index: 1, block: null };
     expect(judged({ prevTerm: 2 as Term })).toEqual({ kind: 'conflict', conflict });
   });
 
-  test('has an entry of another term', () => {
+  test('with an entry of another term', () => {
     const conflict = { index: 2, block: other.bytes };
     expect(judged({ entries: [entry(other.bytes)] })).toEqual({ kind: 'conflict', conflict });
   });
 
-  test('has another block of the same term', () => {
+  test('with a different block of the same term', () => {
     const [same, changed] = [own, other].map(({ bytes }) => ({
       ...entry(bytes),
       term: 1 as Term,
@@ -282,18 +282,18 @@ describe('a leader that contradicts what is committed', () => {
     expect(judged({ entries: [same!] })).toEqual({ kind: 'pass', fresh: [] });
   });
 
-  test('has a block that follows another one than the newest committed', () => {
+  test('with a block that does not follow the latest committed one', () => {
     const { bytes } = blockFor({ header: { previousHash: ZERO_HASH } });
     const conflict = { index: 1, block: bytes };
     expect(judge(entry(bytes))).toEqual({ kind: 'conflict', conflict });
   });
 });
 
-describe('the configuration that judges', () => {
+describe('the configuration used for validation', () => {
   const members = config.members.map((member) => ({ ...member, role: 'voter' as const }));
   const wanted = changeSettings(config, { members });
 
-  /** A log that ends where the learner is wanted as a voter, and the entry that gives it its vote. */
+  /** Returns a log in which the learner is due for promotion, and the entry that promotes it. */
   function aboutToVote() {
     const log = newLog();
     const settings = blockFor(configWish(wanted));
@@ -303,7 +303,7 @@ describe('the configuration that judges', () => {
     return { log, joined };
   }
 
-  test('is that of the entry before, and goes with a truncation', () => {
+  test('is that of the previous entry, and is reverted by a truncation', () => {
     const { log, joined } = aboutToVote();
     const later = blockFor({
       after: joined.state,
@@ -341,7 +341,7 @@ describe('the configuration that judges', () => {
     expect(new Set([before, proposed, cut, again, log.known]).size).toBe(5);
   });
 
-  test('names who sends a frame: by name and directory, or as a node still to come', () => {
+  test("identifies a frame's sender by name and directory, or as a future node", () => {
     const log = newLog();
     const sender = { name: 'orderer2', node: 2, directory: 2 };
     expect(log.senderOf(sender)).toBe(2);
@@ -353,7 +353,7 @@ describe('the configuration that judges', () => {
     expect(log.senderOf({ name: 'orderer7', node: 4, directory: 9 })).toBe(4);
   });
 
-  test('entries are contiguous, applied in order, and never cut below the base', () => {
+  test('entries are contiguous, applied in order, and never truncated below the base', () => {
     const log = newLog();
     const block = blockFor({});
     expect(() =>

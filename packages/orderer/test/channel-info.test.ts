@@ -5,8 +5,8 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 const ofAll = (cluster: MemoryCluster) =>
   cluster.alive.map(({ name }) => cluster.ask(subjects.infoFrom('mychannel', name), '').json);
 
-describe('the channel info of an orderer', () => {
-  test('names what it is itself: one leader, the others followers', () => {
+describe("an orderer's channel info", () => {
+  test('reports its own role, with one leader and the others as followers', () => {
     const cluster = new MemoryCluster({ seed: 11, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -26,7 +26,7 @@ describe('the channel info of an orderer', () => {
     });
   });
 
-  test('does not call itself leader of a channel that failed here', () => {
+  test('does not report leadership of a channel that has failed locally', () => {
     const cluster = new MemoryCluster({ seed: 13, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();

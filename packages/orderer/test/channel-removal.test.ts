@@ -1,6 +1,4 @@
-/**
- * The end of a channel: a last config block, then every orderer deletes what it has.
- */
+/** Tests removing a channel: a final config block, after which every orderer deletes its data. */
 import { toHex } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { Metrics } from '../src/metrics/metrics.ts';
@@ -30,11 +28,11 @@ function removeChannel(cluster: MemoryCluster): void {
   expect(cluster.world.runUntil(isKnown, 5_000), 'all know of it').toBe(true);
 }
 
-/** Bytes that stand on the disk of an orderer for its first channel. */
+/** Returns the size of an orderer's stored data for its first channel. */
 const recordsOf = (cluster: MemoryCluster, name: string): number =>
   [...cluster.node(name).content.keys()].filter((key) => key.startsWith('\x10\0\0\0\0')).length;
 
-describe('a channel that was removed', () => {
+describe('a removed channel', () => {
   test('permanently rejects new transactions, looks up old ones, and serves its blocks', () => {
     const cluster = started(501);
     removeChannel(cluster);
@@ -49,7 +47,7 @@ describe('a channel that was removed', () => {
     expect(cluster.ask(subjects.info('mychannel'), '').json).toMatchObject({ removed: true });
   });
 
-  test('ends the streams of its readers when it is deleted, with its own code', () => {
+  test("ends its readers' streams with a specific code when it is deleted", () => {
     const cluster = started(503);
     removeChannel(cluster);
     const statuses: (string | undefined)[] = [];
@@ -62,7 +60,7 @@ describe('a channel that was removed', () => {
     expect(statuses.filter((status) => status !== '100')).toEqual(['410']);
   });
 
-  test('is deleted by every orderer that is asked to, beside the others, and its name is free', () => {
+  test('is deleted by each orderer on request without affecting other channels, which frees its name', () => {
     const cluster = started(502);
     expect(leave(cluster, 'orderer1')).toMatchObject({ error: { code: 'STILL_A_MEMBER' } });
     removeChannel(cluster);
@@ -95,7 +93,7 @@ describe('a channel that was removed', () => {
     expect(cluster.ask(submit, 'newer').json).toMatchObject({ block: 2 });
   });
 
-  test('comes back with an older copy, and is deleted by the name of its ledger', () => {
+  test('returns with an older copy, and can be deleted by its ledger id', () => {
     const cluster = started(507);
     const copy = new Map(cluster.node('orderer1').content);
     const { channelId } = cluster.channelOf('orderer1').identity;
@@ -119,7 +117,7 @@ describe('a channel that was removed', () => {
     expect(leaveEnded(channelId)).toMatchObject({ state: 'none', left: [channelId] });
   });
 
-  test('is not sent again to those who have left, also while others keep it', () => {
+  test('is not sent again to orderers that have left, even while others keep it', () => {
     const cluster = started(503);
     removeChannel(cluster);
     leave(cluster, followerIn(cluster));
@@ -129,7 +127,7 @@ describe('a channel that was removed', () => {
   });
 
   test.each(Array.from({ length: 12 }, (_, at) => at))(
-    'is gone after a kill at any moment and another request (%i)',
+    'is gone after a kill at any point and a repeated request (%i)',
     (at) => {
       const cluster = started(510 + at);
       removeChannel(cluster);
@@ -157,7 +155,7 @@ describe('a channel that was removed', () => {
   });
 });
 
-test('an orderer that was removed from a channel may delete it, and only then', () => {
+test('an orderer may delete a channel only after it was removed from it', () => {
   const cluster = started(504);
   const name = followerIn(cluster);
   expect(leave(cluster, name)).toMatchObject({ status: 409, error: { code: 'STILL_A_MEMBER' } });
@@ -167,7 +165,7 @@ test('an orderer that was removed from a channel may delete it, and only then', 
   expect(cluster.ask(submit, 'x').status).toBe(200);
 });
 
-describe('an orderer that missed its removal may delete the channel as well', () => {
+describe('an orderer that missed its removal may also delete the channel', () => {
   const left = (cluster: MemoryCluster, name: string) =>
     cluster.world.runUntil(() => leave(cluster, name).state === 'none', 10_000);
 

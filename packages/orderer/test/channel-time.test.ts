@@ -1,4 +1,4 @@
-/** Blocks are dated by the voters together: clocks of single orderers are wrong, or not known yet. */
+/** The voters determine block timestamps together, so individual clocks may be wrong or unknown. */
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
@@ -12,7 +12,7 @@ function started(orderers: number, aheadMs: Readonly<Record<string, number>> = {
   return cluster;
 }
 
-/** Milliseconds between the right time and that of the block that now holds one more transaction. */
+/** Submits a transaction, and returns the error of its block's timestamp in milliseconds. */
 function offAfter(cluster: MemoryCluster): number {
   const { json } = cluster.ask(subjects.submit('mychannel'), 'one more');
   const { height, log } = cluster.channelOf(cluster.awaitLeader());
@@ -20,7 +20,7 @@ function offAfter(cluster: MemoryCluster): number {
   return log.base.state.timestampMs - cluster.wallMs;
 }
 
-describe('the time of blocks', () => {
+describe('the block timestamp', () => {
   test.each([400 * DAY_MS, -400 * DAY_MS])('ignores a leader whose clock is %d ms off', (ms) => {
     const cluster = started(3);
     const leader = cluster.awaitLeader();
@@ -33,7 +33,7 @@ describe('the time of blocks', () => {
   });
 
   test.each(['orderer1', 'orderer2', 'orderer3'])(
-    'is right from the first block on though %s was never right',
+    'is correct from the first block, although the clock of %s never was',
     (name) => {
       for (const ms of [DAY_MS, -DAY_MS]) {
         expect(Math.abs(offAfter(started(3, { [name]: ms })))).toBeLessThan(1_000);
@@ -41,7 +41,7 @@ describe('the time of blocks', () => {
     },
   );
 
-  test('is right with one clock wrong and another orderer down, whose clock stays known', () => {
+  test('is correct with one wrong clock and one stopped orderer whose clock is still known', () => {
     for (const ms of [DAY_MS, -DAY_MS]) {
       const cluster = started(3);
       cluster.world.runFor(2_000);
@@ -54,7 +54,7 @@ describe('the time of blocks', () => {
     }
   });
 
-  test('stands still after a majority was ahead, and ordering continues', () => {
+  test('stays constant after a majority was ahead, and ordering continues', () => {
     const cluster = started(3);
     for (const name of ['orderer1', 'orderer2']) cluster.clockAheadMs.set(name, 60_000);
     cluster.world.runFor(4_000);
@@ -70,7 +70,7 @@ describe('the time of blocks', () => {
     expect(channel.time.aheadMs).toBeLessThan(1_000);
   });
 
-  test('is that of the only orderer where there is one', () => {
+  test('follows the clock of a single orderer', () => {
     const cluster = started(1, { orderer1: 5_000 });
     expect(offAfter(cluster)).toBeGreaterThan(4_000);
   });

@@ -1,6 +1,4 @@
-/**
- * The tree over applied blocks: always that of RFC 6962 over their hashes, whatever is on disk of it.
- */
+/** The tree over applied blocks must always match RFC 6962, however much of it is on disk. */
 
 import {
   asHash,
@@ -29,7 +27,7 @@ function rootOf(count: number): Hash {
   return merkleRoot(nodeCrypto, concatBytes(...leaves), count);
 }
 
-/** A store whose writes wait until `settle`, and what happens to a tree over it. */
+/** A tree over a store whose writes stay pending until `settle`. */
 class Bench {
   content = new Map<string, Uint8Array>();
   #writes: (() => void)[] = [];
@@ -55,12 +53,13 @@ class Bench {
     this.#store = Store.open(disk, { directory: () => 5 });
   }
 
-  /** Hashes that were not on disk are lost. */
+  /** Loses the hashes that were not on disk. */
   restart(): void {
     this.#open();
     this.channel = this.#store.channel(hashOf(0));
     const parts = {
-      ...{ crypto: nodeCrypto, stored: this.channel.tree },
+      crypto: nodeCrypto,
+      stored: this.channel.tree,
       hashOf: (number: number) => {
         this.blocksRead += 1;
         return hashOf(number);
@@ -73,7 +72,7 @@ class Bench {
     while (this.#writes.length > 0) this.#writes.shift()!();
   }
 
-  /** Blocks are written and applied. A release without a tree writes no hashes. */
+  /** Writes and applies blocks. A release without a tree writes no hashes. */
   order(count: number, isHashed = true): void {
     const entries = Array.from({ length: count }, (_, at) => {
       const number = this.height + at;
@@ -89,7 +88,7 @@ class Bench {
     this.height += count;
   }
 
-  /** A batch of the transaction index takes the finished subtrees along. */
+  /** Writes a batch of the id index, which includes the completed subtrees. */
   index(): void {
     const mark = this.height - 1;
     const roots = this.tree.stage(mark);
@@ -101,8 +100,8 @@ class Bench {
 
 const never = (): boolean => false;
 
-describe('the tree of a channel', () => {
-  test('has the root over all applied blocks, also after a restart', () => {
+describe("a channel's tree", () => {
+  test('has the root over all applied blocks, even after a restart', () => {
     const bench = new Bench();
     bench.tree.complete(never);
     expect(bench.tree.root()).toEqual(rootOf(1));
@@ -139,7 +138,7 @@ describe('the tree of a channel', () => {
     }
   });
 
-  test('is completed from the blocks of a release without a tree, killed at any moment', () => {
+  test('is built from the blocks of a release without a tree, despite a kill at any point', () => {
     const bench = new Bench();
     bench.order(3_000, false);
     bench.restart();
@@ -176,7 +175,7 @@ describe('the tree of a channel', () => {
     expect([bench.tree.root(), bench.blocksRead]).toEqual([rootOf(1_701), 0]);
   });
 
-  test('that is not believed is computed from the blocks again, and written', () => {
+  test('that is distrusted is recomputed from the blocks, and stored', () => {
     const bench = new Bench();
     bench.tree.complete(never);
     bench.order(600);
@@ -198,7 +197,7 @@ describe('the tree of a channel', () => {
     expect(bench.channel.tree.hashes(3, 4)).toEqual([hashOf(3)]);
   });
 
-  test('computes a subtree again whose record is damaged, and writes it', () => {
+  test('recomputes and stores a subtree whose record is damaged', () => {
     const bench = new Bench();
     bench.tree.complete(never);
     bench.order(600);

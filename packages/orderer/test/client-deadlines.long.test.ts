@@ -196,7 +196,7 @@ describe('a timeout', () => {
     });
   });
 
-  test('ends blocks while NATS is disconnected', async () => {
+  test('ends the blocks call while NATS is disconnected', async () => {
     const bus = cluster.broker.connect({ name: 'disconnected' });
     const channel = simulatedClient(cluster, bus).channel('mychannel');
     const blocks = channel.blocks({ to: 1_000, stallTimeoutMs: TIMEOUT_MS });

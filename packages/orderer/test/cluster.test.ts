@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 describe('a cluster of five in one thread', () => {
-  test('elects a leader and orders a bare payload', () => {
+  test('elects a leader and orders a plain payload', () => {
     const cluster = new MemoryCluster({ seed: 1, orderers: 5 });
     cluster.start();
     cluster.awaitLeader();
@@ -20,7 +20,7 @@ describe('a cluster of five in one thread', () => {
     expect(new Set(hashes).size).toBe(1);
   });
 
-  test('replaces a killed leader, and the killed one rejoins without moving the term', () => {
+  test('replaces a killed leader, which rejoins without changing the term', () => {
     const cluster = new MemoryCluster({ seed: 2, orderers: 5 });
     cluster.start();
     const first = cluster.awaitLeader();

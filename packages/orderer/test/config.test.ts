@@ -38,7 +38,7 @@ function refusal(text: string, environment: Record<string, string> = {}): StartE
   throw new Error('the configuration was accepted');
 }
 
-describe('an orderer configuration that is right', () => {
+describe('a valid orderer configuration', () => {
   test('is completed with defaults and absolute paths', () => {
     const config = loadOrdererConfig(write(MINIMAL), {});
     expect(config).toMatchObject({
@@ -53,7 +53,7 @@ describe('an orderer configuration that is right', () => {
     expect(config.keys).toEqual({ signingSeedFile: join(folder, 'signing.nk') });
   });
 
-  test('takes variables over the file, lists with commas and numbers as numbers', () => {
+  test('lets variables override the file, parsing comma-separated lists and numbers', () => {
     const config = loadOrdererConfig(write(`${MINIMAL}http: { port: 1 }\n`), {
       CAIRN_HTTP_PORT: '8081',
       CAIRN_NATS_SERVERS: 'nats://a:1, nats://b:2',
@@ -82,20 +82,20 @@ describe('an orderer configuration that is right', () => {
     expect(loadOrdererConfig(write(MINIMAL), {}).keep).toBeUndefined();
   });
 
-  test('can be given a variable forevery key but the channels', () => {
+  test('has a variable for every key except the channels', () => {
     expect(ordererSettings.map(({ variable }) => variable)).toContain('CAIRN_OPERATIONS_HOST');
     expect(variableName(['keys', 'signingSeedFile'])).toBe('CAIRN_KEYS_SIGNING_SEED_FILE');
     expect(ordererSettings.some(({ path }) => path[0] === 'channels')).toBe(false);
   });
 
-  test('leaves empty variables and variables of other commands alone', () => {
+  test('ignores empty variables and those of other commands', () => {
     const config = loadOrdererConfig(write(MINIMAL), { CAIRN_HTTP_PORT: '', CAIRN_DIR: '/x' });
     expect(config.http.port).toBe(8080);
   });
 });
 
-describe('an orderer configuration that is wrong', () => {
-  test('is named with its path when it does not exist', () => {
+describe('an invalid orderer configuration', () => {
+  test('is reported with its path if it does not exist', () => {
     const path = join(folder, 'missing.yaml');
     expect(() => loadOrdererConfig(path, {})).toThrow(
       `The configuration file ${path} does not exist.`,
@@ -128,14 +128,14 @@ describe('an orderer configuration that is wrong', () => {
     [`${MINIMAL}hosts: cairn.example`, /"hosts" must be a list/],
     [`${MINIMAL}archive: [http://a]\nkeep: 30m`, /"keep" must be a number of days or hours/],
     [`${MINIMAL}keep: 30d`, /"keep" requires an "archive"/],
-  ])('is refused in one sentence with exit code 2 (%#)', (text, sentence) => {
+  ])('is rejected with a short message and exit code 2 (%#)', (text, sentence) => {
     const error = refusal(text);
     expect(error.message).toMatch(sentence);
     expect(error.message).not.toContain('\n');
     expect(error.exitCode).toBe(2);
   });
 
-  test('is refused when a variable is out of range, naming the key', () => {
+  test("is rejected with the key's name if a variable is out of range", () => {
     expect(refusal(MINIMAL, { CAIRN_HTTP_PORT: 'eighty' }).message).toMatch(/"http\.port"/);
   });
 });
@@ -161,7 +161,7 @@ describe('a seed file', () => {
     }
   });
 
-  test('is refused when it is missing or no seed, without repeating its content', () => {
+  test('is rejected if it is missing or invalid, without revealing its content', () => {
     expect(refusal(MINIMAL.replace('signing.nk', 'other.nk')).code).toBe('SEED_NOT_FOUND');
     writeFileSync(join(folder, 'signing.nk'), 'secret');
     const error = refusal(MINIMAL);
@@ -169,7 +169,7 @@ describe('a seed file', () => {
     expect(error.message).not.toContain('secret');
   });
 
-  test('is read without its line end', () => {
+  test('is read without its trailing newline', () => {
     expect(readSeedFile(join(folder, 'signing.nk'))).toBe(SEED);
   });
 });

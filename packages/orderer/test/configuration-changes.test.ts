@@ -1,5 +1,6 @@
 /**
- * Changes of a channel's configuration under way: what waits in the queue, who leaves, who comes back with another key.
+ * Tests configuration changes in progress: queued transactions, leaving members and returning
+ * members.
  */
 import type { Member } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
@@ -23,7 +24,7 @@ function configsOf(cluster: MemoryCluster) {
 }
 
 describe('a change of batch settings', () => {
-  test('what waits behind the fence and has become too large is refused, not ordered', () => {
+  test('rejects a queued transaction that the new limits make too large', () => {
     const cluster = new MemoryCluster({ seed: 3, orderers: 3 });
     cluster.start();
     const leader = cluster.channelOf(cluster.awaitLeader());
@@ -38,8 +39,8 @@ describe('a change of batch settings', () => {
   });
 });
 
-describe('a change of members', () => {
-  test('is finished once a transfer is given up, and nothing is signed before', () => {
+describe('a membership change', () => {
+  test('is finished once a transfer is aborted, and nothing is signed before that', () => {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -96,12 +97,13 @@ describe('a change of members', () => {
     expect(problems(cluster)).toEqual([null, null, null]);
   });
 
-  test('those who leave may start again while the change needs their votes', () => {
+  test('leaving members may restart while the change still needs their votes', () => {
     const cluster = new MemoryCluster({ seed: 7, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
     const leaving = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
-    // The second step cannot commit: the two that leave are a majority of those before, and hear nothing.
+    // The second step cannot commit, because the two leaving members are cut off and are an
+    // outgoing majority.
     const entered = () => cluster.channelOf(leader).config.outgoing.length > 0;
     changeMembers(cluster, without(...leaving));
     expect(cluster.world.runUntil(entered, 1_000)).toBe(true);
@@ -113,8 +115,8 @@ describe('a change of members', () => {
   });
 });
 
-describe('members that come', () => {
-  test('a lost data directory is a voter again by itself, under a new id', () => {
+describe('joining members', () => {
+  test('an orderer with a lost data directory automatically becomes a voter again, under a new id', () => {
     const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -130,7 +132,7 @@ describe('members that come', () => {
     expect(votersIn(cluster)).toHaveLength(3);
     const { membership, nodeId, problem } = cluster.channelOf(victim);
     expect([membership.isMember, nodeId, problem]).toEqual([true, 4, null]);
-    // Its vote counts: the majority is it and one other.
+    // Its vote counts, because it is now needed for a majority.
     cluster.kill(cluster.nodes.find(({ name }) => name !== leader && name !== victim)!.name);
     expect(cluster.ask(submit, 'with its vote').status).toBe(200);
   });

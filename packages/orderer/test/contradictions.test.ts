@@ -1,4 +1,6 @@
-/** A leader that shows its followers different blocks is named, with evidence that others can judge. */
+/**
+ * A leader that sends different blocks to its followers is identified, with verifiable evidence.
+ */
 import {
   type Block,
   buildBlock,
@@ -29,7 +31,7 @@ function running(seed: number) {
   return { cluster, kept, leader, followers };
 }
 
-/** From now on the leader shows this follower blocks that are a millisecond younger, and signs those too. */
+/** Makes the leader send this follower validly signed blocks whose timestamps are 1 ms later. */
 function lieTo(cluster: MemoryCluster, leader: string, follower: string): void {
   const { signer } = cluster.node(leader);
   const channel = cluster.channelOf(follower);
@@ -56,7 +58,7 @@ function lieTo(cluster: MemoryCluster, leader: string, follower: string): void {
   };
 }
 
-test('a leader that shows two followers different blocks is named by both', () => {
+test('a leader that sends two followers different blocks is reported by both', () => {
   const { cluster, kept, leader, followers } = running(21);
   lieTo(cluster, leader, followers[0]!);
   expect(cluster.ask(submit, 'second').status).toBe(200);
@@ -79,7 +81,7 @@ test('a wrong local record accuses no member: the tree is recomputed from the bl
   const [name] = followers;
   const { certification } = cluster.channelOf(name!);
   cluster.world.runFor(2_000);
-  // A hash that is wrong although its checksum holds, as a fault of the program would leave it.
+  // Store a wrong hash with a valid checksum, as a bug would.
   const { tree } = certification;
   const append = tree.append.bind(tree);
   tree.append = (hash) => {

@@ -1,6 +1,7 @@
 /**
- * A leader is cut off from the majority, which elects another one and gives a receipt. Clients still reach both sides, and
- * no answer may deny the receipt: neither that of the old leader, nor that of a follower beside it.
+ * Partitions the leader from the majority, which elects another leader and issues a receipt.
+ * Clients can reach both sides. Neither the old leader nor a follower on its side may contradict
+ * the receipt.
  */
 import { expect, test } from 'vitest';
 import { type Answer, MemoryCluster, subjects } from './support/memory-cluster.ts';
@@ -10,7 +11,7 @@ const CHANNEL = 'mychannel';
 interface Question {
   readonly subject: (cut: string) => string;
   readonly payload: (block: number) => string;
-  /** The answers that agree with a receipt for `block`. A refusal that may be repeated agrees with everything. */
+  /** Whether a reply is consistent with a receipt for `block`. A retryable error always is. */
   readonly agrees: (json: Answer['json'], block: number) => boolean;
 }
 
@@ -43,7 +44,7 @@ const questions: Readonly<Record<string, Question>> = {
   },
 };
 
-/** Cuts the leader off, and waits until the others have committed a transaction. */
+/** Partitions the leader, and waits until the others have committed a transaction. */
 function payBehind(seed: number, orderers: number) {
   const cluster = new MemoryCluster({ seed, orderers });
   cluster.start();
@@ -65,7 +66,7 @@ function payBehind(seed: number, orderers: number) {
 }
 
 test.each([1, 2, 3, 4, 5, 6].flatMap((seed) => [3, 5].map((size) => [seed, size] as const)))(
-  'seed %i, %i orderers: no answer denies the receipt',
+  'seed %i, %i orderers: no reply contradicts the receipt',
   (seed, size) => {
     const { cluster, old, block } = payBehind(seed, size);
     const all = Object.values(questions).map((question) => ({ question, told: [] as Answer[] }));

@@ -6,20 +6,20 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const FIRST = 'http://first.example';
 const SECOND = 'http://second.example';
-/** What stands for the hour that an archive has to show blocks. */
+/** Stands in for the hour during which an archive must serve blocks before they are pruned. */
 const HOUR_MS = 10_000;
 const KEEP_MS = 60_000;
-/** In the keys of the store: hashes of blocks, and roots of subtrees. */
+/** The store's tables for block hashes and subtree roots. */
 const TREE_TABLES = ['E', 'H'];
 const names = ['orderer1', 'orderer2', 'orderer3'];
 
 let cluster: MemoryCluster;
 let channelId: string;
-/** All that were ordered, wherever they are. */
+/** All ordered blocks, including pruned ones. */
 let blocks: Uint8Array[];
-/** What `orderer1` has logged as an error. */
+/** The errors that `orderer1` has logged. */
 let errors: string[];
-/** What it has logged about blocks that leave. */
+/** Its log lines about pruning. */
 let told: string[];
 
 const fileOf = (index: number, width = TILE_WIDTH): string =>
@@ -37,7 +37,7 @@ function order(height: number): void {
   while (blocks.length < height) blocks.push(Uint8Array.from(visible.bytesOf(blocks.length)));
 }
 
-/** As `cairn archive` does. */
+/** Copies the blocks as `cairn archive` does. */
 function archive(...addresses: readonly string[]): void {
   const { message } = cluster.ask(subjects.fetch('mychannel'), 'checkpoint');
   for (const address of addresses) {
@@ -63,7 +63,10 @@ const info = () => cluster.ask(subjects.infoFrom('mychannel', 'orderer1'), '').j
 
 function start(durableAfterMs: number): void {
   cluster = new MemoryCluster({
-    ...{ seed: 5, orderers: 3, batch: { maxTransactions: 1 }, archives: [FIRST, SECOND] },
+    seed: 5,
+    orderers: 3,
+    batch: { maxTransactions: 1 },
+    archives: [FIRST, SECOND],
     pruning: { keepMs: KEEP_MS, durableAfterMs },
   });
   errors = [];
@@ -84,7 +87,7 @@ function start(durableAfterMs: number): void {
   order(800);
 }
 
-test('how far an archive has come, and whether it answers, is known within a minute', () => {
+test("an archive's progress and availability are known within a minute", () => {
   start(3_600_000);
   archive(FIRST, SECOND);
   wait(65_000);
@@ -105,7 +108,7 @@ test('how far an archive has come, and whether it answers, is known within a min
   expect(staying()).toBeUndefined();
 });
 
-test('an archive with blocks of another history is named', () => {
+test('an archive with blocks of another history is reported', () => {
   start(3_600_000);
   archive(FIRST, SECOND);
   const path = `${FIRST}/${channelId}/checkpoint`;
@@ -123,7 +126,7 @@ test('an archive with blocks of another history is named', () => {
 describe('old blocks', () => {
   beforeEach(() => start(HOUR_MS));
 
-  test('leave once they are old enough, 256 at a time, and the newest 256 stay', () => {
+  test('are pruned 256 at a time once they are old enough, and the latest 256 are kept', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS - 15_000);
     expect(kept()).toEqual([0, 0, 0]);
@@ -143,7 +146,7 @@ describe('old blocks', () => {
     expect(told).toEqual(['Pruned old blocks: blocks before 256 are now read from the archive']);
   });
 
-  test('stay until each archive has shown them for an hour', () => {
+  test('are kept until each archive has served them for an hour', () => {
     wait(KEEP_MS);
     expect(staying()).toContain(`${FIRST} has nothing of mychannel`);
     archive(FIRST);
@@ -157,7 +160,7 @@ describe('old blocks', () => {
     expect(hasCut(512)).toBe(true);
   });
 
-  test('stay while an archive does not answer, and ordering continues', () => {
+  test('are kept while an archive does not respond, and ordering continues', () => {
     archive(FIRST, SECOND);
     cluster.archive.silent.add(SECOND);
     wait(65_000);
@@ -171,7 +174,7 @@ describe('old blocks', () => {
     expect(hasCut(512)).toBe(true);
   });
 
-  test('stay if an archive gives back other bytes, until it has the right ones', () => {
+  test('are kept while an archive returns the wrong bytes', () => {
     archive(FIRST, SECOND);
     cluster.archive.damage(SECOND, channelId, 300);
     wait(KEEP_MS + 2 * HOUR_MS);
@@ -188,7 +191,7 @@ describe('old blocks', () => {
     expect(staying()).toBeUndefined();
   });
 
-  test('stay, and nothing is called lost, while files may not be read or only a cache gives them', () => {
+  test('are kept, and not reported as lost, while files are forbidden or only a cache serves them', () => {
     archive(FIRST, SECOND);
     const { refused } = cluster.archive;
     const file = `${SECOND}/${fileOf(0)}`;
@@ -210,7 +213,7 @@ describe('old blocks', () => {
     expect(staying()).toBeUndefined();
   });
 
-  test('that are lost everywhere come back only from a copy, and operators are told so', () => {
+  test('that are lost everywhere can be restored only from a backup, and operators are told so', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
@@ -222,7 +225,7 @@ describe('old blocks', () => {
     expect(names.map(staying).join()).toContain('can only be restored from a copy');
   });
 
-  test('that a reader misses in an archive are named before the next look', () => {
+  test('that a reader finds missing from an archive are reported before the next check', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
@@ -237,7 +240,7 @@ describe('old blocks', () => {
     expect(staying()).toContain(`${fileOf(1)} is missing block 300`);
   });
 
-  test('damaged hashes of those that have left do not stop the channel', () => {
+  test('damaged hashes of pruned blocks do not stop the channel', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
@@ -252,7 +255,7 @@ describe('old blocks', () => {
     expect(cluster.channelOf('orderer1')).toBe(channel);
   });
 
-  test('stay once one that has left is lost, also after a restart', () => {
+  test('are kept once a pruned block is lost, even after a restart', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);

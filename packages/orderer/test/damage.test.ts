@@ -1,12 +1,13 @@
 /**
- * Damaged bytes on one orderer's disk: they are never served, other members answer, and everything else continues.
+ * Damaged bytes on one orderer's disk are never served. Other members answer, and everything else
+ * continues.
  */
 import { utf8 } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { thisRelease } from '../src/release.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
-/** Three orderers, two channels; block 2 of `mychannel` is damaged on a follower's disk. */
+/** Starts three orderers with two channels, and damages block 2 of `mychannel` on a follower. */
 function damaged() {
   const cluster = new MemoryCluster({ seed: 41, orderers: 3, channels: ['mychannel', 'another'] });
   cluster.start();
@@ -31,7 +32,7 @@ function damageBlock(cluster: MemoryCluster, name: string, number: number): void
   content.set(key, changed);
 }
 
-/** Opens a stream of all blocks. Returns the numbers of those that come, and the status at its end. */
+/** Streams all blocks, and returns their numbers and the final status. */
 function streamOf({ clientBus: bus }: MemoryCluster): readonly (string | undefined)[] {
   const inbox = bus.createInbox();
   const heard: (string | undefined)[] = [];
@@ -44,7 +45,7 @@ function streamOf({ clientBus: bus }: MemoryCluster): readonly (string | undefin
   return heard;
 }
 
-/** The channel continues where the block is damaged, and names it. */
+/** Checks that the channel keeps running on that orderer, and reports the damaged block. */
 function expectToGoOn(cluster: MemoryCluster, name: string): void {
   expect(cluster.channelOf(name).state).toBe('active');
   const { problem, state } = cluster.ask(subjects.infoFrom('mychannel', name), '').json;
@@ -57,7 +58,7 @@ function expectToGoOn(cluster: MemoryCluster, name: string): void {
 }
 
 describe('a damaged block', () => {
-  test('is refused with DATA_DAMAGED by the orderer that has it, if that one is named', () => {
+  test('returns DATA_DAMAGED if the request is addressed to the orderer that has it', () => {
     const { cluster, name } = damaged();
     const subject = subjects.fetchFrom('mychannel', name);
     expect(cluster.ask(subject, '2').json.error).toMatchObject({
@@ -69,7 +70,7 @@ describe('a damaged block', () => {
     expectToGoOn(cluster, name);
   });
 
-  test('is answered by another member if no orderer is named', () => {
+  test('is served by another member if no orderer is addressed', () => {
     const { cluster, name } = damaged();
     for (let turn = 0; turn < 12; turn++) {
       expect(cluster.ask(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
@@ -78,7 +79,7 @@ describe('a damaged block', () => {
     expectToGoOn(cluster, name);
   });
 
-  test('is answered by another member just after a start, when no leader is known yet', () => {
+  test('is served by another member right after a start, when no leader is known yet', () => {
     const { cluster, name } = damaged();
     cluster.kill(name);
     cluster.start(name);
@@ -88,7 +89,7 @@ describe('a damaged block', () => {
     }
   });
 
-  test('is answered as long as one member has it, whatever else is damaged', () => {
+  test('is served as long as one member has it intact', () => {
     const { cluster, name } = damaged();
     const leader = cluster.leader()!.name;
     damageBlock(cluster, leader, 2);
@@ -110,7 +111,7 @@ describe('a damaged block', () => {
     for (const heard of streams) expect(heard).toEqual(['0', '1', '2', '3']);
   });
 
-  test('ends a stream of blocks with 503 if no member has it: it is not skipped', () => {
+  test('ends a stream with 503 instead of being skipped if no member has it', () => {
     const { cluster, name } = damaged();
     for (const other of cluster.alive) if (other.name !== name) other.bus!.disconnect();
     const heard = streamOf(cluster);

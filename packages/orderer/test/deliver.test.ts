@@ -1,6 +1,4 @@
-/**
- * The stream of blocks to a reader: its pace, its end, and what it must not leave behind.
- */
+/** Tests the block stream's flow control, termination and cleanup. */
 import { concatBytes, utf8 } from '@cairn/ledger';
 import type { BusMessage } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
@@ -121,11 +119,11 @@ describe('a stream of blocks', () => {
     }
     world.runFor(200);
     expect(waitedMs).toHaveLength(3 * 20);
-    // A few ways over the net and to the disk; a tick has 100 ms.
+    // This allows for a few network and disk round trips, but not for a 100 ms tick.
     expect(Math.max(...waitedMs)).toBeLessThan(15);
   });
 
-  test('stops at sixteen messages without a word, and gives up after thirty seconds', () => {
+  test('pauses at sixteen unacknowledged messages, and gives up after thirty seconds', () => {
     const cluster = clusterOf(40);
     const reader = deliver(cluster, { start: 'oldest' }, false);
     cluster.world.runFor(29_000);
@@ -153,7 +151,7 @@ describe('a stream of blocks', () => {
     expect(another.numbers, 'a reader that acknowledges continues').toEqual(range(0, 20));
   });
 
-  test('ends immediately when the reader is gone', () => {
+  test('ends immediately when the reader disconnects', () => {
     const cluster = clusterOf(1);
     for (let each = 0; each < 30; each++) {
       cluster.clientBus.publish(subjects.deliver('mychannel'), utf8('{"start":"oldest"}'), {
@@ -182,7 +180,7 @@ describe('a stream of blocks', () => {
     }
   });
 
-  test('ends with a refusal when its orderer stops', () => {
+  test('ends with an error when its orderer stops', () => {
     const cluster = clusterOf(1);
     const reader = deliver(cluster, { start: 'next' });
     cluster.world.runFor(100);

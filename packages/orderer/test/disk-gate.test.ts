@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { Replica } from '../src/channel/replica.ts';
 import type { ChannelRecord } from '../src/record/record.ts';
 
-/** The copy of a log whose writes and messages only count. */
+/** Creates a replica whose writes and messages are only counted. */
 function replica(send: (message: Message) => void) {
   const channel = { raft: { commit: 1 }, host: { send, write: () => {} } };
   const copy = new Replica(channel as unknown as ChannelRecord);
@@ -18,8 +18,8 @@ function grant(to: number): Message {
   return { type, from, to: receiver, term, pre: false, granted: true };
 }
 
-describe('messages that promise something about the disk', () => {
-  test('lets a message go once everything issued before it is on disk, in order', () => {
+describe('the gate for messages that depend on the disk', () => {
+  test('releases messages in order, once all earlier writes are on disk', () => {
     const sent: number[] = [];
     const { copy, issue } = replica(({ to }) => sent.push(to));
     copy.sendAfterWrite([grant(1)]);
@@ -38,7 +38,7 @@ describe('messages that promise something about the disk', () => {
     expect(sent).toEqual([1, 2, 3, 4, 5]);
   });
 
-  test('refuses numbers that fall', () => {
+  test('rejects decreasing sequence numbers', () => {
     const { copy, issue } = replica(() => {});
     issue(2);
     copy.persisted(2, null);

@@ -1,4 +1,7 @@
-/** How long the disk lasts: known after an hour, the same after a restart, and never misled by old blocks. */
+/**
+ * The estimate of how long the disk will last is available after an hour, survives restarts, and
+ * ignores old blocks.
+ */
 import { settingsOf, toHex } from '@cairn/ledger';
 import type { GrowthRecord } from '@cairn/store';
 import { diskDaysLeft } from '@cairn/transport';
@@ -10,7 +13,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const MEBIBYTE = 1024 * 1024;
 
-/** A cluster was created at `startMs`; its data takes `overhead` bytes on disk for each byte of a block. */
+/** Models a cluster created at `startMs` that uses `overhead` bytes of disk per byte of a block. */
 function measured({ overhead = 1, stored = null as GrowthRecord | null, startMs = 100 * DAY_MS }) {
   let nowMs = startMs;
   let blockBytes = stored?.blockBytes ?? 0;
@@ -29,12 +32,12 @@ function measured({ overhead = 1, stored = null as GrowthRecord | null, startMs 
     blockBytes += bytes;
     growth.committed(timestampMs, bytes);
   };
-  /** Its pages stay in the file, and what the index has of it stays in use. */
+  /** A pruned block's pages stay in the file, and its index entries stay in use. */
   const leave = (bytes: number, sinceMs = nowMs): void => {
     reusableBytes += bytes;
     growth.left(sinceMs, bytes);
   };
-  /** One block an hour. */
+  /** Commits one block per hour. */
   const pass = (hours: number, bytesAnHour: number): void => {
     for (let hour = 0; hour < hours; hour += 1) {
       if (bytesAnHour > 0) commit(bytesAnHour);
@@ -53,8 +56,8 @@ function measured({ overhead = 1, stored = null as GrowthRecord | null, startMs 
   };
 }
 
-describe('the growth of the data', () => {
-  test('is not known before the first block, nor in the hour after it', () => {
+describe('the data growth rate', () => {
+  test('is unknown before the first block, and for an hour after it', () => {
     const { growth, commit, wait } = measured({});
     wait(DAY_MS);
     expect(growth.bytesPerDay).toBeNull();
@@ -65,16 +68,16 @@ describe('the growth of the data', () => {
     expect(growth.bytesPerDay).toBe(24_000);
   });
 
-  test('is what the files take, not the blocks alone', () => {
+  test('reflects the size of the files, not only of the blocks', () => {
     const { growth, pass } = measured({ overhead: 1.5 });
     pass(24, 1_000);
     expect(growth.bytesPerDay).toBe(36_000);
   });
 
-  test('is only what remains of blocks, once as many leave as come', () => {
+  test('counts only what pruning leaves behind, once pruning keeps up', () => {
     const { growth, pass, leave, nowMs, kept } = measured({ overhead: 1.2 });
     pass(400, 1_000);
-    // The first cut takes what could have left long ago.
+    // The first pruning removes a long backlog.
     leave(200_000, nowMs() - 200 * HOUR_MS);
     expect(growth.bytesPerDay).toBe(28_800);
     for (let hour = 0; hour < 7 * 24; hour++) {
@@ -86,7 +89,7 @@ describe('the growth of the data', () => {
     expect(kept.at(-1)).toMatchObject({ leftBytes: 368_000 });
   });
 
-  test('is an average of the last week, so that Monday morning knows of Friday', () => {
+  test("is averaged over the last week, so that Monday's estimate includes Friday", () => {
     const { growth, pass } = measured({});
     pass(30 * 24, 9_000);
     pass(5 * 24, 7_000);

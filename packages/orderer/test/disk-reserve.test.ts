@@ -1,5 +1,6 @@
 /**
- * An orderer whose disk fills up refuses new work before a write can fail, serves what it has, and continues by itself.
+ * An orderer whose disk fills up rejects new work before a write can fail, keeps serving reads, and
+ * resumes automatically.
  */
 import { describe, expect, test } from 'vitest';
 import { DiskReserve } from '../src/disk-reserve.ts';
@@ -45,7 +46,7 @@ describe('the disk reserve', () => {
       ...['', 'low', 'low', 'low spent', 'low spent', 'low', 'low', ''],
     ]);
     expect(told).toEqual(['low 99', 'spent 49', 'low 63', 'free 125']);
-    // Pages that old blocks have left count, but a quarter has to be free on the disk itself.
+    // Pages freed by pruning count as free, but a quarter must be free on the disk itself.
     reusableBytes = 1_000;
     expect([50, 25, 24, 31, 32].map(stateWith)).toEqual(['', '', 'low spent', 'low spent', '']);
   });
@@ -69,7 +70,7 @@ describe('a disk that fills up', () => {
     expect(submit().status).toBe(200);
   });
 
-  test.each([1, 3])('is not written when half of the reserve is gone, on %i of 3', (count) => {
+  test.each([1, 3])('is not written once half of the reserve is used, on %i of 3', (count) => {
     const { cluster, leader, submit, leave } = running();
     const followers = names.filter((name) => name !== leader);
     const full = count === 3 ? names : followers.slice(0, 1);
@@ -85,7 +86,7 @@ describe('a disk that fills up', () => {
     cluster.awaitHeight(3);
   });
 
-  test('does not keep an orderer from starting, and from serving its blocks', () => {
+  test('does not prevent an orderer from starting and serving its blocks', () => {
     const { cluster, leave } = running();
     for (const name of names) cluster.kill(name);
     leave(0, ...names);

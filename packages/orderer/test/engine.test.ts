@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { engineFlags, growingPercent } from '../src/process/engine.ts';
 
 describe('the V8 flags of an orderer', () => {
-  test('is known to the V8 that runs here', () => {
+  test('are known to the installed V8', () => {
     const known = execFileSync(process.execPath, ['--v8-options'], {
       encoding: 'utf8',
       timeout: 30_000,
@@ -13,7 +13,7 @@ describe('the V8 flags of an orderer', () => {
     }
   });
 
-  test('leaves out what another version of Node knows', () => {
+  test('omit flags that only other Node.js versions know', () => {
     const names = (version: string) => engineFlags(version).map((flag) => flag.split('=')[0]);
     expect(names('20.19.0')).toEqual(['--heap-growing-percent', '--interrupt-budget']);
     expect(names('22.12.0')).toEqual(['--heap-growing-percent']);
@@ -30,7 +30,7 @@ describe('the V8 flags of an orderer', () => {
   });
 });
 
-test('the heap may grow by 64 MiB, whatever its size', () => {
+test('let the heap grow by 64 MiB, regardless of its size', () => {
   const mebibyte = 1024 * 1024;
   expect([16, 32, 64].map((size) => growingPercent(size * mebibyte))).toEqual([400, 200, 100]);
   expect([1, 1_000].map((size) => growingPercent(size * mebibyte))).toEqual([1_000, 100]);

@@ -1,5 +1,6 @@
 /**
- * A channel that stopped on one orderer: it takes no part any more, shows what it has, and leaves nobody waiting.
+ * A channel that has failed on one orderer stops participating, keeps serving its blocks, and
+ * leaves no request waiting.
  */
 
 import { describe, expect, test, vi } from 'vitest';
@@ -20,8 +21,8 @@ function clusterWithBlock() {
   return { cluster, leader };
 }
 
-describe('a channel that failed', () => {
-  test('ends those who wait for its next block, and those who come later', () => {
+describe('a failed channel', () => {
+  test('fails current and later requests that wait for its next block', () => {
     const { cluster, leader } = clusterWithBlock();
     const subject = subjects.fetchFrom('mychannel', leader);
     const before = cluster.request(subject, '2', { 'Cairn-Wait-Ms': '2000' });
@@ -33,7 +34,7 @@ describe('a channel that failed', () => {
     expect(cluster.ask(subject, '1').json.block.number).toBe(1);
   });
 
-  test('does not lead, whatever it did when it failed', () => {
+  test('does not lead, even if it did when it failed', () => {
     const { cluster, leader } = clusterWithBlock();
     cluster.channelOf(leader).fail(problem);
     expect(cluster.channelOf(leader).isLeader).toBe(false);
@@ -56,7 +57,7 @@ describe('a channel that failed', () => {
     expect(new Set(causes)).toEqual(new Set(['CHANNEL_FAILED']));
   });
 
-  test('answers a request whose admission an error has interrupted, and no longer leads', () => {
+  test('answers a request whose admission was interrupted by an error, and no longer leads', () => {
     const { cluster, leader } = clusterWithBlock();
     const { submissions } = cluster.channelOf(leader);
     vi.spyOn(submissions.queue, 'push').mockImplementationOnce(() => {
@@ -69,7 +70,7 @@ describe('a channel that failed', () => {
     expect(cluster.ask(subjects.submit('mychannel'), 'two').status).toBe(200);
   });
 
-  test('sends nothing any more, and its orderer stops without waiting for it', () => {
+  test("sends nothing, and does not delay its orderer's shutdown", () => {
     const { cluster, leader } = clusterWithBlock();
     const channel = cluster.channelOf(leader);
     channel.fail(problem);
@@ -88,7 +89,7 @@ describe('a channel that failed', () => {
   });
 });
 
-/** What the process tells of itself is no word of a channel: its clock, in heartbeat frames without beats. */
+/** Heartbeat frames that carry only the process's clock do not belong to any channel. */
 const sender = { directory: 1, wallMs: 0, isBelowDiskReserve: false, leads: 0, isDrained: false };
 const [clockFrame] = encodeHeartbeatFrames(sender, [], 1024);
 const fields = thisRelease.configFields.map(({ name }) => name);

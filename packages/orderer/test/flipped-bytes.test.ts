@@ -1,6 +1,6 @@
 /**
- * Any byte of a stopped orderer's store may be another one at the next start: each answer is then the right
- * one or `DATA_DAMAGED`, and damage in one channel leaves the others alone.
+ * Any byte of a stopped orderer's store may be corrupted. Every reply must then be correct or
+ * `DATA_DAMAGED`, and damage in one channel must not affect the others.
  */
 import { toHex } from '@cairn/ledger';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -40,13 +40,15 @@ beforeEach(() => {
   sound = new Map(cluster.node(name).content);
 });
 
-/** Starts the orderer with one bit of one record changed; false if it refuses to start with a sentence. */
+/**
+ * Starts the orderer with one bit flipped. Returns false if it refuses to start with a clear error.
+ */
 function startWith(key: string, at: number): boolean {
   const value = Uint8Array.from(sound.get(key)!);
   value[at]! ^= 1 << (at % 8);
   cluster.kill(name);
   const node = cluster.node(name);
-  // The record that counts the starts: without it this would be an older copy.
+  // Keep the record that counts starts, or this would look like an older copy.
   if (!isCountDamaged) counted = node.content.get(STORE)!;
   isCountDamaged = key === STORE;
   node.content = new Map(sound).set(STORE, counted).set(key, value);
@@ -60,7 +62,7 @@ function startWith(key: string, at: number): boolean {
   return true;
 }
 
-/** Everything that the orderer says under its own name: what is wrong with it, or null. */
+/** Queries the orderer directly, and describes any wrong reply. Returns null if all are correct. */
 function faultOf(channel: string): string | null {
   const info = cluster.ask(subjects.infoFrom(channel, name), '').json;
   if (info?.error?.code === 'DATA_DAMAGED') return null;
@@ -77,7 +79,7 @@ function faultOf(channel: string): string | null {
 }
 
 describe('a flipped bit', () => {
-  test('anywhere in the store ends in right answers or DATA_DAMAGED', () => {
+  test('anywhere in the store leads to correct replies or DATA_DAMAGED', () => {
     const faults: string[] = [];
     let refused = 0;
     for (const [at, [key, value]] of [...sound].entries()) {
@@ -104,7 +106,8 @@ describe('a flipped bit', () => {
           const id = { 'Nats-Msg-Id': `id-${number}` };
           let { json } = cluster.ask(subjects.submit(channel), 'x', id);
           if (json.status !== 200) {
-            // A leader that needs the damaged record hands over, and its successor answers.
+            // A leader that needs the damaged record transfers leadership, and its successor
+            // replies.
             expect(JSON.stringify(json)).toContain('DATA_DAMAGED');
             cluster.world.runFor(500);
             ({ json } = cluster.ask(subjects.submit(channel), 'x', id));

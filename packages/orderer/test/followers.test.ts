@@ -1,4 +1,7 @@
-/** Followers have no rule of their own for blocks: what leaders of other releases order is judged by the ledger alone. */
+/**
+ * Followers have no block rules of their own. Only the ledger package validates blocks from other
+ * releases.
+ */
 import {
   authorsOf,
   decodeBlockHead,
@@ -32,8 +35,13 @@ test('a follower accepts a block if and only if the ledger package finds it vali
       const log = new ChainLog(crypto, isAuthentic, { ...FIRST, state });
       const judged = log.checkAppend(
         {
-          ...{ type: 'append', from: 1 as MemberId, to: 2 as MemberId, term, commit: FIRST.index },
-          ...{ prevIndex: FIRST.index, prevTerm: FIRST.term },
+          type: 'append',
+          from: 1 as MemberId,
+          to: 2 as MemberId,
+          term,
+          commit: FIRST.index,
+          prevIndex: FIRST.index,
+          prevTerm: FIRST.term,
           entries: [{ index: 2 as Index, term, kind, data }],
         },
         { term, commit: FIRST.index, termAt: (index) => (index === 1 ? FIRST.term : null) },

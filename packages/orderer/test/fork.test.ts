@@ -1,5 +1,6 @@
 /**
- * Two histories of one channel: an old copy of a directory was put back, and a majority continued without a committed block.
+ * Tests a fork, in which an old copy of a directory was restored and a majority continued without a
+ * committed block.
  */
 import type { MemberId } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
@@ -9,14 +10,14 @@ const CHANNEL = 'mychannel';
 
 interface Fork {
   readonly cluster: MemoryCluster;
-  /** Holds the block that the other two have lost. */
+  /** The orderer that holds the block that the other two have lost. */
   readonly alone: string;
   readonly others: readonly string[];
 }
 
 /**
- * L leads. A is stopped and its directory copied; B is stopped; L and A commit a block. Then A runs on the copy, and orders
- * with B. L is down.
+ * L leads. A is stopped and backed up, B is stopped, and L and A commit a block. L then goes down,
+ * A is restored from the backup, and A and B continue.
  */
 function forked(seed: number): Fork {
   const cluster = new MemoryCluster({ seed, orderers: 3 });
@@ -32,12 +33,12 @@ function forked(seed: number): Fork {
   cluster.start(a!);
   cluster.kill(b!);
   expect(cluster.ask(subjects.submit(CHANNEL), 'lost').status).toBe(200);
-  // A tick later the commit index on disk covers the block.
+  // After one more tick, the commit index on disk covers the block.
   cluster.world.runFor(500);
   cluster.kill(alone);
   cluster.kill(a!);
   cluster.node(a!).content = copy;
-  // It would recognise the copy, and there would be no fork.
+  // Otherwise, this orderer would detect the old copy and prevent the fork.
   const { content } = cluster.node(alone);
   for (const key of content.keys()) if (key.startsWith('\x05')) content.delete(key);
   cluster.start(a!, b!);
@@ -69,7 +70,7 @@ function expectStopped({ cluster, alone, others }: Fork): void {
 
 describe('a fork', () => {
   test.each([1, 2, 3, 4])(
-    'stops the channel on the orderer that is alone with its history: seed %i',
+    'stops the channel on the only orderer with the other history: seed %i',
     (seed) => {
       const fork = forked(seed);
       fork.cluster.start(fork.alone);
@@ -95,14 +96,14 @@ describe('a fork', () => {
     expectStopped(fork);
   });
 
-  test('that was committed before anything else is noticed as soon as the leader speaks', () => {
+  test('that was committed first is detected as soon as the leader sends a message', () => {
     const fork = forked(6);
     for (let more = 0; more < 70; more++) fork.cluster.ask(subjects.submit(CHANNEL), 'more');
     fork.cluster.start(fork.alone);
     expectStopped(fork);
   });
 
-  test('that one member claims stops no other', () => {
+  test('that one member claims does not stop the others', () => {
     const cluster = new MemoryCluster({ seed: 7, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();

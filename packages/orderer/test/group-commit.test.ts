@@ -1,13 +1,15 @@
-/** Turns of an orderer that stops. Everything else about turns is seen in whole clusters. */
+/** Tests group commit during shutdown. The whole-cluster tests cover everything else. */
 import { expect, test, vi } from 'vitest';
 import type { Channel } from '../src/channel/channel.ts';
 import { Turns, type TurnsNeeds } from '../src/group-commit.ts';
 
-test('a turn that is due when an orderer has stopped writes nothing: the disk may be closed', () => {
+test('a turn that is due after the orderer has stopped writes nothing, because the disk may be closed', () => {
   const scheduled: (() => void)[] = [];
   const dependencies: Partial<TurnsNeeds> = {
     clock: {
-      ...{ monotonicMs: () => 0, wallMs: () => 0, after: () => ({ cancel: vi.fn() }) },
+      monotonicMs: () => 0,
+      wallMs: () => 0,
+      after: () => ({ cancel: vi.fn() }),
       soon: (run) => void scheduled.push(run),
     },
     endTurn: vi.fn(),

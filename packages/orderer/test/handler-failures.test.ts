@@ -17,7 +17,7 @@ function watched() {
   return { ended, logged, clock, failed };
 }
 
-test('a broken rule that protects data still ends the process', () => {
+test('a failed assertion that protects data still stops the process', () => {
   const { ended, logged, failed } = watched();
   const errors = [
     new InvariantError('an entry is written once'),
@@ -29,14 +29,14 @@ test('a broken rule that protects data still ends the process', () => {
   expect(logged).toEqual([]);
 });
 
-test('damaged data does not end the process', () => {
+test('damaged data does not stop the process', () => {
   const { ended, logged, failed } = watched();
   failed(new StoreError('RECORD_DAMAGED', 'block 0 does not match its checksum'));
   expect(ended).toEqual([]);
   expect(logged).toMatchObject([[{ code: 'DATA_DAMAGED' }, expect.stringContaining('block 0')]]);
 });
 
-test('a bug is logged with its stack, at most once a second, and ends nothing', () => {
+test('a bug is logged with its stack at most once per second, and stops nothing', () => {
   const { ended, logged, clock, failed } = watched();
   for (let count = 0; count < 1_000; count++) failed(new TypeError('x is not a function'));
   clock.nowMs = 1_000;

@@ -1,4 +1,4 @@
-/** Voters change, and a reader that knows only block 0 still verifies everything. */
+/** A reader that knows only block 0 must be able to verify everything after the voters change. */
 import {
   checkProof,
   encodeKey,
@@ -28,7 +28,7 @@ function started(seed: number, orderers = 3): MemoryCluster {
   return cluster;
 }
 
-/** Waits until the voters are these, and no exchange is under way. */
+/** Waits until these are the voters, and no membership change is in progress. */
 function awaitVoters(cluster: MemoryCluster, names: readonly string[]): void {
   const isDone = () => {
     const leader = cluster.leader();
@@ -40,14 +40,14 @@ function awaitVoters(cluster: MemoryCluster, names: readonly string[]): void {
   expect(cluster.world.runUntil(isDone, 60_000), `voters are ${names}`).toBe(true);
 }
 
-/** Members give each other the handovers that they lack. */
+/** Waits until the members have fetched their missing handovers from each other. */
 function awaitHandovers(cluster: MemoryCluster): void {
   const hasAll = () =>
     NAMES.every((name) => cluster.channelOf(name).certification.handovers.missing.length === 0);
   expect(cluster.world.runUntil(hasAll, 10_000), 'no member lacks a handover').toBe(true);
 }
 
-/** The orderer gets another key, and an empty data directory. */
+/** Gives the orderer a new key and an empty data directory. */
 function rotate(cluster: MemoryCluster, name: string, names = NAMES): void {
   const others = names.filter((each) => each !== name);
   changeMembers(cluster, (members) => members.filter((member) => member.name !== name));
@@ -63,7 +63,7 @@ function rotate(cluster: MemoryCluster, name: string, names = NAMES): void {
   awaitVoters(cluster, names);
 }
 
-/** Signatures of the others do not reach these orderers while `isLost` says so. */
+/** Drops signatures to these orderers while `isLost` returns true. */
 function loseSignatures(cluster: MemoryCluster, names: readonly string[], isLost: () => boolean) {
   for (const name of names) {
     const { certification } = cluster.channelOf(name);
@@ -81,7 +81,7 @@ function textOf(cluster: MemoryCluster, request: string, from?: string): string 
 }
 
 describe('a handover', () => {
-  test('leads from block 0 to the present voters after all keys were replaced twice', () => {
+  test('leads from block 0 to the current voters after all keys were replaced twice', () => {
     const cluster = started(11);
     for (const name of [...NAMES, ...NAMES]) rotate(cluster, name);
     awaitHandovers(cluster);
@@ -96,7 +96,7 @@ describe('a handover', () => {
     }
   }, 60_000);
 
-  test('that another member still has to give is waited for: no proof is given that leads nowhere', () => {
+  test('that is still being fetched delays proofs, so that no unverifiable proof is returned', () => {
     const cluster = started(17, 5);
     const leader = cluster.leader()!.name;
     const [absent, ...others] = FIVE.filter((name) => name !== leader);
@@ -134,7 +134,7 @@ describe('a handover', () => {
     }
   });
 
-  test('is assured before a membership change starts, and until then the members can be changed again', () => {
+  test('is guaranteed before a membership change starts, and until then the members can be changed again', () => {
     const cluster = started(13);
     const leader = cluster.leader()!.name;
     let isLost = true;
@@ -157,15 +157,15 @@ describe('a handover', () => {
     awaitVoters(cluster, [leader, second!]);
   });
 
-  test('that an administrator has done without is made up for when its voters are back', () => {
-    // The last exchange would lead from five voters, too.
+  test('that an administrator skipped is created later, when its voters return', () => {
+    // The last change would also provide a path from the five voters.
     const cluster = started(17, 6);
     const leader = cluster.leader()!.name;
     const names = cluster.nodes.map(({ name }) => name);
     const [second, third, fourth, fifth, sixth] = names.filter((name) => name !== leader);
     const channel = cluster.channelOf(leader);
     const all = channel.config.members;
-    // The others receive all blocks, so that a majority is exchanged in one step.
+    // Let the others receive all blocks, so that a majority is replaced in one step.
     const become = (...voters: string[]) => {
       changeMembers(cluster, () =>
         all.map((member) => ({
@@ -215,7 +215,7 @@ describe('a handover', () => {
     const lost = cluster.leader()!.name;
     const others = FIVE.filter((name) => name !== lost);
     const channel = cluster.channelOf(lost);
-    // Signatures reach the leader alone, forever: the others can only fetch the handover.
+    // Only the leader ever receives signatures, so the others must fetch the handover.
     loseSignatures(cluster, others, () => true);
     changeMembers(cluster, (members) => members.filter(({ name }) => name !== others[0]));
     const hasEnded = () =>
@@ -229,7 +229,7 @@ describe('a handover', () => {
     expect(cluster.world.runUntil(isKept, 15_000)).toBe(true);
   });
 
-  test('is not needed when an orderer only gets another data directory', () => {
+  test('is not needed when an orderer only gets a new data directory', () => {
     const cluster = started(14);
     const name = NAMES.find((each) => each !== cluster.leader()!.name)!;
     cluster.kill(name);

@@ -1,4 +1,4 @@
-/** What neither a stolen NATS login nor the broker can do without an orderer's signing key. */
+/** Neither a stolen NATS login nor the broker can affect orderers without a signing key. */
 import { BODY_OFFSET } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { frameIn } from '../../../test/support/forged-frames.ts';
@@ -8,7 +8,7 @@ import { attacked } from './support/hostile-frames.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 describe('with the NATS login of an orderer, frames of every kind', () => {
-  test.each(Object.keys(attacks))('%s change nothing, and are counted', (name) => {
+  test.each(Object.keys(attacks))('%s have no effect, and are counted', (name) => {
     const { expectNothing, expectOrdering } = attacked();
     expectNothing(attacks[name]!, 10);
     expectOrdering();
@@ -38,7 +38,7 @@ test('an invitation does not create a channel that its sender invented', () => {
 });
 
 describe('a broker between the orderers', () => {
-  /** Whatever the orderers send to the first one passes through `pass`, which may change it. */
+  /** Routes all messages to the first orderer through `pass`, which may modify them. */
   function proxied(pass: (payload: Uint8Array) => readonly Uint8Array[]) {
     const cluster = new MemoryCluster({ seed: 45, orderers: 3 });
     cluster.start();
@@ -51,7 +51,7 @@ describe('a broker between the orderers', () => {
     return { cluster, submit, height: () => cluster.channelOf('orderer1').visible.height };
   }
 
-  test('may repeat everything: each frame counts once', () => {
+  test('may duplicate everything, because each frame is accepted once', () => {
     const { cluster, submit } = proxied((payload) => [payload, payload, payload]);
     for (let count = 0; count < 5; count++) submit();
     cluster.awaitHeight(6);
@@ -59,13 +59,13 @@ describe('a broker between the orderers', () => {
     expect(dropped.get('repeated')).toBeGreaterThan(10);
   });
 
-  test('that changes the bodies of blocks, which no code covers, gets none of them written', () => {
+  test('that modifies block bodies, which no MAC covers, gets none of them written', () => {
     let isHonest = false;
     const { cluster, submit, height } = proxied((payload) => {
       const frame = frameIn(payload) as Frame;
       if (isHonest || frame.kind !== 'append' || payload.length < 600) return [payload];
       const changed = Uint8Array.from(payload);
-      // In the payload of the transaction.
+      // Corrupt the transaction's payload.
       changed[48 + 4 * frame.memberCount + 36 + 13 + BODY_OFFSET + 200]! ^= 1;
       return [changed];
     });

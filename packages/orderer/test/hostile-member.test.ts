@@ -1,5 +1,6 @@
 /**
- * One member's login and signing key send absurd numbers: none of them ends another orderer or stops the channel.
+ * Sends absurd values with one member's login and signing key. None may stop another orderer or the
+ * channel.
  */
 
 import type { Hash } from '@cairn/ledger';
@@ -19,7 +20,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 type Said = Omit<FramedMessage, 'from' | 'to'> & Readonly<Record<string, unknown>>;
 
-/** Three orderers, of which a follower also says what it is told to. */
+/** Starts three orderers, of which one follower also sends whatever the test specifies. */
 function withHostileMember() {
   const cluster = new MemoryCluster({ seed: 5, orderers: 3 });
   cluster.start();
@@ -59,7 +60,7 @@ const vote = (term: number, force = true): Said => ({
 
 describe('one hostile member', () => {
   test.each([2 ** 33, 1_780_000_000_000, 2 ** 45, 2 ** 52, 2 ** 53 - 2])(
-    'cannot use up the terms with a vote for term %d, not even across a restart',
+    'cannot exhaust the terms with a vote for term %d, even across a restart',
     (term) => {
       const { cluster, leader, victim, submit, say } = withHostileMember();
       for (const name of [leader, victim]) say(name, vote(term));
@@ -72,7 +73,7 @@ describe('one hostile member', () => {
     },
   );
 
-  test('cannot make an orderer count up to the index of a snapshot', () => {
+  test("cannot make an orderer iterate up to a snapshot's index", () => {
     const { cluster, victim, submit, say, dropped } = withHostileMember();
     const { term } = cluster.channelOf(victim);
     const voters = [1, 2, 3] as MemberId[];
@@ -98,7 +99,7 @@ describe('one hostile member', () => {
     const absurd = { ...append(cluster.channelOf(victim).term), commit: 2 ** 50 } as Said;
     say(victim, absurd);
     expect(behind()).toBe(0);
-    // In a term of its own it passes for the leader until there is another one.
+    // In its own term, the member is treated as the leader until another one is elected.
     say(victim, { ...absurd, term: (cluster.channelOf(victim).term + 1) as Term });
     cluster.world.runFor(5_000);
     expect(submit('after')).toBe(200);
@@ -106,10 +107,10 @@ describe('one hostile member', () => {
   });
 });
 
-describe('an orderer that names nodes that are to come', () => {
+describe('an orderer that claims future node ids', () => {
   const newer = (name: string, node: number) => ({ name, node, directory: 77 });
 
-  test('is not believed while a leader answers', () => {
+  test('is ignored while a leader responds', () => {
     const { cluster, hostile, victim, leader } = withHostileMember();
     for (const name of [victim, leader]) {
       expect(cluster.channelOf(name).membership.senderOf(newer(hostile, 1_000))).toBeNull();
@@ -117,11 +118,11 @@ describe('an orderer that names nodes that are to come', () => {
     cluster.kill(leader);
     cluster.isCut = () => true;
     cluster.world.runFor(3_000);
-    // It may be the only one that knows the present voters.
+    // It may be the only one that knows the current voters.
     expect(cluster.channelOf(victim).membership.senderOf(newer(hostile, 1_000))).toBe(1_000);
   });
 
-  test('costs no more memory and time, however many they are', () => {
+  test('uses bounded memory and time, however many ids it claims', () => {
     const { cluster, victim } = withHostileMember();
     const { peers } = cluster.channelOf(victim);
     for (let node = 1_000; node < 201_000; node++) {
@@ -154,7 +155,7 @@ describe('a notice of removal', () => {
 describe('a member that claims that another has lost its data', () => {
   const position = { directory: 1_000, term: 2 ** 20, index: 2 ** 20, seal: new Uint8Array(8) };
 
-  test('changes nothing by an acknowledgement that was never given', () => {
+  test('has no effect with a forged acknowledgement', () => {
     const { cluster, victim, hostile, submit, tell, dropped } = withHostileMember();
     const { directory } = cluster.node(victim);
     const member = cluster.nodeId(victim);
@@ -170,7 +171,7 @@ describe('a member that claims that another has lost its data', () => {
     expect(submit('after')).toBe(200);
   });
 
-  test('changes nothing by one that was given and kept, nor by that of another channel', () => {
+  test('has no effect with a genuine acknowledgement that still holds, or one from another channel', () => {
     const { cluster, victim, tell, dropped } = withHostileMember();
     const { directory, signer } = cluster.node(victim);
     const { hash: channelId } = cluster.genesis.get('mychannel')!;
@@ -194,8 +195,8 @@ function enterTerm(content: Map<string, Uint8Array>, channelId: Hash): void {
   store.commit([{ channel, hard, ...nothing }], () => {});
 }
 
-describe('a group that an older version let be driven to the end of the terms', () => {
-  /** Two members have entered the term, the third was down. */
+describe('a group that an older version allowed to reach the highest terms', () => {
+  /** Two members have entered the term while the third was down. */
   function drivenUp() {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
@@ -219,7 +220,7 @@ describe('a group that an older version let be driven to the end of the terms', 
     expect(cluster.ask(subjects.submit('mychannel'), 'with two').status).toBe(200);
   });
 
-  test('is not followed on the word of one member', () => {
+  test('is not followed on the claim of a single member', () => {
     const cluster = drivenUp();
     cluster.start('orderer1', 'orderer3');
     cluster.world.runFor(10_000);

@@ -1,4 +1,4 @@
-/** Archives on web servers of this test: what is read, and what a server that misbehaves can cost. */
+/** Reads archives from local web servers, including ones that misbehave. */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -68,7 +68,7 @@ describe('a range of a file', () => {
     expect(asked[1]!.socket).toBe(asked[0]!.socket);
   });
 
-  test('has the bytes that there are if the file ends within it, or before it', async () => {
+  test('is truncated if the file ends within it or before it', async () => {
     expect(await read(99_990, 200_000)).toEqual(FILE.subarray(99_990));
     expect(await read(100_000, 200_000)).toEqual(new Uint8Array(0));
   });
@@ -80,7 +80,7 @@ describe('a range of a file', () => {
     expect(await read(1, 1_024)).toMatchObject({ cause: 'noRanges' });
   });
 
-  test('is read again where a connection was closed just before it was used', async () => {
+  test('is retried if the connection was closed just before it was used', async () => {
     await read(0, 1);
     answer = (request, response) => {
       answer = answerRange;
@@ -93,7 +93,7 @@ describe('a range of a file', () => {
 
 const hasNginx = spawnSync('nginx', ['-v']).error === undefined;
 
-test.skipIf(!hasNginx)('nginx serves ranges of files, with no setting but the folder', async () => {
+test.skipIf(!hasNginx)('nginx serves ranges with only the directory configured', async () => {
   const folder = makeGuardedDirectory('cairn-nginx-');
   onTestFinished(() => folder.remove());
   const { port } = server.address() as AddressInfo;
@@ -101,21 +101,22 @@ test.skipIf(!hasNginx)('nginx serves ranges of files, with no setting but the fo
   const at = (...names: string[]) => join(folder.path, ...names);
   mkdirSync(at('archives', 'id', 'blocks'), { recursive: true });
   writeFileSync(at('archives', 'id', 'blocks', '000'), FILE);
-  // Started by root, it reads files as another user.
+  // When root starts nginx, it reads files as another user.
   chmodSync(folder.path, 0o755);
   const http = `access_log off; server { listen 127.0.0.1:${port}; root ${folder.path};
     add_header X-Cairn-Question "?$args"; }`;
   const main = `daemon off; pid ${at('pid')}; error_log ${at('log')};`;
   writeFileSync(at('nginx.conf'), `${main} events {} http { ${http} }`);
   const nginx = await startGuarded({
-    ...{ command: 'nginx', parameters: ['-p', folder.path, '-c', at('nginx.conf')] },
+    command: 'nginx',
+    parameters: ['-p', folder.path, '-c', at('nginx.conf')],
     outputFile: at('output'),
   });
   onTestFinished(async () => {
     nginx.signal('SIGTERM');
     await nginx.ended;
   });
-  // It writes this file once it listens.
+  // nginx writes this file once it listens.
   await until('nginx listens', () => existsSync(at('pid')));
   const read = (path: string, from: number, to: number): Promise<ArchiveAnswer> =>
     new Promise((resolve) => {
@@ -178,16 +179,19 @@ describe('a server', () => {
     ],
   };
 
-  test.each(Object.entries(faults))('that %s is not called anything else', async (_, fault) => {
-    const [cause, said, how] = fault;
-    answer = how;
-    const startedMs = performance.now();
-    expect(await read(0, 10)).toEqual({ cause, text: expect.stringContaining(said) });
-    expect(performance.now() - startedMs).toBeLessThan(2_500);
-    expect(asked).toHaveLength(1);
-  });
+  test.each(Object.entries(faults))(
+    'that %s is reported with the right cause',
+    async (_, fault) => {
+      const [cause, said, how] = fault;
+      answer = how;
+      const startedMs = performance.now();
+      expect(await read(0, 10)).toEqual({ cause, text: expect.stringContaining(said) });
+      expect(performance.now() - startedMs).toBeLessThan(2_500);
+      expect(asked).toHaveLength(1);
+    },
+  );
 
-  test('that sends without end is read no further than was asked for', async () => {
+  test('that sends endlessly is read no further than requested', async () => {
     answer = (_, response) => {
       const more = () => response.write(FILE, more);
       response.writeHead(200);
@@ -199,13 +203,13 @@ describe('a server', () => {
     expect(asked[0]!.socket.destroyed).toBe(true);
   });
 
-  test('that closes every connection has answered nothing', async () => {
+  test('that closes every connection is reported as not responding', async () => {
     server.prependListener('connection', (socket) => socket.destroy());
     expect(await read(0, 10)).toMatchObject({ cause: 'closed' });
     expect(asked).toEqual([]);
   });
 
-  test('that has ended does not listen', async () => {
+  test('that has exited is reported as not listening', async () => {
     const { port } = server.address() as AddressInfo;
     await new Promise((resolve) => server.close(resolve));
     const address = `http://127.0.0.1:${port}`;
@@ -224,7 +228,7 @@ describe('a server', () => {
     const secure = createSecureServer(options, (request, response) => answer(request, response));
     await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve));
     const { port } = secure.address() as AddressInfo;
-    // A handshake and an answer take longer than a server may be silent.
+    // The handshake and the response together take longer than the idle timeout.
     const distance = await startLatencyProxy(`https://127.0.0.1:${port}`, 300);
     onTestFinished(async () => {
       await distance.close();
@@ -241,7 +245,7 @@ describe('a server', () => {
   });
 });
 
-describe('a cache on the way', () => {
+describe('an intermediate cache', () => {
   const stored = (headers: Record<string, string>): void => {
     answer = (_, response) => void response.writeHead(200, headers).end(FILE);
   };
@@ -278,7 +282,7 @@ describe('a cache on the way', () => {
     expect(await ask(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
   });
 
-  test('may store the answer for the next pieces of the same reading', async () => {
+  test('may store the response for later ranges of the same read', async () => {
     stored({ 'x-cache': 'MISS' });
     await ask('a2');
     stored({ 'x-cache': 'HIT', age: '1' });
@@ -286,11 +290,11 @@ describe('a cache on the way', () => {
     expect(await ask('a3')).toMatchObject({ cause: 'cached' });
   });
 
-  test('that ignores query strings is recognised by the question that the server repeats', async () => {
+  test('that ignores query strings is detected by the nonce that the server echoes', async () => {
     stored({ 'x-cairn-question': 'b1' });
     expect(await ask('b1')).toEqual(FILE.subarray(0, 10));
     expect(await ask('b2')).toMatchObject({ cause: 'cached' });
-    // Stored before the server repeated questions.
+    // This response was cached before the server echoed nonces.
     stored({});
     expect(await ask('b3')).toMatchObject({ cause: 'cached' });
     expect(await ask(null)).toEqual(FILE.subarray(0, 10));

@@ -21,7 +21,7 @@ const {
   transactionReplySchema,
 } = schemas;
 
-// orderer1 to 3 order `mychannel`; orderer1 alone orders `alone`, which every door serves all the same.
+// orderer1 to 3 order `mychannel`. Only orderer1 orders `alone`, but every gateway serves it.
 const names = ['orderer1', 'orderer2', 'orderer3'];
 let cluster: RunningCluster;
 
@@ -49,7 +49,7 @@ function submit(
   return answerOf(target, { method: 'POST', body: payload, headers });
 }
 
-/** Chunked, as programs send what they do not know the length of. */
+/** Uses chunked encoding, as clients do for bodies of unknown length. */
 function submitInParts(parts: readonly Buffer[]): Promise<number> {
   return new Promise((resolve, reject) => {
     const url = new URL(channel('/transactions'));
@@ -63,7 +63,7 @@ function submitInParts(parts: readonly Buffer[]): Promise<number> {
   });
 }
 
-/** The status must be the one in the JSON, whose form must be that of a refusal. */
+/** Expects an error body whose status matches the HTTP status. */
 function expectRefused(answer: { status: number; json: Json }, status: number, code: string) {
   expect(refusalSchema.parse(answer.json).error.code).toBe(code);
   expect(answer.status).toBe(status);
@@ -88,7 +88,7 @@ describe('submitting over HTTP', () => {
     expect(answer.json).toMatchObject({ status: 200, channel: 'alone' });
   });
 
-  test('takes the id from Idempotency-Key: again gives the same place, other bytes 409', async () => {
+  test('takes the id from Idempotency-Key, and returns the same position for a repeat and 409 for a different payload', async () => {
     const first = await submit('same', { 'Idempotency-Key': 'payment-17' });
     const again = await submit('same', { 'Idempotency-Key': 'payment-17' });
     expect(again.json).toEqual({ ...first.json, duplicate: true });
@@ -104,7 +104,7 @@ describe('submitting over HTTP', () => {
     );
   });
 
-  test('refuses what is wrong with the request, each with its own code', async () => {
+  test('rejects each kind of invalid request with its own code', async () => {
     expectRefused(await submit(''), 400, 'EMPTY_TRANSACTION');
     expectRefused(await submit('x', { 'Idempotency-Key': 'two words' }), 400, 'BAD_ID');
     expectRefused(await submit('x', { 'Idempotency-Key': '' }), 400, 'BAD_ID');
@@ -116,20 +116,20 @@ describe('submitting over HTTP', () => {
     expectRefused(await submit('x'.repeat(2_000_000)), 413, 'TRANSACTION_TOO_LARGE');
   });
 
-  test('refuses an unknown channel with 404, and names that are none', async () => {
+  test('rejects unknown and invalid channel names with 404', async () => {
     for (const name of ['nowhere', 'my.channel', '*', '%3E', 'UPPER', 'submit']) {
       const answer = await submit('x', {}, channel('/transactions', name));
       expectRefused(answer, 404, 'CHANNEL_NOT_FOUND');
     }
   });
 
-  test('takes a body whose length is not given, and bounds it', async () => {
+  test('accepts a body of unknown length, up to the limit', async () => {
     expect(await submitInParts([Buffer.from('two '), Buffer.from('parts')])).toBe(200);
     const part = Buffer.alloc(64 * 1024);
     expect(await submitInParts(Array.from({ length: 20 }, () => part))).toBe(413);
   });
 
-  test('takes no notice of an upload that breaks off', async () => {
+  test('ignores an aborted upload', async () => {
     const { port } = new URL(cluster.door('orderer2'));
     const socket = connect(Number(port), '127.0.0.1');
     const head = 'POST /v1/channels/mychannel/transactions HTTP/1.1\r\nHost: localhost';
@@ -141,7 +141,7 @@ describe('submitting over HTTP', () => {
     expect(readFileSync(cluster.logFile('orderer2'), 'utf8')).not.toContain('INTERNAL');
   });
 
-  test('refuses the page of another origin, which a browser names', async () => {
+  test('rejects a cross-origin request from a browser', async () => {
     const answer = await submit('x', { Origin: 'https://elsewhere.example' });
     expectRefused(answer, 403, 'NOT_ALLOWED');
     expect((await submit('x', { Origin: cluster.door('orderer2') })).status).toBe(200);
@@ -159,7 +159,7 @@ describe('reading blocks over HTTP', () => {
     }
   });
 
-  test('as canonical bytes when they are asked for', async () => {
+  test('as canonical bytes on request', async () => {
     const response = await fetch(channel('/blocks/1'), {
       headers: { Accept: 'application/octet-stream' },
     });
@@ -169,7 +169,7 @@ describe('reading blocks over HTTP', () => {
     expect(toHex(block.hash)).toBe(json.block.hash);
   });
 
-  test('may be cached, and caches ask before they use it', async () => {
+  test('may be cached, but caches must revalidate', async () => {
     const { channelId } = (await get(channel())).json;
     const cachingOf = async (path: string) => {
       const { status, response } = await get(channel(path));
@@ -185,7 +185,7 @@ describe('reading blocks over HTTP', () => {
     expectRefused(await get(channel('/blocks/1?channelId=x')), 400, 'MALFORMED_REQUEST');
   });
 
-  test('has a tag, and a reader that has it already gets no block', async () => {
+  test('uses an ETag to avoid resending a block', async () => {
     const { response, json } = await get(channel('/blocks/1'));
     const tag = response.headers.get('etag') ?? '';
     expect(tag).toContain(json.block.hash);
@@ -202,7 +202,7 @@ describe('reading blocks over HTTP', () => {
     expect(bytes.headers.get('etag')).not.toBe(tag);
   });
 
-  test('refuses what is not there with 404 and the height, and what names no block with 400', async () => {
+  test('returns 404 with the height for a missing block, and 400 for an invalid reference', async () => {
     const { height } = (await get(channel())).json;
     const beyond = await get(channel(`/blocks/${height + 10_000}`));
     expectRefused(beyond, 404, 'BLOCK_NOT_FOUND');
@@ -216,14 +216,14 @@ describe('reading blocks over HTTP', () => {
     expectRefused(await get(channel('/blocks/0'), { 'Cairn-Wait-Ms': 'x' }), 400, 'BAD_HEADER');
   });
 
-  test('waits for a block that is about to be made', async () => {
+  test('waits for the next block', async () => {
     const { height } = (await get(channel())).json;
     const coming = get(channel(`/blocks/${height}`), { 'Cairn-Wait-Ms': '5000' });
     await submit('makes it');
     expect((await coming).json.block.number).toBe(height);
   });
 
-  test('in pages that join up', async () => {
+  test('in consecutive pages', async () => {
     while ((await get(channel())).json.height < 12) await submit('one more');
     const { height } = (await get(channel())).json;
     const page = (await get(channel('/blocks?from=2&to=10'))).json;
@@ -241,7 +241,7 @@ describe('reading blocks over HTTP', () => {
 });
 
 describe('a block whose JSON is larger than a NATS message', () => {
-  test('is served as JSON all the same, with the name of its proposer', async () => {
+  test("is still served as JSON, with its proposer's name", async () => {
     const big = await RunningCluster.start({
       orderers: 1,
       channels: { big: ['orderer1'] },
@@ -267,7 +267,7 @@ describe('a block whose JSON is larger than a NATS message', () => {
   });
 });
 
-describe('telling over HTTP', () => {
+describe('queries over HTTP return', () => {
   test('the channels of the entire cluster', async () => {
     const { json } = await get(door('/channels'));
     const { channels } = channelsSchema.parse(json);
@@ -290,14 +290,14 @@ describe('telling over HTTP', () => {
     expect(mychannel?.members.filter(({ state }) => state === 'leader')).toHaveLength(1);
   });
 
-  test('where a transaction stands, by any id there can be', async () => {
+  test("a transaction's position, for any valid id", async () => {
     for (const id of ['plain', 'a/b', 'a%b', 'a%2Fb', 'a?b#c', '"\\', '~'.repeat(64)]) {
       const receipt = (await submit('y', { 'Idempotency-Key': id })).json;
       const reply = async () => {
         const { json } = await get(channel(`/transactions/${encodeURIComponent(id)}`));
         return transactionReplySchema.parse(json);
       };
-      // A majority has it, and the orderer that is asked may not be of it yet.
+      // A majority has the transaction, but the queried orderer may not have it yet.
       const place = { id, state: 'committed', block: receipt.block };
       await expect.poll(reply, { timeout: 5_000 }).toMatchObject(place);
     }
@@ -308,7 +308,7 @@ describe('telling over HTTP', () => {
 });
 
 describe('following over HTTP', () => {
-  test('sends each new block as an event and ends when the reader goes', async () => {
+  test('sends each new block as an event, and ends when the reader disconnects', async () => {
     const reader = await readEvents(channel('/events'));
     expect(reader.response.headers.get('content-type')).toContain('text/event-stream');
     const receipts = [(await submit('e1')).json, (await submit('e2')).json];
@@ -329,7 +329,7 @@ describe('following over HTTP', () => {
     reader.close();
   });
 
-  test('refuses before it begins: unknown channel, bad header', async () => {
+  test('rejects an unknown channel or an invalid header before the stream starts', async () => {
     expectRefused(await get(channel('/events', 'nowhere')), 404, 'CHANNEL_NOT_FOUND');
     const answer = await get(channel('/events'), { 'Last-Event-ID': 'yesterday' });
     expectRefused(answer, 400, 'BAD_HEADER');
@@ -337,20 +337,20 @@ describe('following over HTTP', () => {
 });
 
 describe('the rest of the REST API', () => {
-  test('is a JSON 404 that explains where to look', async () => {
+  test('returns a JSON 404 that explains where to look', async () => {
     const answer = await get(`${cluster.door('orderer1')}/v2/nothing`);
     expectRefused(answer, 404, 'NOT_FOUND');
     expect(answer.json.error.message).toContain('/openapi.json');
   });
 
-  test('is 405 for a method that the route does not have', async () => {
+  test('returns 405 for an unsupported method', async () => {
     const answer = await fetch(channel('/blocks/0'), { method: 'DELETE' });
     expect(answer.status).toBe(405);
     expect(answer.headers.get('allow')).toBe('GET, HEAD, OPTIONS');
     expect(await answer.json()).toMatchObject({ error: { code: 'METHOD_NOT_ALLOWED' } });
   });
 
-  test('answers HEAD without a body and OPTIONS with what is allowed', async () => {
+  test('answers HEAD without a body, and OPTIONS with the allowed methods', async () => {
     const head = await fetch(channel('/blocks/0'), { method: 'HEAD' });
     expect(head.status).toBe(200);
     expect(head.headers.get('etag')).not.toBe(null);
@@ -395,7 +395,7 @@ describe('the rest of the REST API', () => {
 });
 
 describe('without a leader', () => {
-  test('submitting again under the same id gets through a planned stop, and ends with 503 NO_LEADER when no quorum is left', async () => {
+  test('a retry under the same id survives a graceful stop, and gets 503 NO_LEADER when no quorum is left', async () => {
     const leader = (await get(channel())).json.leader as string;
     const others = names.filter((name) => name !== leader);
     const url = door('/channels/mychannel/transactions', others[0]!);

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { IdTable, NO_PLACE } from '../src/blocks/id-table.ts';
 
-/** Ids stand where the places say: place n is the nth of a list. */
+/** Creates a table in which position n holds the nth id of the list. */
 function tableOf(ids: readonly Buffer[], seed: number): IdTable {
   return new IdTable(seed, (place) => ids[place]!);
 }
 
-describe('the table of ids', () => {
-  test('behaves as a map, whatever is set, replaced and deleted', () => {
+describe('the id table', () => {
+  test('behaves like a map under any sets, replacements and deletions', () => {
     const action = fc.record({ id: fc.nat(400), kind: fc.constantFrom('set', 'set', 'delete') });
     fc.assert(
       fc.property(fc.array(action, { maxLength: 3_000 }), fc.nat(), (actions, seed) => {
@@ -41,7 +41,7 @@ describe('the table of ids', () => {
     );
   });
 
-  test('holds many more than it began with, and lets all of them go', () => {
+  test('grows far beyond its initial size, and can delete every id', () => {
     const ids = Array.from({ length: 20_000 }, (_, at) => Buffer.from(`transaction-${at}`));
     const table = tableOf(ids, 99);
     for (const [place, id] of ids.entries()) table.set(id, 0, id.length, place);

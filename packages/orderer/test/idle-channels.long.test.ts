@@ -1,9 +1,9 @@
-/** Idle channels: what they cost, and that they take a change of their settings at any moment. */
+/** Tests the cost of idle channels, and that they accept settings changes at any time. */
 import { expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeTo } from './support/settings.ts';
 
-test('settings change between two heartbeats of an idle channel beside a busy one', () => {
+test("an idle channel's settings change between two heartbeats, next to a busy channel", () => {
   const cluster = new MemoryCluster({ seed: 77, orderers: 3, channels: ['mychannel', 'idle'] });
   cluster.start();
   const leader = cluster.awaitLeader('idle');
@@ -24,7 +24,7 @@ test('settings change between two heartbeats of an idle channel beside a busy on
   }
 });
 
-test('the heartbeats of all idle channels leave together, every 400 ms', () => {
+test('the heartbeats of all idle channels are sent together every 400 ms', () => {
   const names = Array.from({ length: 260 }, (_, at) => `idle${at}`);
   const cluster = new MemoryCluster({ seed: 78, orderers: 3, channels: names });
   cluster.start();
@@ -35,11 +35,11 @@ test('the heartbeats of all idle channels leave together, every 400 ms', () => {
     return counts.find(({ kind, direction }) => kind === 'heartbeat' && direction === 'out')!
       .frames;
   };
-  // Each orderer hands over a channel now and then until all lead as many.
+  // Orderers keep transferring channels until they all lead the same number.
   const isCalm = () => {
     const before = framesOut();
     cluster.world.runFor(4_000);
-    // In 4 s ten frames to each of two orderers, and ten answers to each.
+    // In 4 s, each of two orderers gets ten frames and ten responses.
     return framesOut() - before <= 40;
   };
   const isCalmSoon = Array.from({ length: 100 }).some(isCalm);

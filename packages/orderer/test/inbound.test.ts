@@ -1,5 +1,6 @@
 /**
- * Frames on the members' subjects that must change nothing: strangers, other channels, other directories, noise.
+ * Frames on the member subjects that must have no effect: unknown senders, other channels, other
+ * directories and noise.
  */
 
 import { nodeCrypto } from '@cairn/platform';
@@ -40,7 +41,7 @@ const wholeGroup = (
   members: readonly MemberId[],
 ): Uint8Array => wholeFrame(origin, message, { members });
 
-/** As a stranger would send it, who has no key. */
+/** Builds a frame as a sender without a key would. */
 const withoutCode = (frame: Uint8Array): Uint8Array =>
   frame[0] === 5 ? Uint8Array.from(frame, (byte, at) => (at === 0 ? 6 : byte)) : frame;
 
@@ -65,7 +66,10 @@ const vote: FramedMessage = {
   force: true,
 };
 
-/** Three that run, the third cut off; `say` speaks on a member's subject, as a broker without permissions would allow. */
+/**
+ * Runs three orderers, with the third partitioned. `say` publishes on a member's subject, as a
+ * broker without permissions would allow.
+ */
 function running() {
   const cluster = new MemoryCluster({ seed: 32, orderers: 3, channels: ['mychannel', 'another'] });
   cluster.start();
@@ -78,19 +82,22 @@ function running() {
     cluster.clientBus.publish(subjects.raft({ channel, to: 'orderer1', from }), payload);
     cluster.world.runFor(20);
   };
-  /** What a frame says of its sender, as that orderer would. */
+  /** Returns the sender fields that this orderer would put in a frame. */
   const originOf = (name: string, channel = 'mychannel') => {
     const { directory } = cluster.node(name);
     return { channelId: cluster.genesis.get(channel)!.hash, node: 0, directory };
   };
-  // While the channels began, nobody was a member yet.
+  // Ignore drops from before the channels began, when no orderer was a member yet.
   const before = new Map(node.orderer!.traffic.dropped);
   const dropped = (reason: string) =>
     (node.orderer!.traffic.dropped.get(reason) ?? 0) - (before.get(reason) ?? 0);
   return { cluster, node, say, originOf, dropped };
 }
 
-/** The first orderer's peers under a prefix of their own, on a server that gives them what is for anybody. */
+/**
+ * Runs the first orderer's peers under a separate prefix, on a broker that delivers everything to
+ * them.
+ */
 function astray() {
   const { cluster, originOf } = running();
   const channel = cluster.channelOf('orderer1');
@@ -101,7 +108,9 @@ function astray() {
   const traffic = new Traffic();
   const versions = new PeerVersions(thisRelease, 'orderer1');
   const table = new PeerTable({
-    ...{ ordererName: 'orderer1', crypto: nodeCrypto, signer: cluster.node('orderer1').signer },
+    ordererName: 'orderer1',
+    crypto: nodeCrypto,
+    signer: cluster.node('orderer1').signer,
     ports: { random: cluster.world.random } as Partial<Ports> as Ports,
     store: cluster.node('orderer1').orderer!.store,
     channels: () => [channel],
@@ -114,12 +123,16 @@ function astray() {
     reusableBytes: () => 0,
     freeBytes: () => 1,
   });
-  // Its own orderer has ended, so that the channel hears nothing else.
+  // Kill its orderer, so that the channel receives nothing else.
   cluster.kill('orderer1');
   channel.receive = ({ type, from }) => heard.push(`${type} of ${from}`);
   channel.certification.receive = (from, { size }) => heard.push(`head ${size} of ${from}`);
   const orderer = {
-    ...{ subjects: elsewhere, ordererName: 'orderer1', traffic, crypto: nodeCrypto, diskReserve },
+    subjects: elsewhere,
+    ordererName: 'orderer1',
+    traffic,
+    crypto: nodeCrypto,
+    diskReserve,
     ports: { memberBus: bus, random: cluster.world.random } as Partial<Ports> as Ports,
     spread: { heard: vi.fn() } as Partial<LeaderSpread> as LeaderSpread,
     catchUp: { received: vi.fn() } as Partial<CatchUp> as CatchUp,
@@ -132,7 +145,10 @@ function astray() {
   const seal = { of: () => new Uint8Array(8) } as never;
   const outbound = new Outbound(orderer, { table, versions, starts, seal });
   const inbound = new Inbound(orderer, {
-    ...{ versions, table, outbound, starts },
+    versions,
+    table,
+    outbound,
+    starts,
     clocks: { received: vi.fn() },
     probes: { suspectLeader: vi.fn() },
     lostData: {
@@ -155,8 +171,8 @@ function astray() {
   return { say, elsewhere, traffic, heard, channel, frame: wholeFrame(originOf('orderer2'), vote) };
 }
 
-describe('heartbeats that come again and again', () => {
-  /** What the leader says to a follower, with a number that comes back in the answer. */
+describe('repeated heartbeats', () => {
+  /** Sends the leader's heartbeat to a follower, with a number that the response echoes. */
   function beating() {
     const { cluster } = running();
     const leader = cluster.awaitLeader();
@@ -190,13 +206,13 @@ describe('heartbeats that come again and again', () => {
     expect([say(), say(), say()]).toEqual([1, 2, 3]);
   });
 
-  test('are not taken from another directory, nor from another member', () => {
+  test('are not accepted from another directory or another member', () => {
     const { say, dropped } = beating();
     expect([say(), say(99), say(99), say(), say(undefined, 'stranger')]).toEqual([1, 1, 1, 2, 2]);
     expect(dropped('notMember')).toBe(3);
   });
 
-  test('are not answered by a channel that has failed', () => {
+  test('are not answered by a failed channel', () => {
     const { say, channel } = beating();
     say();
     channel.fail({ code: 'INTERNAL', message: 'Made to fail.' });
@@ -205,7 +221,7 @@ describe('heartbeats that come again and again', () => {
 });
 
 describe('a frame for several members', () => {
-  test('is taken by those it names, and passed over by the others', () => {
+  test('is accepted by the members that it lists, and ignored by the others', () => {
     const { cluster, originOf } = running();
     const { term } = cluster.channelOf('orderer1');
     const origin = originOf('orderer2');
@@ -217,7 +233,7 @@ describe('a frame for several members', () => {
     expect(cluster.channelOf('orderer1').term).toBe(term);
   });
 
-  test('in pieces between those of another frame is taken by those it names alone', () => {
+  test("whose fragments interleave with another frame's is accepted only by the members that it lists", () => {
     const { cluster, originOf } = running();
     const { term } = cluster.channelOf('orderer1');
     const origin = originOf('orderer2');
@@ -242,7 +258,7 @@ describe('a frame for several members', () => {
     expect(cluster.channelOf('orderer3').term).toBe(term + 9);
   });
 
-  test('carries the blocks: one message for all followers', () => {
+  test('carries blocks to all followers in one message', () => {
     const { cluster } = running();
     const subjectsSeen: string[] = [];
     cluster.clientBus.subscribe('cairn.mychannel.raft.*.*', ({ subject, payload }) => {
@@ -255,8 +271,8 @@ describe('a frame for several members', () => {
   });
 });
 
-describe('frames that change nothing', () => {
-  test('of a name that is no member', () => {
+describe('frames have no effect if they are', () => {
+  test('from a non-member', () => {
     const { cluster, say, originOf, dropped } = running();
     const { term } = cluster.channelOf('orderer1');
     say('orderer9', wholeFrame(originOf('orderer2'), vote));
@@ -264,7 +280,7 @@ describe('frames that change nothing', () => {
     expect(cluster.channelOf('orderer1').term).toBe(term);
   });
 
-  test('of another channel, or of none that is here', () => {
+  test('for another channel or an unknown one', () => {
     const { cluster, say, originOf, dropped } = running();
     const { term } = cluster.channelOf('orderer1');
     say('orderer2', wholeFrame(originOf('orderer2', 'another'), vote));
@@ -275,7 +291,7 @@ describe('frames that change nothing', () => {
     expect(cluster.channelOf('orderer1', 'another').problem).toBeNull();
   });
 
-  test('of another data directory than the configuration names', () => {
+  test('from a data directory that is not in the configuration', () => {
     const { cluster, say, originOf, dropped } = running();
     const { term } = cluster.channelOf('orderer1');
     say('orderer2', wholeFrame({ ...originOf('orderer2'), directory: 12_345 }, vote));
@@ -283,7 +299,7 @@ describe('frames that change nothing', () => {
     expect(cluster.channelOf('orderer1').term).toBe(term);
   });
 
-  test('that are noise, in every length', () => {
+  test('noise of any length', () => {
     const { cluster, say, originOf } = running();
     const { term } = cluster.channelOf('orderer1');
     const bytes = wholeFrame(originOf('orderer2'), vote);
@@ -324,10 +340,10 @@ describe('frames that change nothing', () => {
   });
 });
 
-describe('what the server gives to the wrong orderer', () => {
+describe('a frame that the server delivers to the wrong orderer', () => {
   const channel = 'mychannel';
 
-  test('is dropped, and counted, unless its subject names this one', () => {
+  test('is dropped and counted, unless its subject addresses this orderer', () => {
     const { say, elsewhere, traffic, heard, frame } = astray();
     say(elsewhere.raft({ channel, to: 'orderer3', from: 'orderer2' }), frame);
     expect(heard).toEqual([]);
@@ -336,7 +352,7 @@ describe('what the server gives to the wrong orderer', () => {
     expect(heard).toEqual(['vote of 2']);
   });
 
-  test('is a heartbeat of another pair: it moves nothing either', () => {
+  test("has no effect if it is another pair's heartbeat", () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const { channelId } = own;
     const beat = { type: 'heartbeat' as const, channelId, node: 0, term: 99, commit: 1, probe: 0 };
@@ -349,7 +365,7 @@ describe('what the server gives to the wrong orderer', () => {
     expect(heard).toEqual(['heartbeat of 2']);
   });
 
-  test('is a head: it is given to its channel, once for each', () => {
+  test('is passed to its channel once per head if it carries heads', () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const [root, signature] = [new Uint8Array(32), new Uint8Array(64)];
     const head = { channelId: own.channelId, size: 7, root, time: 1_790_000_000, signature };
@@ -377,7 +393,7 @@ describe('what the server gives to the wrong orderer', () => {
     expect(new Set(heard)).toEqual(new Set(['vote of 2']));
   });
 
-  test('is its own multicast: dropped without being counted', () => {
+  test("is dropped without being counted if it is the orderer's own multicast", () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const origin = { channelId: own.channelId, node: 0, directory: 2 };
     say(elsewhere.raftToMembers(channel, 'orderer1'), wholeGroup(origin, vote, [me]));
@@ -387,7 +403,7 @@ describe('what the server gives to the wrong orderer', () => {
 });
 
 describe('a voter with an older copy of its directory', () => {
-  test('learns from the leader that it had acknowledged more, logs why and steps back', () => {
+  test('learns from the leader that it had acknowledged more, logs the reason and stops voting', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
     cluster.ask(subjects.submit('mychannel'), 'one');
@@ -404,7 +420,7 @@ describe('a voter with an older copy of its directory', () => {
     expect(cluster.ask(subjects.submit('mychannel'), 'four').status).toBe(200);
   });
 
-  test('is not suspected when it only was away', () => {
+  test('is not suspected if it was only offline', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
     cluster.ask(subjects.submit('mychannel'), 'one');
@@ -438,7 +454,7 @@ describe('a voter with an empty directory', () => {
   });
 });
 
-describe('a channel of one', () => {
+describe('a single-member channel', () => {
   test('elects itself, orders, restarts with all its data, and stops immediately', () => {
     const cluster = new MemoryCluster({ seed: 32, orderers: 1 });
     cluster.start();

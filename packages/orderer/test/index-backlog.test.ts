@@ -25,7 +25,7 @@ function backlogOf(...all: Block[]): IndexBacklog {
   return backlog;
 }
 
-/** In the order of the blocks and of the positions in them. */
+/** Returns the ids in block order and then in position order. */
 function indexedIds({ sources }: IndexBatch): string[] {
   return sources.flatMap(({ ids: { bytes, idStarts, idLengths } }) =>
     Array.from(idStarts, (start, at) =>
@@ -35,7 +35,7 @@ function indexedIds({ sources }: IndexBatch): string[] {
 }
 
 describe('the index backlog', () => {
-  test('is due by transactions, by bytes and by time, but not while a batch is being written', () => {
+  test('is due by transaction count, size or age, but not while a batch is being written', () => {
     expect(backlogOf().isDue(1e9)).toBe(false);
     expect(backlogOf(...blocks(1, 9)).isDue(999)).toBe(false);
     expect(backlogOf(...blocks(1, 9)).isDue(1_000)).toBe(true);
@@ -47,12 +47,12 @@ describe('the index backlog', () => {
     expect(() => staged.stage(nodeCrypto)).toThrow(/one index batch/);
   });
 
-  test('refuses a gap', () => {
+  test('rejects a gap', () => {
     const backlog = backlogOf(...blocks(1, 1));
     expect(() => backlog.add(blocks(3, 1)[0]!, 0)).toThrow(/without gaps/);
   });
 
-  test('finds its blocks by number and nothing else', () => {
+  test('finds only its own blocks by number', () => {
     const backlog = backlogOf(...blocks(5, 3));
     const found = [4, 5, 7, 8].map((number) => backlog.find(number as never)?.header.number);
     expect(found).toEqual([undefined, 5, 7, undefined]);
@@ -68,7 +68,7 @@ describe('the index backlog', () => {
     expect(backlog.blocks).toBe(0);
   });
 
-  test('hands out the bytes of its blocks and the places in them', () => {
+  test('returns the bytes of its blocks and the positions in them', () => {
     const block = blockOf(
       ['b', 'a', 'c'].map((id) => encoded(id, id)),
       4,
@@ -90,7 +90,7 @@ describe('the index backlog', () => {
     expect(bytes).toBeLessThan(limits.batchBytes);
   });
 
-  test('indexes every transaction once, in order, whatever comes between', () => {
+  test('indexes every transaction once and in order, for any sequence of operations', () => {
     const steps = fc.array(fc.record({ add: fc.nat(4), size: fc.integer({ min: 1, max: 12 }) }));
     fc.assert(
       fc.property(steps, (list) => {

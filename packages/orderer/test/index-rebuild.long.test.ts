@@ -103,7 +103,7 @@ describe('with one voter', () => {
     expect(fixture.submit(20)).toMatchObject({ block: 20, duplicate: false });
   });
 
-  test('a rebuild waits for disk space, and says so', () => {
+  test('a rebuild waits for disk space, and reports it', () => {
     const fixture = new Fixture(5);
     fixture.cluster.freeBytes.set(NAME, 50 * 1024 ** 2);
     fixture.restartWithFlip('m');
@@ -131,7 +131,7 @@ describe('with pruning', () => {
     return fixture;
   }
 
-  test('a single voter waits for its archive, and denies no id meanwhile, also after a kill', () => {
+  test('a single voter waits for its archive and denies no id meanwhile, even after a kill', () => {
     const fixture = pruned(1);
     const { cluster } = fixture;
     cluster.archive.silent.add(ARCHIVE);

@@ -1,4 +1,6 @@
-/** Directories that ask for a node of a channel: whatever an orderer asks for, the leader continues. */
+/**
+ * Data directories request nodes in a channel. The leader must keep running, whatever they request.
+ */
 import {
   type BlockNumber,
   encodeKey,
@@ -29,7 +31,7 @@ const config = initialConfig(
   (name) => 100 + Number(name.at(-1)),
 );
 
-/** `orderer3` is silent, and asks for a node with this directory. */
+/** Simulates a silent `orderer3` that requests a node for this directory. */
 function askedFor(directory: number) {
   const { hash: channelId } = genesisBlock(config, nodeCrypto);
   const log = { configAt: { config, number: 0 as BlockNumber, settledBy: channelId } } as ChainLog;

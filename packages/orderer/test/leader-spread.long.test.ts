@@ -1,6 +1,4 @@
-/**
- * Leaders spread over the orderers by themselves, and leave one that is drained.
- */
+/** Leadership is balanced across orderers automatically, and moves away from a drained orderer. */
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
@@ -22,7 +20,7 @@ const countsOf = (cluster: MemoryCluster, channels: readonly string[]): number[]
   return cluster.nodes.map(({ name }) => leaders.filter((leader) => leader === name).length);
 };
 
-/** Hands every channel to one orderer. */
+/** Transfers every channel to one orderer. */
 function giveAllTo(cluster: MemoryCluster, name: string, channels: readonly string[]): void {
   const isDone = () => leadersOf(cluster, channels).every((leader) => leader === name);
   const step = (): boolean => {
@@ -40,7 +38,7 @@ const ask = (cluster: MemoryCluster, name: string, verb: string) =>
   cluster.ask(subjects.admin(name, verb), '{}').json;
 
 describe('leaders', () => {
-  test('are even within one after a while, and stay where they are then', () => {
+  test('become balanced to within one channel, and then stay in place', () => {
     const channels = namesOf(12);
     const cluster = started(601, 5, channels);
     giveAllTo(cluster, 'orderer1', channels);
@@ -52,7 +50,7 @@ describe('leaders', () => {
     expect(leadersOf(cluster, channels)).toEqual(before);
   });
 
-  test('of one channel stay, and go to no member that is drained or has no disk space', () => {
+  test('of a single channel stay in place, and never move to a member that is drained or out of space', () => {
     const cluster = started(602, 3, ['mychannel']);
     const leader = cluster.awaitLeader();
     cluster.world.runFor(60_000);
@@ -69,7 +67,7 @@ describe('leaders', () => {
   });
 });
 
-describe('an orderer that is drained', () => {
+describe('a drained orderer', () => {
   test('transfers all its channels immediately, without client errors, until it is undrained', () => {
     const channels = namesOf(6);
     const cluster = started(604, 3, channels);
@@ -103,7 +101,7 @@ describe('an orderer that is drained', () => {
     cluster.kill(last);
     const next = cluster.awaitLeader('mychannel', 15_000);
     expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
-    // A planned stop goes to a drained orderer immediately.
+    // A graceful stop transfers leadership even to a drained orderer immediately.
     cluster.start(last);
     ask(cluster, last, 'drain');
     cluster.world.runFor(3_000);

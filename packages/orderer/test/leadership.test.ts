@@ -1,6 +1,4 @@
-/**
- * What happens in the very instant in which leadership comes or goes: several inputs before the turn carries them out.
- */
+/** Tests inputs that arrive in the same turn in which leadership is won or lost. */
 
 import { encodeBodyTransaction, parseTxId, utf8 } from '@cairn/ledger';
 import type { Index, MemberId, Message, Term } from '@cairn/raft';
@@ -18,12 +16,12 @@ function grant(term: number, pre: boolean): Message {
   return { type: 'voteResponse', from: other, to: me, term: term as Term, pre, granted: true };
 }
 
-/** One of three, alone, one vote away from leading term 2. */
+/** Returns an isolated candidate that is one vote away from leading term 2. */
 function candidate(): { cluster: MemoryCluster; channel: Channel } {
   const cluster = new MemoryCluster({ seed: 1, orderers: 3 });
   cluster.start('orderer1');
   cluster.world.runFor(10);
-  // A leader dates blocks once it knows the clocks of a majority.
+  // A leader can timestamp blocks only once it knows the clocks of a majority.
   const sender = { wallMs: cluster.wallMs, ...calm, directory: 2 };
   const [clock] = encodeHeartbeatFrames(sender, [], 1024);
   cluster.clientBus.publish(
@@ -38,7 +36,7 @@ function candidate(): { cluster: MemoryCluster; channel: Channel } {
   return { cluster, channel };
 }
 
-describe('the instant of winning', () => {
+describe('in the turn that wins an election', () => {
   test('a submission that arrives with the deciding vote is queued behind the no-op', () => {
     const { cluster, channel } = candidate();
     const bytes = encodeBodyTransaction({ id: parseTxId('first'), payload: utf8('x') });
@@ -50,7 +48,7 @@ describe('the instant of winning', () => {
     expect(channel.log.blocksInTail).toBe(1);
   });
 
-  test('a no-op of a leadership lost in the same instant keeps its term', () => {
+  test('the no-op keeps its term if leadership is lost in the same turn', () => {
     const { cluster, channel } = candidate();
     channel.receive(grant(2, false));
     channel.receive({
@@ -102,16 +100,16 @@ describe('the best successor', () => {
     expect(successorAmong([1, 6, 7], heard(6, 8), heard(7, 8))).toBe(7);
   });
 
-  test('has the longest known log, and the lowest id if several have', () => {
+  test('has the longest known log, with ties broken by the lowest id', () => {
     expect(successorAmong([1, 2, 3], heard(2, 7), heard(3, 8))).toBe(3);
     expect(successorAmong([1, 2, 3], heard(3, 8), heard(2, 8))).toBe(2);
   });
 
-  test('was heard of lately', () => {
+  test('was recently active', () => {
     expect(successorAmong([1, 2, 3], heard(2, 7), silent(3, 8))).toBe(2);
   });
 
-  test('has a vote', () => {
+  test('is a voter', () => {
     expect(successorAmong([1, 2], heard(2, 7), heard(3, 8))).toBe(2);
   });
 

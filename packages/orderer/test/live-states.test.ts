@@ -1,4 +1,7 @@
-/** What orderers show of a channel to those who watch it, and that it costs nothing while nobody does. */
+/**
+ * Tests the live channel states that orderers publish to watchers. They cost nothing while
+ * unwatched.
+ */
 import type { LiveState } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
@@ -19,8 +22,8 @@ function watched(seed: number) {
   return { cluster, leader, states, watch };
 }
 
-describe('a channel', () => {
-  test('is shown while it is watched, at most ten times a second by each orderer', () => {
+describe("a channel's state", () => {
+  test('is published while it is watched, at most ten times per second by each orderer', () => {
     const { cluster, leader, states, watch } = watched(701);
     cluster.world.runFor(2_000);
     expect(states).toEqual([]);

@@ -32,14 +32,14 @@ describe('a log', () => {
       .map((line) => JSON.parse(line));
   const lines = () => linesIn(file());
 
-  test('binds node and channel, and has written every line once flushed', async () => {
+  test('includes the node and channel, and has written every line after a flush', async () => {
     const log = create();
     log.channelLog(null).info({}, 'of the process');
     for (let line = 0; line < 1000; line++)
       log.channelLog('mychannel').info({ term: 7 }, `${line}`);
     log.flush();
     await until(async () => lines().length === 1001);
-    // A write that was underway may end after the flush, so its lines may be the last ones.
+    // A write in progress may finish after the flush, so its lines may come last.
     expect(lines()).toContainEqual(
       expect.objectContaining({ node: 'orderer1', msg: 'of the process' }),
     );
@@ -51,12 +51,12 @@ describe('a log', () => {
     );
   });
 
-  test('can be flushed before anything was written, and right after it was made', () => {
+  test('can be flushed right after it is created, before anything is written', () => {
     create().flush();
     expect(lines()).toEqual([]);
   });
 
-  test('keeps no warning back, nor the lines before it, because the process may be killed', async () => {
+  test('never buffers a warning or the lines before it, because the process may be killed', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     try {
       const log = create();
@@ -71,7 +71,7 @@ describe('a log', () => {
     }
   });
 
-  test('changes its level at run time, also for channels that log already', async () => {
+  test('changes its level at run time, including for channels that already log', async () => {
     const log = create();
     const channel = log.channelLog('mychannel');
     channel.debug({}, 'too quiet');
@@ -99,16 +99,18 @@ describe('a log', () => {
     expect(lines()[0]).toMatchObject({ msg: 'Log file reopened' });
   });
 
-  test('keeps its file when a new one cannot be opened', async () => {
+  test('does not throw if a new file cannot be opened', async () => {
     const log = create();
     rmSync(join(folder, 'deep'), { recursive: true });
     writeFileSync(join(folder, 'deep'), 'in the way');
-    log.reopen();
-    log.channelLog(null).info({}, 'still no exception');
-    log.flush();
+    expect(() => {
+      log.reopen();
+      log.channelLog(null).info({}, 'still no exception');
+      log.flush();
+    }).not.toThrow();
   });
 
-  test('is renamed at its size, so that two files hold the newest lines', async () => {
+  test('is rotated at its size limit, so that two files hold the latest lines', async () => {
     const limits = { level: 'info', file: file(), fileBytesMax: 65_536 } as const;
     const log = createLog({ name: 'orderer1', log: limits });
     for (let line = 0; line < 3000; line++) {
@@ -124,7 +126,7 @@ describe('a log', () => {
     expect(statSync(`${file()}.1`).size).toBeLessThan(2 * 65_536);
   });
 
-  test('that cannot be opened is one sentence with what to do', () => {
+  test('that cannot be opened causes a short error with advice', () => {
     const log = { level: 'info', file: '/dev/null/orderer.log' } as const;
     expect(() => createLog({ name: 'orderer1', log })).toThrow(/log.file/);
   });
@@ -158,13 +160,13 @@ function recordingCluster() {
 }
 
 describe('an election in the log', () => {
-  test("reads in the words of etcd's Raft, at level info, with the term", () => {
+  test("uses the wording of etcd's Raft, at level info and with the term", () => {
     const { cluster, said } = recordingCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
     expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
     const id = Number(leader.slice(-1));
-    // Another may stand at the same time, so there may be rejections.
+    // Another node may campaign at the same time, so there may be rejections.
     const expected = [
       new RegExp(`^${id} is starting a new election at term 1$`),
       new RegExp(`^${id} became pre-candidate at term 1$`),
@@ -208,7 +210,7 @@ describe('an election in the log', () => {
     expect(cluster.channelOf(leader).term).toBe(term);
   });
 
-  test('of a leader that comes back is rejected, and the term does not move', () => {
+  test('by a returning leader is rejected, and the term does not change', () => {
     const { cluster, lines, said } = recordingCluster();
     cluster.start();
     const first = cluster.awaitLeader();

@@ -1,6 +1,6 @@
 /**
- * Data that an orderer cannot use any more comes back from the other members: damaged blocks one by one, everything else
- * with the whole channel, and an older copy of a directory as well.
+ * An orderer restores unusable data from the other members. It fetches damaged blocks individually,
+ * and fetches the whole channel after other damage or a rollback.
  */
 
 import { describe, expect, test } from 'vitest';
@@ -67,7 +67,7 @@ function expectSameBlocks(cluster: MemoryCluster, name: string): void {
 
 describe('on a running orderer', () => {
   test.each(['block', 'number', 'entry'] as const)(
-    'every damaged record of the table "%s" is found and replaced, though nothing reads it',
+    'every damaged record in table "%s" is found and replaced, even if nothing reads it',
     (table) => {
       const { cluster, name } = running(51);
       damage(cluster, name, tables[table]);
@@ -78,7 +78,7 @@ describe('on a running orderer', () => {
     },
   );
 
-  test('nothing is taken that the chain does not prove', () => {
+  test('no replacement is accepted unless the chain proves it', () => {
     const { cluster, name } = running(52);
     const other = cluster.nodes.find((node) => node.name !== name)!;
     const { repair, damage: found } = cluster.channelOf(name);
@@ -94,9 +94,9 @@ describe('on a running orderer', () => {
   });
 });
 
-describe('an orderer that starts', () => {
+describe('a starting orderer', () => {
   test.each(['state', 'manifest'] as const)(
-    'with damage in the table "%s" receives the channel anew, and votes again',
+    'with damage in table "%s" fetches the channel again, and votes again',
     (table) => {
       const { cluster, name } = running(53);
       cluster.kill(name);
@@ -108,7 +108,7 @@ describe('an orderer that starts', () => {
     },
   );
 
-  test('on an older copy of its directory never votes with it, and is a voter again by itself', () => {
+  test('with an older copy of its directory never votes with it, and becomes a voter again automatically', () => {
     const { cluster, name } = running(54);
     cluster.kill(name);
     const copy = new Map(cluster.node(name).content);
@@ -117,7 +117,7 @@ describe('an orderer that starts', () => {
     cluster.world.runFor(2_000);
     cluster.kill(name);
     cluster.node(name).content = copy;
-    // The leader that had its acknowledgements does not remember them.
+    // The leader that received its acknowledgements no longer remembers them.
     const leader = cluster.awaitLeader();
     cluster.kill(leader);
     cluster.start(leader);
@@ -131,7 +131,7 @@ describe('an orderer that starts', () => {
   });
 
   test.each([0, 2])(
-    'on an older copy is noticed by the leader though its vote requests are lost, %i blocks later',
+    'with an older copy is detected by the leader although its vote requests are lost, %i blocks later',
     (later) => {
       const { cluster, name } = running(56);
       const leader = cluster.leader()!.name;
@@ -157,7 +157,7 @@ describe('an orderer that starts', () => {
     },
   );
 
-  test('on damaged data stays as it is while the majority is lost', () => {
+  test('with damaged data leaves it unchanged while the majority is lost', () => {
     const { cluster, name } = running(55);
     for (const node of cluster.nodes) cluster.kill(node.name);
     damage(cluster, name, tables.state);

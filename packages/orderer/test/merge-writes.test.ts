@@ -11,7 +11,10 @@ interface Log {
   readonly hard: HardState;
 }
 
-/** What the store does with one write; entries begin at index 1 and are told by their term. */
+/**
+ * Models the store's handling of one write. Entries start at index 1, and are identified by their
+ * term.
+ */
 function apply({ entries, hard }: Log, write: ChannelWrite): Log {
   const { truncateFrom } = write;
   expect(truncateFrom === 0 || truncateFrom <= entries.length + 1).toBe(true);
@@ -35,7 +38,10 @@ const steps = fc.array(
   { minLength: 1, maxLength: 8 },
 );
 
-/** Writes as Raft issues them: what is cut is replaced, and every entry has a term of its own. */
+/**
+ * Builds writes as Raft issues them: truncated entries are replaced, and each entry has a unique
+ * term.
+ */
 function writesOf(list: readonly Step[], first: number): ChannelWrite[] {
   let length = first;
   let indexed = false;
@@ -62,7 +68,7 @@ function writesOf(list: readonly Step[], first: number): ChannelWrite[] {
 }
 
 describe('merged writes', () => {
-  test('leave the log and the hard state as one after the other would', () => {
+  test('leave the same log and hard state as sequential writes', () => {
     fc.assert(
       fc.property(steps, fc.nat(6), (list, first) => {
         const writes = writesOf(list, first);
@@ -78,7 +84,7 @@ describe('merged writes', () => {
     );
   });
 
-  test('refuse two index batches', () => {
+  test('reject two index batches', () => {
     const [write] = writesOf([{ cut: 0, add: 1, hard: false, index: true }], 0);
     expect(() => mergeWrites(write!, write!)).toThrow(/one index batch/);
   });

@@ -6,7 +6,7 @@ import { parsePrometheus, readingOf } from './support/prometheus-text.ts';
 import { followerIn, remove, started } from './support/removal.ts';
 import { changeTo } from './support/settings.ts';
 
-/** Every name users' dashboards are promised. */
+/** The metric names that users' dashboards can rely on. */
 const PROMISED = [
   ...['is_leader', 'leader_id', 'term', 'cluster_size', 'active_nodes'].map(
     (each) => `cairn_raft_${each}`,
@@ -49,7 +49,7 @@ const surroundings = {
   certificatesExpireSeconds: { server: 2e9 },
 };
 
-/** A memory cluster whose orderers are each watched by a registry of their own. */
+/** Creates an in-memory cluster with a separate metrics registry for each orderer. */
 function watchedCluster() {
   const cluster = new MemoryCluster({ seed: 7, orderers: 3 });
   const metrics = new Map(cluster.nodes.map((node) => [node.name, new Metrics()]));
@@ -73,7 +73,7 @@ function watchedCluster() {
 }
 
 describe('the table of metrics', () => {
-  test('has every name that is promised', () => {
+  test('has every guaranteed name', () => {
     for (const name of PROMISED) expect(metricNames).toContain(name);
   });
 
@@ -91,7 +91,7 @@ describe('the table of metrics', () => {
 });
 
 describe('a scrape', () => {
-  test('shows what never happened as 0, so that its first time counts', async () => {
+  test('reports 0 for events that never happened, so that the first occurrence counts', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const samples = await scrape(cluster.awaitLeader());
@@ -114,13 +114,13 @@ describe('a scrape', () => {
     expect(value('cairn_store_disk_free_bytes', {})).toBe(1e9);
   });
 
-  test('before anything runs is well-formed and has the metrics of the process', async () => {
+  test('before anything runs is well-formed and has the process metrics', async () => {
     const samples = parsePrometheus(await new Metrics().text());
     expect(samples.some(({ name }) => name === 'process_cpu_seconds_total')).toBe(true);
     expect(samples.some(({ name }) => name === 'nodejs_eventloop_lag_seconds')).toBe(true);
   });
 
-  test('shows how late the event loop was since the scrape before, in seconds', async () => {
+  test('shows the event loop lag since the previous scrape, in seconds', async () => {
     const metrics = new Metrics();
     const lag = async (kind: string) =>
       parsePrometheus(await metrics.text()).find(
@@ -135,7 +135,7 @@ describe('a scrape', () => {
     expect(await lag('max')).toBeCloseTo(0.003, 4);
   });
 
-  test('of a working cluster shows every metric of the table', async () => {
+  test('of a working cluster shows every metric in the table', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -148,7 +148,7 @@ describe('a scrape', () => {
     cluster.awaitHeight(2);
     const samples = await scrape(leader);
     const shown = new Set(samples.map(({ metric }) => metric));
-    // Only a member of a release that this one cannot read has a value there.
+    // That metric has a value only for a member whose release this one cannot read.
     const missing = metricNames.filter((name) => !shown.has(name));
     const withoutArchives = missing.filter((name) => !name.startsWith('cairn_archive_'));
     expect(withoutArchives).toEqual(['cairn_raft_unread_peer_version']);
@@ -193,7 +193,7 @@ describe('a scrape', () => {
     expect(readingOf(back, 'cairn_raft_active_nodes', 'mychannel')).toBe(0);
   });
 
-  test('without a leader counts the members that hear each other', async () => {
+  test('without a leader counts the members that can reach each other', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -235,7 +235,7 @@ describe('a scrape', () => {
     );
   });
 
-  test('has one lag for an orderer whose new directory catches up beside its old node', async () => {
+  test('has one lag value for an orderer whose new directory catches up next to its old node', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -252,7 +252,7 @@ describe('a scrape', () => {
       return name !== undefined && nodesOf(name) > Math.max(3, mostNodes);
     };
     for (let step = 0; step < 400; step++) {
-      // Both nodes are there for some milliseconds only.
+      // Both nodes exist for only a few milliseconds.
       cluster.world.runUntil(hasMore, 10);
       const now = cluster.leader()?.name;
       if (now === undefined) continue;
@@ -264,7 +264,7 @@ describe('a scrape', () => {
     expect(mostNodes).toBe(4);
   });
 
-  test('of a removed channel shows no voters, so that no alert misses its leader', async () => {
+  test('of a removed channel shows no voters, so that no alert reports a missing leader', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -299,7 +299,7 @@ describe('a scrape', () => {
     expect(dropped(), 'it has deleted them').toEqual(before);
   });
 
-  test('never counts fewer active members because a quorum check has just been made', async () => {
+  test('never counts fewer active members right after a quorum check', async () => {
     const { cluster, sum } = watchedCluster();
     cluster.start();
     cluster.awaitLeader();
@@ -310,7 +310,7 @@ describe('a scrape', () => {
     }
   });
 
-  test('counts blocks whose time is far from the clock of who receives them', async () => {
+  test("counts blocks whose timestamp is far from the receiver's clock", async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -324,7 +324,7 @@ describe('a scrape', () => {
     expect(await skewed(leader)).toBe(0);
   });
 
-  test('does not take blocks that are caught up on for a wrong clock', async () => {
+  test('does not mistake catch-up blocks for a wrong clock', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();

@@ -1,4 +1,4 @@
-/** Orderers of today's release and of a made-up next one in the same cluster. */
+/** Runs orderers of the current release and of a fictional next release in one cluster. */
 import { defaultBatch, idsOf, settingsOf, toHex } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import {
@@ -18,7 +18,7 @@ function running(release: Release | null = null) {
   cluster.start();
   cluster.awaitLeader();
   const receipts: { id: string; block: number }[] = [];
-  /** The versions of the frames between two orderers, as a broker sees them. */
+  /** The frame versions between each pair of orderers, as the broker sees them. */
   const seen = new Map<string, Set<number>>();
   for (const subject of ['cairn.*.raft.>', 'cairn.heartbeat.>']) {
     cluster.clientBus.subscribe(subject, ({ subject: to, payload }) => {
@@ -40,7 +40,10 @@ function running(release: Release | null = null) {
       receipts.push(json);
     }
   };
-  /** Stops the orderer, starts it with the other release on records of the next one, and continues once it has all blocks. */
+  /**
+   * Restarts the orderer with the other release and next-release records, and waits until it
+   * catches up.
+   */
   const exchange = (name: string, release: typeof nextRelease | null) => {
     cluster.stop(name);
     cluster.world.runFor(2_000);
@@ -56,7 +59,7 @@ function running(release: Release | null = null) {
   return { cluster, receipts, versionsIn, submit, exchange, unreadBy };
 }
 
-test('a rolling upgrade there and back loses nothing, and every orderer is sent what it reads', () => {
+test('a rolling upgrade and downgrade lose nothing, and each orderer gets frames that it can read', () => {
   const { cluster, receipts, versionsIn, submit, exchange, unreadBy } = running();
   for (const release of [nextRelease, null]) {
     for (const name of all) {
@@ -90,11 +93,11 @@ test('an older orderer is offered the newer version every ten seconds, and sent 
   expect(links['orderer1>orderer2']).toEqual([7]);
   expect(links['orderer1>orderer3']).toEqual([6, 7]);
   expect(links['orderer3>orderer1']).toEqual([6]);
-  // The common subject also reaches the third.
+  // The multicast subject also reaches the third orderer.
   for (const name of all) expect(links[`${name}>members`] ?? [6]).toEqual([6]);
 });
 
-test('an orderer whose frames cannot be read is named, with its version', () => {
+test('an orderer whose frames cannot be read is reported with its version', () => {
   const { cluster, exchange, unreadBy } = running();
   exchange('orderer3', releaseAfterNext);
   cluster.world.runFor(10_000);
@@ -109,9 +112,9 @@ test('an orderer whose frames cannot be read is named, with its version', () => 
   expect(unreadBy('orderer1')).toEqual([]);
 });
 
-test('a new field of the configuration waits until all members understand it', () => {
+test('a new configuration field waits until all members understand it', () => {
   const { cluster, exchange } = running();
-  /** Asks the leader, which is an orderer that knows the field. */
+  /** Sends the change to the leader, which knows the field. */
   const change = (settings: object) => {
     const { config, configAt } = cluster.channelOf(cluster.awaitLeader());
     const body = {

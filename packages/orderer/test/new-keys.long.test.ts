@@ -1,4 +1,4 @@
-/** Whose key counts: after keys were replaced, and where channels disagree about them. */
+/** Tests which keys are accepted after a rotation, and when channels disagree about a key. */
 import { encodeKey, type OrdererName } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
@@ -21,7 +21,7 @@ function awaitVoters(cluster: MemoryCluster, count: number): void {
   expect(cluster.world.runUntil(isDone, 60_000)).toBe(true);
 }
 
-/** The orderer leaves the channel, and comes back with another key and an empty data directory. */
+/** Removes the orderer, and adds it again with a new key and an empty data directory. */
 function replaceKey(cluster: MemoryCluster, name: string): void {
   changeMembers(cluster, (members) => members.filter((member) => member.name !== name));
   awaitVoters(cluster, 4);
@@ -36,7 +36,7 @@ function replaceKey(cluster: MemoryCluster, name: string): void {
   awaitVoters(cluster, 5);
 }
 
-test('an orderer that was down while all others got new keys learns them, with and without its data', () => {
+test('an orderer that was down while all others rotated their keys learns them, with or without its data', () => {
   const cluster = new MemoryCluster({ seed: 51, orderers: 5 });
   cluster.start();
   cluster.awaitLeader();
@@ -76,14 +76,14 @@ test('a channel that gives an orderer another key does not allow impersonation i
   cluster.world.runFor(3_000);
   const { term } = victim;
   const vote = {
-    ...{
-      from: 2 as MemberId,
-      to: 1 as MemberId,
-      term: (term + 5) as Term,
-      pre: false,
-      force: true,
-    },
-    ...{ type: 'vote' as const, lastIndex: 99 as Index, lastTerm: term as Term },
+    from: 2 as MemberId,
+    to: 1 as MemberId,
+    term: (term + 5) as Term,
+    pre: false,
+    force: true,
+    type: 'vote' as const,
+    lastIndex: 99 as Index,
+    lastTerm: term as Term,
   };
   const { directory } = cluster.node('orderer2');
   const frame = encodeRaftMessage({ channelId: victim.channelId, node: 2, directory }, vote);

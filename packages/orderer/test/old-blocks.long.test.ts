@@ -1,6 +1,6 @@
 /**
- * Blocks that have left the disks: every reader gets them from an archive or another member, or is told to ask again, and
- * nothing else is affected.
+ * Readers get pruned blocks from an archive or another member, or get a retryable error. Nothing
+ * else is affected.
  */
 import { TILE_WIDTH, toHex, utf8 } from '@cairn/ledger';
 import { networkFailure } from '@cairn/platform';
@@ -17,14 +17,16 @@ const fetch = subjects.fetch(CHANNEL);
 const submit = subjects.submit(CHANNEL);
 
 let cluster: MemoryCluster;
-/** All blocks, as they were before any left. */
+/** All blocks, as they were before pruning. */
 let blocks: Uint8Array[];
 let channelId: string;
 
-/** 600 blocks of one transaction; both archives have the first 512. */
+/** Creates 600 blocks of one transaction each. Both archives have the first 512. */
 function begin(seed: number): void {
   cluster = new MemoryCluster({
-    ...{ seed, orderers: 3, batch: { maxTransactions: 1 } },
+    seed,
+    orderers: 3,
+    batch: { maxTransactions: 1 },
     archives: [FIRST, SECOND],
   });
   cluster.start();
@@ -40,7 +42,7 @@ function begin(seed: number): void {
   for (const address of [FIRST, SECOND]) cluster.archive.fill(address, channelId, blocks);
 }
 
-/** The first 256 blocks leave these disks. */
+/** Prunes the first 256 blocks on these orderers. */
 function cut(names: readonly string[] = ALL): void {
   for (const name of names) {
     const { store } = cluster.node(name).orderer!;
@@ -88,8 +90,8 @@ const silence = (isSilent = true): void => {
 
 beforeEach(() => begin(7));
 
-describe('a block that has left all disks', () => {
-  test('is answered as before: as bytes, as JSON, with its proof and in a stream', () => {
+describe('a block that all orderers have pruned', () => {
+  test('is served as before: as bytes, as JSON, with its proof and in a stream', () => {
     const before = cluster.ask(fetch, '100').json;
     cut();
     expect(read(100)).toEqual(blocks[100]);
@@ -101,7 +103,7 @@ describe('a block that has left all disks', () => {
     expect(all).toEqual({ blocks, end: '200' });
   });
 
-  test('is asked for once by all who want it at the same time', () => {
+  test('is fetched once for all concurrent readers', () => {
     cut();
     const name = cluster.leader()!.name;
     const answers = Array.from({ length: 20 }, () =>
@@ -109,11 +111,11 @@ describe('a block that has left all disks', () => {
     );
     cluster.world.runFor(100);
     expect(answers.every(({ status }) => status === 200)).toBe(true);
-    // The lengths, then the block.
+    // One read fetches the lengths, and another the block.
     expect(cluster.archive.reads).toHaveLength(2);
   });
 
-  test('is taken only from where it is true', () => {
+  test('is accepted only from a source that has it intact', () => {
     cluster.archive.damage(FIRST, channelId, 100);
     cut();
     const all = stream(90, 110);
@@ -124,7 +126,7 @@ describe('a block that has left all disks', () => {
     const { code, message, retryable } = cluster.ask(fetch, '100').json.error;
     expect({ code, retryable }).toEqual({ code: 'ARCHIVE_DAMAGED', retryable: false });
     expect(message).toContain('restore it from a copy of the archive');
-    // Orderers of 0.4 ask so, and know no other code that keeps them from deleting their own copy.
+    // Orderers of 0.4 use this request, and only this code stops them from deleting their own copy.
     const named = cluster.ask(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
     expect(named.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', cause: 'ARCHIVE_DAMAGED' });
     cluster.archive.refused.set(SECOND, networkFailure('notAllowed', ' (status 403)'));
@@ -138,7 +140,7 @@ describe('a block that has left all disks', () => {
     expect(read(101)).toEqual(blocks[101]);
   });
 
-  test('is fetched about once for each of many streams at different places', () => {
+  test('is fetched about once for each of many streams at different positions', () => {
     cut();
     const { name } = cluster.leader()!;
     const { old } = cluster.channelOf(name);
@@ -163,7 +165,7 @@ describe('a block that has left all disks', () => {
     expect(fetched).toBeLessThan(1.5 * needed);
   });
 
-  test('gives a repeated transaction its first receipt, without an archive', () => {
+  test('gives a resubmitted transaction its original receipt, without an archive', () => {
     const first = cluster.ask(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
     silence();
     cut();
@@ -176,7 +178,7 @@ describe('a block that has left all disks', () => {
   });
 });
 
-describe('while no archive answers', () => {
+describe('while no archive responds', () => {
   beforeEach(() => silence());
 
   test('readers get a retryable error within two seconds, and ordering is unaffected', () => {
@@ -195,7 +197,7 @@ describe('while no archive answers', () => {
     expect(read(100)).toEqual(blocks[100]);
   });
 
-  test('a member that keeps all blocks gives them to the others', () => {
+  test('a member that keeps all blocks serves them to the others', () => {
     cut(['orderer1', 'orderer2']);
     for (const name of ALL) {
       const channel = cluster.channelOf(name);
@@ -210,7 +212,7 @@ describe('while no archive answers', () => {
     }
   });
 
-  test('an orderer that is named asks no other', () => {
+  test('an orderer that is addressed directly does not ask the others', () => {
     cut(['orderer1', 'orderer2']);
     let asked = 0;
     cluster.clientBus.subscribe(subjects.fetchFrom(CHANNEL, 'orderer3'), () => {
@@ -221,7 +223,7 @@ describe('while no archive answers', () => {
   });
 });
 
-describe('an orderer that begins again with an empty disk', () => {
+describe('an orderer that restarts with an empty disk', () => {
   const isBack = (name: string): boolean => {
     const channel = cluster.node(name).orderer?.channel(CHANNEL);
     return channel?.membership.lacksVote === false && channel.height >= BLOCKS;
@@ -238,13 +240,13 @@ describe('an orderer that begins again with an empty disk', () => {
     return { name, leader, term };
   }
 
-  test('gets all blocks from a leader that has only the newest, and is a voter again', () => {
+  test('gets all blocks from a leader that has pruned the old ones, and becomes a voter again', () => {
     cut();
     const { name, leader, term } = wipe();
     cluster.world.runUntil(() => cluster.archive.reads.length > 0, 30_000);
     const askedMs = cluster.world.nowMs;
     cluster.world.runUntil(() => cluster.channelOf(name).height >= TILE_WIDTH, 30_000);
-    // As soon as they are there, not at the next heartbeat.
+    // The blocks are sent as soon as they are available, not at the next heartbeat.
     expect(cluster.world.nowMs - askedMs).toBeLessThan(50);
     expect(cluster.world.runUntil(() => isBack(name), 30_000)).toBe(true);
     expect(
@@ -273,7 +275,7 @@ describe('an orderer that begins again with an empty disk', () => {
   const blockKeys = (name: string): string[] =>
     [...cluster.node(name).content.keys()].filter((key) => key[5] === 'B').toSorted();
 
-  /** The record of a follower without which its channel cannot be opened. */
+  /** Damages a record that a follower needs to open its channel. */
   function damageOne(): string {
     const name = ALL.find((each) => each !== cluster.leader()!.name)!;
     cluster.kill(name);
@@ -286,7 +288,7 @@ describe('an orderer that begins again with an empty disk', () => {
     return name;
   }
 
-  test('keeps damaged data while it may have the last copy of an old block', () => {
+  test('keeps damaged data while it may have the last copy of a pruned block', () => {
     const name = damageOne();
     for (const other of ALL.filter((each) => each !== name)) {
       const { content } = cluster.node(other);
@@ -301,7 +303,7 @@ describe('an orderer that begins again with an empty disk', () => {
     expect(blockKeys(name)).toHaveLength(before);
   });
 
-  test('keeps damaged data until the leader can give old blocks', () => {
+  test('keeps damaged data until the leader can serve pruned blocks', () => {
     cut();
     silence();
     const name = damageOne();
@@ -315,7 +317,7 @@ describe('an orderer that begins again with an empty disk', () => {
   });
 });
 
-test('damaged hashes of blocks that have left are written again', () => {
+test('damaged hashes of pruned blocks are rewritten', () => {
   cut();
   const { name } = cluster.leader()!;
   const { content } = cluster.node(name);

@@ -41,10 +41,11 @@ describe('the operations listener', () => {
     expect(json).toMatchObject({ name: 'orderer1', version: expect.stringMatching(/^\d+\.\d+/) });
   });
 
-  test('serves metrics that Prometheus takes, one leader among them', async () => {
+  test('serves valid Prometheus metrics, with exactly one leader', async () => {
     const response = await fetch(at('/metrics'));
     expect(response.headers.get('content-type')).toContain('text/plain; version=0.0.4');
-    // Together, because simultaneous scrapes share a page and later ones wait for the next.
+    // Scrape concurrently, because simultaneous scrapes share a page and later ones wait for the
+    // next.
     const sums = await Promise.all(
       [
         'cairn_raft_is_leader',
@@ -62,7 +63,7 @@ describe('the operations listener', () => {
     expect((await answerOf(at('/loglevel'))).json).toEqual({ level: 'info' });
     const door = `${cluster.door('orderer1')}/v1/channels/mychannel/transactions`;
     const log = () => readFileSync(cluster.logFile('orderer1'), 'utf8');
-    /** A trace that is not sampled is written at debug. */
+    /** An unsampled trace is logged at debug level. */
     const submit = async (traceId: string) => {
       const headers = { traceparent: `00-${traceId}-00f067aa0ba902b7-00` };
       expect((await fetch(door, { method: 'POST', body: 'x', headers })).status).toBe(200);
@@ -83,14 +84,14 @@ describe('the operations listener', () => {
     expect((await answerOf(at('/loglevel'))).json).toEqual({ level: 'info' });
   });
 
-  test('answers what it does not know with 404 in JSON', async () => {
+  test('answers unknown paths with 404 in JSON', async () => {
     const { status, json } = await answerOf(at('/nothing'));
     expect(status).toBe(404);
     expect(json).toMatchObject({ error: { code: 'NOT_FOUND' } });
   });
 });
 
-test('both listeners of an orderer refuse a host name that is not listed', async () => {
+test("both of an orderer's listeners reject an unlisted host name", async () => {
   const submit = 'POST /v1/channels/mychannel/transactions HTTP/1.1';
   const requests = [
     [cluster.door('orderer1'), submit],
@@ -109,8 +110,8 @@ test('both listeners of an orderer refuse a host name that is not listed', async
   expect((await answerOf(at('/loglevel'))).json).toEqual({ level: 'info' });
 });
 
-describe('a port that is taken', () => {
-  test('ends the start with one sentence that names it, and nothing is left open', async () => {
+describe('a port that is in use', () => {
+  test('fails the start with a message that names it, and leaves nothing open', async () => {
     const holder = createServer();
     await new Promise<void>((resolve) => holder.listen(0, '127.0.0.1', resolve));
     const { port } = holder.address() as { port: number };
@@ -135,8 +136,8 @@ describe('a port that is taken', () => {
   });
 });
 
-describe('when members are gone', () => {
-  test('readyz is 503 and names the channel; the metrics stay true', async () => {
+describe('when members are down', () => {
+  test('readyz returns 503 and names the channel, and the metrics stay correct', async () => {
     await cluster.stopOrderer('orderer2');
     await until(async () => (await sumOf('cairn_raft_is_leader')) === 1);
     await until(async () => (await sumOf('cairn_raft_active_nodes')) === 2);

@@ -1,4 +1,4 @@
-/** Which appends share a frame, and which need none. */
+/** Tests which appends share a frame, and which need no frame. */
 
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Message, Term } from '@cairn/raft';
@@ -32,7 +32,10 @@ function sending() {
   const known = { ordererName: 'sender', crypto: nodeCrypto, signer, ports, store };
   const table = new PeerTable({ ...known, channels: () => [channel] });
   const orderer = {
-    ...{ subjects, ordererName: 'sender', crypto: nodeCrypto, traffic: new Traffic() },
+    subjects,
+    ordererName: 'sender',
+    crypto: nodeCrypto,
+    traffic: new Traffic(),
     ports,
     store: { directory: 1 } as Partial<Store> as Store,
   } as Partial<OrdererRecord>;
@@ -42,7 +45,7 @@ function sending() {
     starts: { marksFor: () => ({ own: NO_START, known: NO_START }), mayPromise: () => true },
     seal: { of: () => new Uint8Array(8) } as never,
   });
-  /** The subjects under which these messages leave, one turn after the other. */
+  /** Sends these messages turn by turn, and returns the subjects used. */
   const subjectsOf = (...turns: readonly (readonly Message[])[]): string[] => {
     for (const messages of turns) {
       for (const message of messages) outbound.send(channel, message);
@@ -77,7 +80,7 @@ test('the same append for several members is one frame', () => {
   expect(subjectsOf([append, { ...append, to: third }])).toEqual([toMembers]);
 });
 
-test('the same append twice for one node leaves once, as a frame of its own', () => {
+test('a duplicate append for one node is sent once, in its own frame', () => {
   const { subjectsOf } = sending();
   expect(subjectsOf([append, append])).toEqual([to('orderer2')]);
 });

@@ -1,8 +1,11 @@
-/** An orderer whose data directory is that of another one. For removed orderers see removed-orderer.test.ts. */
+/**
+ * Tests an orderer that starts with another orderer's data directory. See also
+ * removed-orderer.test.ts.
+ */
 import { expect, test } from 'vitest';
 import { MemoryCluster } from './support/memory-cluster.ts';
 
-test('an orderer does not start with the data directory and another key', () => {
+test('an orderer does not start if its key does not match the data directory', () => {
   const cluster = new MemoryCluster({ seed: 76, orderers: 4 });
   cluster.start();
   cluster.awaitLeader();
@@ -16,7 +19,7 @@ test('an orderer does not start with the data directory and another key', () => 
   );
 });
 
-test('an orderer that block 0 does not name begins the channel, and waits until it is a member', () => {
+test('an orderer that is not in block 0 begins the channel, and waits until it is a member', () => {
   const cluster = new MemoryCluster({ seed: 75, orderers: 4 });
   const three = new MemoryCluster({ seed: 75, orderers: 3 });
   (cluster.genesis as Map<string, unknown>).set('mychannel', three.genesis.get('mychannel'));

@@ -6,7 +6,7 @@ import { PeerClock } from '../src/peers/peer-clock.ts';
 const WALL_MS = 1_790_000_000_000;
 const DAY_MS = 86_400_000;
 
-describe('the clock of another orderer', () => {
+describe("a peer's clock", () => {
   const started = () => {
     const time = { ms: 1_000 };
     return { time, clock: new PeerClock({ monotonicMs: () => time.ms }) };
@@ -69,7 +69,7 @@ describe('the median of clocks', () => {
     expect(medianClock(clocks)).toBe(median);
   });
 
-  /** Right clocks lie between -5 and 5; a wrong one anywhere, and it may be that of an orderer that lies. */
+  /** Correct clocks are between -5 and 5. A wrong or lying one can have any value. */
   const right = fc.integer({ min: -5, max: 5 });
   const wrong = fc.oneof(fc.maxSafeInteger(), fc.constantFrom(null, 0, Number.MAX_SAFE_INTEGER));
 
@@ -91,7 +91,7 @@ describe('the median of clocks', () => {
     );
   });
 
-  test('never runs ahead while a minority is wrong, however many are not known', () => {
+  test('never runs ahead while a minority is wrong, however many clocks are unknown', () => {
     const clocks = fc.tuple(
       fc.array(right, { minLength: 1, maxLength: 5 }),
       fc.array(wrong, { maxLength: 4 }),
@@ -113,6 +113,6 @@ test.each([
   [7_100_000, '118 minutes'],
   [-7_200_000, '2 hours'],
   [400 * DAY_MS, '400 days'],
-])('a span of %d ms reads %s', (ms, text) => {
+])('a span of %d ms is formatted as %s', (ms, text) => {
   expect(spanText(ms)).toBe(text);
 });

@@ -1,4 +1,4 @@
-/** Which key of an orderer counts in a channel, after this one has learned of newer configurations. */
+/** Tests which of a peer's keys is accepted in a channel after newer configurations are learned. */
 import { type ConfigAt, encodeKey, type OrdererName } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
@@ -6,14 +6,16 @@ import { PeerTable } from '../src/peers/peer-table.ts';
 import type { Ports } from '../src/ports.ts';
 import { MemoryCluster } from './support/memory-cluster.ts';
 
-test('a newer configuration counts for its own ledger, not for a later one of the same name', () => {
+test('a newer configuration applies to its own ledger, not to a later one with the same name', () => {
   const cluster = new MemoryCluster({ seed: 57, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();
   const channel = cluster.channelOf('orderer1');
   const { signer } = cluster.node('orderer1');
   const table = new PeerTable({
-    ...{ ordererName: 'orderer1', crypto: nodeCrypto, signer },
+    ordererName: 'orderer1',
+    crypto: nodeCrypto,
+    signer,
     ports: { random: cluster.world.random } as Partial<Ports> as Ports,
     store: cluster.node('orderer1').orderer!.store,
     channels: () => [channel],

@@ -1,4 +1,7 @@
-/** Requests that name the ledger they are for, at orderers that have another one of the same name. */
+/**
+ * Tests requests that are pinned to one ledger, on orderers that have another ledger with the same
+ * name.
+ */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
@@ -28,7 +31,7 @@ describe('a request for another ledger', () => {
     ['transaction', 'a'],
     ['info', ''],
     ['deliver', '{"start":0}'],
-  ] as const)('to %s is refused, and nothing is ordered', (verb, payload) => {
+  ] as const)('to %s is rejected, and nothing is ordered', (verb, payload) => {
     const { json } = cluster.ask(subjects[verb](CHANNEL), payload, { [header]: OTHER_ID });
     expect(json).toMatchObject({
       status: 409,
@@ -41,7 +44,7 @@ describe('a request for another ledger', () => {
     expect(cluster.channelOf('orderer1').height).toBe(1);
   });
 
-  test('is one whose header is no channel id, too', () => {
+  test('includes one whose header is not a channel id', () => {
     const { json } = cluster.ask(subjects.submit(CHANNEL), 'hello', { [header]: 'mychannel' });
     expect(json).toMatchObject({ error: { code: 'BAD_HEADER' } });
   });

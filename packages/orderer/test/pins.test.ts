@@ -5,7 +5,7 @@ import { checkPins } from '../src/channel/pins.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeTo } from './support/settings.ts';
 
-describe('a channel that the configuration of an orderer names', () => {
+describe("a channel that is listed in an orderer's configuration", () => {
   test('is only a warning after its removal, even if a new channel has its name', () => {
     const cluster = new MemoryCluster({ seed: 701, orderers: 1 });
     cluster.start();

@@ -1,5 +1,6 @@
 /**
- * How soon a leader whose process has ended is replaced, and that nothing but its end is taken for it.
+ * Tests how quickly a leader is replaced after its process exits, and that nothing else is mistaken
+ * for an exit.
  */
 import type { Bus } from '@cairn/transport';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -30,7 +31,7 @@ describe('a leader', () => {
     return cluster.world.nowMs - fromMs;
   }
 
-  test('whose process has ended is replaced long before the election timeout', () => {
+  test('whose process has exited is replaced long before the election timeout', () => {
     for (let round = 0; round < 10; round++) {
       const leader = cluster.awaitLeader();
       cluster.kill(leader);
@@ -46,7 +47,7 @@ describe('a leader', () => {
     expect(msUntilReplaced(leader)).toBeGreaterThan(ELECTION_MS - 300);
   });
 
-  test('whose connection is lost for a moment leads on', () => {
+  test('that briefly loses its connection keeps leading', () => {
     const leader = cluster.awaitLeader();
     const { term } = cluster.channelOf(leader);
     for (const other of cluster.nodes) {
@@ -86,7 +87,9 @@ describe('probes', () => {
       leadership: { leaderEnded: () => ended.push(leaderName!) },
     }));
     const probes = new Probes({
-      ...{ subjects, ordererName: 'orderer1', channels: () => channels },
+      subjects,
+      ordererName: 'orderer1',
+      channels: () => channels,
       ports: { memberBus, clock: { after } },
       turns: { isIdle, guard: (_: unknown, work: () => void) => work() },
     } as unknown as OrdererRecord);
@@ -100,7 +103,7 @@ describe('probes', () => {
     return { probes, bus, sent, ended, tick };
   }
 
-  test('are sent once a tick to each orderer that leads, after a second of connection', () => {
+  test('are sent once per tick to each leading orderer, after a second of connection', () => {
     const { sent, tick } = watched(['timeout', 'timeout']);
     tick(10);
     expect(sent).toEqual([]);

@@ -71,13 +71,13 @@ describe('the change between two configurations', () => {
         ['addVoter', 5],
       ],
     ],
-  ])('%s: enters a joint configuration that is left on purpose', (_, from, to, operations) => {
+  ])('%s: enters a joint configuration that must be left explicitly', (_, from, to, operations) => {
     const change = confChangeBetween(from, to);
     expect(change.transition).toBe('joint');
     expect(change.operations.map(({ kind, id }) => [kind, id])).toEqual(operations);
   });
 
-  test('the end of a change: leave', () => {
+  test('the end of a change leaves the joint configuration', () => {
     expect(confChangeBetween(conf([1, 2, 4], old), conf([1, 2, 4]))).toEqual({
       transition: 'joint',
       operations: [],

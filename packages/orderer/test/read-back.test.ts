@@ -1,11 +1,11 @@
-/** How an archive is read back beside other work. */
+/** Tests the pacing of archive read-back alongside other work. */
 import { formatBlockLengths, TILE_WIDTH } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { readBack } from '../src/archive/pruning/read-back.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 
-/** The pauses of a read in which each block takes so long. */
+/** Returns the pauses in a read in which each block takes this long. */
 function pausesFor(blockMs: number): readonly number[] {
   let nowMs = 0;
   const pauses: number[] = [];
@@ -37,12 +37,12 @@ function pausesFor(blockMs: number): readonly number[] {
   return pauses;
 }
 
-test('ordering continues alone after each piece, for longer in a busy process', () => {
+test('read-back pauses after each range, and for longer in a busy process', () => {
   const [quick, busy] = [pausesFor(0.1), pausesFor(0.5)];
   expect(busy.length).toBeGreaterThan(1);
   expect(busy[0]).toBeCloseTo(5 * quick[0]!);
 });
 
-test('a process that stood still does not wait for days', () => {
+test('a suspended process does not pause for days afterward', () => {
   expect(Math.max(...pausesFor(3_600_000))).toBeLessThanOrEqual(1_000);
 });

@@ -39,14 +39,14 @@ const readinessWith = (changes: Partial<ReadinessFacts>, channel?: Partial<Chann
   readinessOf(facts(changes, channel));
 
 describe('readiness', () => {
-  test('needs nothing more than an open channel with a leader, caught up', () => {
+  test('needs only an open channel that has a leader and is caught up', () => {
     expect(readinessWith({})).toEqual({
       ready: true,
       channels: [{ channel: 'mychannel', problem: null }],
     });
   });
 
-  test('names a member of a release that is too far away, also where nothing else is wrong', () => {
+  test('reports a member with an incompatible release, even if nothing else is wrong', () => {
     const message = 'orderer3 sends frames of version 7.';
     const unreadMembers = [{ name: 'orderer3', version: 7, message }];
     expect(readinessWith({}, { unreadMembers })).toEqual({
@@ -91,7 +91,7 @@ describe('readiness', () => {
     expect(wiped.channels[0]?.problem).not.toContain('not had a leader');
   });
 
-  test('is denied to an orderer that has no channel at all', () => {
+  test('is denied to an orderer without any channel', () => {
     expect(readinessWith({ wanted: [] })).toMatchObject({
       ready: false,
       code: 'NOT_FOUNDED',
@@ -114,7 +114,7 @@ describe('readiness', () => {
     expect(channels).toMatchObject([{ code: 'CHANNEL_FORKED' }]);
   });
 
-  test('names every channel, and one that is not well is enough', () => {
+  test('lists every channel, and one unhealthy channel is enough to deny it', () => {
     const { ready, channels } = readinessWith({
       wanted: ['audit', 'mychannel'],
       channel: (name) => (name === 'audit' ? { ...well, leaderName: null } : well),
@@ -126,7 +126,7 @@ describe('readiness', () => {
     ]);
   });
 
-  test('lacks nothing in a channel that this orderer was removed from', () => {
+  test('ignores a channel from which this orderer was removed', () => {
     const removed = { isMember: false, leaderName: null };
     expect(readinessWith({}, removed)).toEqual({
       ready: true,
@@ -139,7 +139,7 @@ describe('readiness', () => {
     expect(readinessWith({ connected: false }, removed).ready).toBe(false);
   });
 
-  test('names a channel whose members report the removal', () => {
+  test('lists a channel whose members report the removal', () => {
     const told = { isMember: false, leaderName: null, isOutdated: true };
     expect(readinessWith({}, told)).toEqual({
       ready: true,
@@ -147,12 +147,12 @@ describe('readiness', () => {
     });
   });
 
-  test('is not lost for a few blocks that are on their way', () => {
+  test('is not lost while a few blocks are in flight', () => {
     expect(readinessWith({}, { blocksBehind: BEHIND_MAX }).ready).toBe(true);
   });
 });
 
-describe('what an orderer knows of its distance', () => {
+describe("an orderer's lag", () => {
   const append = (commit: number, from = 2) => ({ type: 'append', from, term: 7, commit }) as never;
 
   function follower() {
@@ -165,7 +165,7 @@ describe('what an orderer knows of its distance', () => {
     return { clock, channel, catchUp };
   }
 
-  test('is the commit index that the leader named last less what is applied here', () => {
+  test("is the leader's latest commit index minus the applied index", () => {
     const { channel, catchUp } = follower();
     expect(catchUp.behind(channel)).toBe(0);
     catchUp.received(channel, append(500));
@@ -191,10 +191,10 @@ describe('what an orderer knows of its distance', () => {
   });
 });
 
-describe('health, which load balancers ask for', () => {
+describe('health for load balancers', () => {
   const leaderless = { leaderName: null };
 
-  /** What the orderer says while its state changes. */
+  /** Returns the problems that the orderer reports as its state changes. */
   function problemsOf(...states: readonly ReadinessFacts[]) {
     let now = states[0]!;
     const health = new Health(() => now);
@@ -231,7 +231,7 @@ describe('health, which load balancers ask for', () => {
     ]);
   });
 
-  test('ends without NATS, and when the orderer stops', () => {
+  test('ends without NATS, or when the orderer stops', () => {
     const problems = problemsOf(facts({}), facts({ connected: false }), facts({ stopping: true }));
     expect(problems).toEqual([
       null,

@@ -10,7 +10,7 @@ function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[]
 }
 
 describe('reads', () => {
-  test('are released by the height they wait for, and once', () => {
+  test('are released once, when their height is reached', () => {
     const reads = new Reads(host, 5);
     const [fifth, sixth] = [waiting(reads, 5), waiting(reads, 6)];
     reads.advance(6);
@@ -22,7 +22,7 @@ describe('reads', () => {
     expect(reads.waiting).toBe(0);
   });
 
-  test('end with their time, or with the channel', () => {
+  test('end at their timeout, or with the channel', () => {
     const reads = new Reads(host, 5);
     const [soon, later] = [waiting(reads, 5, 100), waiting(reads, 5, 200)];
     reads.sweep(99);
@@ -33,7 +33,7 @@ describe('reads', () => {
     expect([soon, later]).toEqual([[false], [false]]);
   });
 
-  test('the height never falls', () => {
+  test('the height never decreases', () => {
     const reads = new Reads(host, 5);
     reads.advance(3);
     expect(reads.height).toBe(5);
@@ -61,7 +61,7 @@ describe('reads', () => {
     expect(reads.isWantedBelow(9)).toBe(false);
   });
 
-  test('one that asks again when it is answered does not disturb the others', () => {
+  test('a reader that asks again from its callback does not affect the others', () => {
     const reads = new Reads(host);
     const other: boolean[] = [];
     reads.whenBelow(0, 100, () => reads.whenBelow(5, 100, () => {}));
@@ -72,7 +72,7 @@ describe('reads', () => {
   });
 });
 
-test('a block in the log waits for the news that it is committed, also for a reader that does not wait', () => {
+test('a read of a block in the log waits for its commit, even if the reader did not ask to wait', () => {
   const log = { height: 5, newest: { state: { number: 5 } } };
   const visible = new VisibleBlocks({ host, log } as never);
   const answers = [5, 6].map((number) => {

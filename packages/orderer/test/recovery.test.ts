@@ -1,5 +1,6 @@
 /**
- * A majority is lost for good: one orderer that is left continues alone, and the others come back as its followers.
+ * After the permanent loss of a majority, one surviving orderer continues alone and the others
+ * rejoin as followers.
  */
 import {
   approveRecovery,
@@ -19,7 +20,7 @@ import { changeTo } from './support/settings.ts';
 
 const CHANNEL = 'mychannel';
 
-/** Five orderers with some blocks; three of them are gone with their disks. */
+/** Starts five orderers with some blocks, and destroys three of them with their disks. */
 function bereft(seed: number) {
   const cluster = new MemoryCluster({ seed, orderers: 5 });
   cluster.start();

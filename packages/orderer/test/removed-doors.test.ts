@@ -1,6 +1,6 @@
 /**
- * The doors of an orderer that was removed from a channel: it hears of no new block there, so it answers nobody who did not
- * ask for it by name.
+ * An orderer that was removed from a channel gets no new blocks, so it answers only requests that
+ * address it by name.
  */
 import { utf8, utf8Decode } from '@cairn/ledger';
 import { EVERY_USER, headerNames, subjectsOf } from '@cairn/transport';
@@ -19,7 +19,7 @@ import {
 const CHANNEL = 'mychannel';
 const submit = subjects.submit(CHANNEL);
 
-/** Each endpoint is there for requests without a user token, and for those of users. */
+/** Each endpoint exists both with and without a user token. */
 const senders = [subjects, subjectsOf(subjects.prefix, EVERY_USER)];
 
 const shared = senders.flatMap(({ fetch, info, transaction, deliver }) =>
@@ -33,7 +33,7 @@ const ownOf = (name: string): string[] =>
 
 const everything = (name: string): string[] => [...shared, ...ownOf(name)].toSorted();
 
-/** The subjects of the channel that the orderer serves, as it tells discovery. */
+/** Returns the channel's subjects that the orderer reports to service discovery. */
 function servedBy(cluster: MemoryCluster, orderer: string): string[] {
   const { clientBus, world } = cluster;
   const inbox = clientBus.createInbox();
@@ -49,10 +49,10 @@ function servedBy(cluster: MemoryCluster, orderer: string): string[] {
   return served;
 }
 
-/** A reader of the stream that asks again, at the next number, whenever its stream ends or it is refused. */
+/** A stream reader that resubscribes at the next block whenever its stream ends or is rejected. */
 class Follower {
   readonly numbers: number[] = [];
-  /** Status and sentence of what ended its streams, or the code it was refused with. */
+  /** The status and message that ended each stream, or the code that rejected it. */
   readonly ends: (readonly [string | undefined, string | undefined])[] = [];
   readonly #cluster: MemoryCluster;
 
@@ -83,7 +83,7 @@ class Follower {
 const NO_MEMBER = 'This orderer is no longer a member of the channel. Its members serve it.';
 const upTo = (height: number) => Array.from({ length: height }, (_, number) => number);
 
-/** What the shared doors say, asked so often that every orderer that shares them had its turn. */
+/** Queries the shared endpoints often enough to reach every orderer, and returns the replies. */
 function askAll(cluster: MemoryCluster, id: string): Set<string> {
   const answers = new Set<string>();
   for (let turn = 0; turn < 2 * NAMES.length; turn++) {
@@ -95,7 +95,7 @@ function askAll(cluster: MemoryCluster, id: string): Set<string> {
   return answers;
 }
 
-/** Readers that ask at every moment while an orderer leaves the channel. */
+/** Starts readers at every moment while an orderer leaves the channel. */
 function followersOfLeaving(seed: number): readonly Follower[] {
   const cluster = started(seed);
   const removed = followerIn(cluster);
@@ -143,7 +143,7 @@ describe('an orderer that was removed from a channel', () => {
     expect(cluster.ask(subjects.info(CHANNEL), '').status, 'nobody serves it').toBe(503);
   });
 
-  test('leaves when its removal begins: of the end it may never hear', () => {
+  test('stops serving when its removal begins, because it may never learn of the end', () => {
     const cluster = started(83);
     const removed = followerIn(cluster);
     propose(cluster, removed, CHANNEL);
@@ -188,8 +188,8 @@ describe('an orderer that was removed from a channel', () => {
     expect(own.json.error.code, 'it says what it has').toBe('BLOCK_NOT_FOUND');
   });
 
-  test('sends readers away whose wish was under way when it left', () => {
-    // Whether a wish arrives in that very moment depends on the seed.
+  test('redirects readers whose request was in flight when it left', () => {
+    // Whether a request arrives at exactly that moment depends on the seed.
     const codes = new Set<string | undefined>();
     for (let seed = 95; !codes.has('STOPPING'); seed++) {
       expect(seed, 'a wish was under way').toBeLessThan(110);
@@ -203,7 +203,7 @@ describe('an orderer that was removed from a channel', () => {
   test.each([
     ['learner', 9],
     ['voter', 11],
-  ] as const)('serves everything again as soon as it is added again, as a %s', (role, height) => {
+  ] as const)('serves everything again as soon as it is re-added as a %s', (role, height) => {
     const cluster = started(86);
     const removed = followerIn(cluster);
     remove(cluster, removed);

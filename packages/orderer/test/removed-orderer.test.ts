@@ -1,6 +1,6 @@
 /**
- * An orderer that was removed from a channel and is started again: its other channels run, and in that one it is what it
- * was before the restart.
+ * An orderer that was removed from a channel keeps the same state there after a restart, and its
+ * other channels keep running.
  */
 import { describe, expect, test } from 'vitest';
 import { Metrics } from '../src/metrics/metrics.ts';
@@ -31,13 +31,17 @@ function readiness(
   const channel = (name: string) => channelFacts(cluster.channelOf(orderer, name), blocksBehind);
   const whyUnopened = () => undefined;
   return readinessOf({
-    ...{ wanted, channel, whyUnopened },
-    ...{ open: true, connected: true, stopping: false },
+    wanted,
+    channel,
+    whyUnopened,
+    open: true,
+    connected: true,
+    stopping: false,
   });
 }
 
 describe('an orderer that was removed from one of its channels', () => {
-  test('runs the others after a restart, which cannot do without it', () => {
+  test('runs its other channels after a restart, which need its vote', () => {
     const cluster = started(61);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -50,7 +54,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.problemsOf(removed)).toEqual([]);
   });
 
-  test('answers as before the restart: it shows its blocks and refuses submissions', () => {
+  test('still serves its blocks and rejects submissions after a restart', () => {
     const cluster = started(62);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -60,7 +64,7 @@ describe('an orderer that was removed from one of its channels', () => {
       const { json: refusal } = cluster.ask(subjects.submitTo('mychannel', removed), 'not here');
       const newest = cluster.ask(subjects.fetchFrom('mychannel', removed), 'newest').json;
       const members = info.members.map(({ name }: { name: string }) => name);
-      // Signatures of the others are not stored, and a removed orderer gets no new ones.
+      // Other members' signatures are not stored, and a removed orderer gets no new ones.
       const lasting = { ...info, leader: null, certifiedHeight: 0, members };
       return { info: lasting, code: refusal.error.code, newest };
     };
@@ -103,14 +107,15 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.channelOf(removed).counters.elections).toBe(0);
   });
 
-  test('votes for those who do not know yet that its removal is committed', () => {
+  test('votes for members that do not know yet that its removal is committed', () => {
     const cluster = started(65);
     const leader = cluster.awaitLeader();
     const [removed, ...others] = NAMES.filter((name) => name !== leader);
     propose(cluster, removed!, 'mychannel');
     const channel = cluster.channelOf(leader);
     expect(cluster.world.runUntil(() => channel.config.outgoing.length > 0, 1_000)).toBe(true);
-    // The end of the change needs both others now, and they have it before the leader hears so.
+    // The final step now needs both other members, which store it before the leader knows that they
+    // have.
     cluster.isCut = (from, to) => from === removed && to === leader;
     const hasAll = () => others.every((name) => cluster.channelOf(name).status.last === 6);
     expect(cluster.world.runUntil(hasAll, 1_000)).toBe(true);
@@ -132,7 +137,7 @@ describe('an orderer that was removed from one of its channels', () => {
   });
 
   test.each(['learner', 'voter'] as const)(
-    'is a node again when it was added again as a %s, also after its next start',
+    'is a node again after being re-added as a %s, even after a restart',
     (role) => {
       const cluster = started(70);
       const removed = followerIn(cluster);
@@ -168,16 +173,16 @@ describe('an orderer that was removed from one of its channels', () => {
       return cluster.world.nowMs - committedAtMs;
     });
     const { tickMs, heartbeatTicks } = added.config.raft;
-    // It sees them as other followers do, and not only when a heartbeat has shown that it lacks them.
+    // It receives blocks like any follower, without waiting for a heartbeat to reveal the gap.
     expect(Math.max(...lagsMs)).toBeLessThan((tickMs * heartbeatTicks) / 2);
   });
 
-  test('leads, once it was added again, those who know it by its former id', () => {
+  test('once re-added, can lead members that know it by its former id', () => {
     const cluster = started(77);
     const removed = followerIn(cluster);
     const first = cluster.awaitLeader();
     const late = NAMES.find((name) => name !== removed && name !== first)!;
-    // A learner: who stands for no election never forgets its leader by itself.
+    // Use a learner, which never campaigns and so never forgets its leader by itself.
     demote(cluster, late);
     cluster.isCut = (from, to) => [from, to].includes(late) && from !== 'client' && to !== 'client';
     remove(cluster, removed);
@@ -194,7 +199,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.channelOf(late)).toMatchObject({ problem: null, leaderName: removed });
   });
 
-  test('is as ready as other members when it was added again', () => {
+  test('is ready like any other member after being re-added', () => {
     const cluster = started(72);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -235,7 +240,7 @@ test('an orderer that was removed from all its channels runs, and serves their b
   expect(readiness(cluster, removed).ready).toBe(true);
 });
 
-describe('an orderer that slept through its removal', () => {
+describe('an orderer that was down during its removal', () => {
   test('learns of it, leaves reads to the members, and comes back when it is added again', () => {
     const cluster = started(62);
     const name = removedWhileDown(cluster);
@@ -260,7 +265,7 @@ describe('an orderer that was removed and has lost its data', () => {
   const isReadyIn = (cluster: MemoryCluster, name: string) => () =>
     readiness(cluster, name, 0, ['mychannel']).ready;
 
-  test('is ready though it holds block 0 alone, which names it', () => {
+  test('is ready although it holds only block 0, which lists it', () => {
     const cluster = started(81);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -278,7 +283,7 @@ describe('an orderer that was removed and has lost its data', () => {
     expect(cluster.channelOf(removed).membership.whyNeeded).toBe(null);
   });
 
-  test('is ready with an older copy, which stays a reason for members', () => {
+  test('is ready with an older copy, which would make a member unready', () => {
     const cluster = started(82);
     const removed = removedWhileDown(cluster);
     const leader = cluster.awaitLeader();

@@ -1,6 +1,6 @@
 /**
- * The process of an orderer that was removed from one of its two channels, over a real disk and real NATS. Every directory
- * holds the removal when it is started first.
+ * Runs an orderer that was removed from one of its two channels, with a real disk and real NATS.
+ * Every directory already holds the removal at the first start.
  */
 import { readFileSync } from 'node:fs';
 import {
@@ -46,7 +46,7 @@ function configBlock(previous: Block, channelId: Hash, config: ChannelConfig): B
   });
 }
 
-/** The blocks that end the membership: the settings, and the two steps by which its node leaves. */
+/** Builds the blocks of the removal: the settings, and the two steps in which its node leaves. */
 function removalAfter(genesis: Block): readonly Block[] {
   const before = orThrow(configOf(genesis));
   const members = before.members.filter(({ name }) => name !== REMOVED);
@@ -92,7 +92,7 @@ beforeAll(async () => {
 afterAll(() => cluster.end());
 
 describe('an orderer that was removed from one of its two channels', () => {
-  test('is ready, and counts in the other', async () => {
+  test('is ready, and votes in the other channel', async () => {
     const channels = ['mychannel', 'audit'].map((channel) => ({ channel, problem: null }));
     const { json: readiness } = await answerOf(`${cluster.operations(REMOVED)}/readyz`);
     expect(readiness).toEqual({ ready: true, channels });
@@ -104,7 +104,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     await cluster.ready();
   });
 
-  test('is called broken neither by the state of the cluster nor by the metrics', async () => {
+  test('is not reported as broken by the cluster status or the metrics', async () => {
     const { json: state } = await answerOf(`${cluster.door(REMOVED)}/v1/cluster`);
     expect(state.orderers).toMatchObject(names.map((name) => ({ name, up: true })));
     expect(state.channels).toMatchObject([
@@ -128,7 +128,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     expect(submitted).toMatchObject({ status: 200, json: { id, block: 4 } });
     expect(await events.take(1)).toMatchObject([{ event: 'block', id: '4' }]);
     events.close();
-    // Asked often enough that a third of all answers would have come from the one that does not know.
+    // Ask often enough that the removed orderer would have answered a third of the requests.
     for (let turn = 0; turn < 20; turn++) {
       const { json: said } = await answerOf(`${channel}/transactions/${id}`);
       expect(said).toMatchObject({ state: 'committed', block: 4, height: 5 });
@@ -144,7 +144,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     expect(warning).toMatchObject({ channel: 'mychannel', node: REMOVED });
   });
 
-  test('keeps both channels when its configuration names one of them: the directory decides', async () => {
+  test('keeps both channels if its configuration lists only one, because the directory decides', async () => {
     await cluster.stopOrderer(REMOVED);
     const config = cluster.configOf(REMOVED);
     const channels = config.channels.filter(({ name }) => name === 'mychannel');

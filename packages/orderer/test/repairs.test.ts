@@ -1,4 +1,4 @@
-/** Which damaged block is asked for next. That a block comes back is seen in whole clusters. */
+/** Tests which damaged block is requested next. The whole-cluster tests cover the repair itself. */
 import { Store } from '@cairn/store';
 import { expect, test, vi } from 'vitest';
 import { MemoryDisk } from '../../../test/support/memory.ts';
@@ -14,7 +14,10 @@ function damagedChannel(name: string, members: readonly string[]): Channel {
     requestFor: (number) => number,
   };
   const channel = {
-    ...{ name, repair, damage: { count: 1 }, standing: { commit: 1 } },
+    name,
+    repair,
+    damage: { count: 1 },
+    standing: { commit: 1 },
     config: { members: members.map((member) => ({ name: member })) },
     scrub: function* () {},
   } as Partial<Record<keyof Channel, unknown>>;
@@ -32,7 +35,7 @@ const ordererWith = (channels: () => readonly Channel[], diskBytes = 0): Orderer
   } as Partial<OrdererRecord> as OrdererRecord;
 };
 
-test('a channel that was left is not read any further, and gets no block back', () => {
+test('a channel that the orderer has left is no longer scrubbed or repaired', () => {
   let steps = 0;
   const left = {
     ...damagedChannel('left', ['orderer1', 'orderer2']),
@@ -57,7 +60,7 @@ test('a channel that was left is not read any further, and gets no block back', 
   expect(left.repair.accept).not.toHaveBeenCalled();
 });
 
-test('a block that no member has does not keep others from being repaired', () => {
+test('a block that no member has does not prevent others from being repaired', () => {
   const fetchBlock = vi.fn();
   const channels = [
     damagedChannel('alone', ['orderer1']),

@@ -1,4 +1,7 @@
-/** Followers check ids only within a block. This is what a leader that repeats one does to them. */
+/**
+ * Followers check ids only within a block. This tests what happens if a leader repeats an earlier
+ * id.
+ */
 import { expect, test, vi } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

@@ -25,7 +25,7 @@ const character = fc.integer({ min: 0x21, max: 0x7e }).map((code) => String.from
 const id = fc.string({ unit: character, minLength: 1, maxLength: 64 });
 const refusals = [refusedAs('ID_CONFLICT'), refusedAs('OVERLOADED')];
 
-/** Outcomes as a request collects them: some side by side in a block, some apart. */
+/** Outcomes as a request collects them, some adjacent in a block and some not. */
 const parts = fc
   .array(
     fc.record({

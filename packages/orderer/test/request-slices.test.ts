@@ -4,7 +4,7 @@ import type { Clock } from '../src/ports.ts';
 
 const NOTHING: Uint8Array = new Uint8Array(0);
 
-/** Time passes only while work is done; `turn` lets everything else have its turn. */
+/** A fake event loop in which time passes only during work. */
 class Loop {
   nowMs = 0;
   readonly slices: RequestSlices;
@@ -28,7 +28,7 @@ class Loop {
     });
   }
 
-  /** Returns how long it took. */
+  /** Runs one turn, and returns its duration. */
   turn(): number {
     const startedAtMs = this.nowMs;
     for (const callback of this.#soon.splice(0)) callback();
@@ -36,14 +36,14 @@ class Loop {
   }
 }
 
-describe('requests in slices', () => {
-  test('are handled as they arrive while there is time', () => {
+describe('time-sliced requests', () => {
+  test('are handled on arrival while the slice has time left', () => {
     const loop = new Loop();
     for (let at = 0; at < 5; at++) loop.ask('alice');
     expect(loop.done).toHaveLength(5);
   });
 
-  test('of a flood leave time foreverything else, and are all handled', () => {
+  test('from a flood leave time for other work, and are all handled', () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) loop.ask('flood');
     expect(loop.nowMs).toBe(SLICE_MS);
@@ -53,7 +53,7 @@ describe('requests in slices', () => {
     expect(loop.done).toHaveLength(100);
   });
 
-  test('of one user do not wait behind the flood of another', () => {
+  test("from one user do not wait behind another user's flood", () => {
     const loop = new Loop();
     for (let at = 0; at < 1_000; at++) loop.ask('flood');
     loop.ask('honest');
@@ -62,7 +62,7 @@ describe('requests in slices', () => {
     expect(loop.done.indexOf('honest')).toBeLessThan(2 * SLICE_MS);
   });
 
-  test('of a user with little to do come before those that take long', () => {
+  test('from a light user go before those of a heavy user', () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) loop.ask('heavy', 50);
     loop.turn();
@@ -72,7 +72,7 @@ describe('requests in slices', () => {
     expect(loop.done.filter((user) => user === 'heavy').length).toBeLessThan(4);
   });
 
-  test('are refused beyond the share of their user, and of no other', () => {
+  test("are rejected beyond their own user's quota, without affecting others", () => {
     const loop = new Loop();
     let taken = 0;
     while (loop.ask('flood')) taken += 1;
@@ -80,7 +80,7 @@ describe('requests in slices', () => {
     expect(loop.ask('honest')).toBe(true);
   });
 
-  test('count the memory that they keep: what was read together is kept together', () => {
+  test('are charged for the whole buffer that they keep alive', () => {
     const loop = new Loop();
     const countTaken = (user: string, payloadOf: () => Uint8Array): number => {
       let taken = 0;
@@ -94,7 +94,7 @@ describe('requests in slices', () => {
     expect(apart).toBeLessThan(520);
   });
 
-  test('are forgotten once the orderer has stopped', () => {
+  test('are dropped once the orderer has stopped', () => {
     const loop = new Loop();
     for (let at = 0; at < 50; at++) loop.ask('alice');
     const before = loop.done.length;

@@ -1,6 +1,4 @@
-/**
- * What clients may send to the doors, read strictly: deliver requests, headers.
- */
+/** Tests the strict parsing of deliver requests and headers. */
 
 import { utf8 } from '@cairn/ledger';
 import { timeoutMsOf, waitMsOf } from '@cairn/transport';
@@ -47,11 +45,11 @@ describe('a deliver request', () => {
     [{ start: 'next', stop: 'newest' }],
     [{ start: 0, content: 'all' }],
     [{ start: 0, more: true }],
-  ])('%j is refused', (json) => {
+  ])('%j is rejected', (json) => {
     expect(read(json)).toBeNull();
   });
 
-  test('of any bytes is a range or refused', () => {
+  test('with arbitrary bytes is either a range or rejected', () => {
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), fc.json().map(utf8)), (bytes) => {
         expect(() => readBytes(bytes)).not.toThrow();
@@ -79,7 +77,7 @@ describe('milliseconds in a header', () => {
     expect(timeoutMsOf(headers(text))).toBe(expected);
   });
 
-  test('a wait has a limit of its own', () => {
+  test('a wait has its own limit', () => {
     expect(waitMsOf(headers('999999'))).toBe(10_000);
   });
 });

@@ -1,5 +1,6 @@
 /**
- * What an orderer knows again after a restart: ids beyond commit, and everything it has shown.
+ * Tests what an orderer recovers after a restart: uncommitted ids, and every block that it has
+ * served.
  */
 import { idAt } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
@@ -9,7 +10,7 @@ const headers = { 'Nats-Msg-Id': 'once' };
 const submit = subjects.submit('mychannel');
 
 describe('after a restart', () => {
-  test('an id that stood beyond commit is known', () => {
+  test('an uncommitted id in the log is known', () => {
     const cluster = new MemoryCluster({ seed: 51, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -30,7 +31,7 @@ describe('after a restart', () => {
     expect(ids).toEqual(['config-0', 'once', 'next']);
   });
 
-  test('a block that was shown is shown again, whenever the orderer is killed', () => {
+  test('a served block is served again, whenever the orderer is killed', () => {
     for (let killAfterMs = 0; killAfterMs < 12; killAfterMs++) {
       const cluster = new MemoryCluster({ seed: 52, orderers: 3 });
       cluster.start();

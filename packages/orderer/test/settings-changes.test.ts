@@ -1,6 +1,4 @@
-/**
- * Changes of a channel's settings: what the leader answers to administrators, and when the settings take effect.
- */
+/** Tests the leader's replies to settings changes, and when the new settings take effect. */
 import {
   approveSettings,
   asHash,
@@ -26,7 +24,7 @@ beforeEach(() => {
   cluster.awaitLeader();
 });
 
-/** The settings in force and what a change of them has to name, as `info` and the newest config block give them. */
+/** Returns the current settings and the reference that a change must include. */
 function inForce() {
   const { config, configAt, identity } = cluster.channelOf(cluster.awaitLeader());
   const { settledBy } = cluster.ask(subjects.info('mychannel'), '').json;
@@ -44,7 +42,7 @@ function change(settings: Partial<ChannelSettings>, more: object = {}) {
 
 const slower = { maxTransactions: 7, preferredBytes: 1000, maxTransactionBytes: 500, timeoutMs: 9 };
 
-describe('a change of settings', () => {
+describe('a settings change', () => {
   test('is answered with the receipt of its config block, once it is committed', () => {
     const receipt = change({ batch: slower });
     expect(receipt).toMatchObject({ status: 200, id: 'config-1', block: 1, duplicate: false });
@@ -54,13 +52,13 @@ describe('a change of settings', () => {
     expect(cluster.channelOf(cluster.awaitLeader()).config.batch).toEqual(slower);
   });
 
-  test('is refused as malformed if it has thousands of levels', () => {
+  test('is rejected as malformed if it is nested thousands of levels deep', () => {
     const levels = `${'{"a":'.repeat(10_000)}1${'}'.repeat(10_000)}`;
     const { json } = cluster.ask(configure, `{"settledBy":"00","config":${levels}}`);
     expect(json.error.code).toBe('MALFORMED_REQUEST');
   });
 
-  test('is made once, however often it is sent', () => {
+  test('is applied once, however often it is sent', () => {
     const { settings, settledBy } = inForce();
     const body = bodyOf({ ...settings, batch: slower }, settledBy);
     const first = cluster.ask(configure, body).json;
@@ -68,7 +66,7 @@ describe('a change of settings', () => {
     expect(cluster.ask(configure, body).json).toEqual({ ...first, duplicate: true });
   });
 
-  test('whose leader dies is repeated to the next one', () => {
+  test('whose leader crashes is resent to the next leader', () => {
     const { settings, settledBy } = inForce();
     const body = bodyOf({ ...settings, batch: slower }, settledBy);
     const leader = cluster.awaitLeader();
@@ -92,14 +90,14 @@ describe('a change of settings', () => {
     ['of another channel', { channel: 'other' as never }, {}, 'MALFORMED_REQUEST'],
     ['with an unknown field', { colour: 'red' } as object, {}, 'MALFORMED_REQUEST'],
     ['with a request of another form', {}, { dryrun: true }, 'MALFORMED_REQUEST'],
-  ])('to settings %s is refused', (_, settings, more, code) => {
+  ])('to settings %s is rejected', (_, settings, more, code) => {
     expect(change(settings, more)).toMatchObject({
       error: { code, message: expect.stringMatching(/^[A-Z].*\.$/) },
     });
     expect(cluster.channelOf(cluster.awaitLeader()).configAt.number).toBe(0);
   });
 
-  test('with many new keys is refused before they are checked, which takes long', () => {
+  test('with too many new keys is rejected before the slow key checks', () => {
     const members = Array.from({ length: 33 }, (_, at) => {
       const { publicKey } = nodeCrypto.createSigner(new Uint8Array(32).fill(100 + at));
       return { name: `new${at}` as never, key: encodeKey(publicKey), role: 'learner' as const };
@@ -111,7 +109,7 @@ describe('a change of settings', () => {
     expect(change({ members: members.slice(1) }).error.message).not.toContain('new keys');
   });
 
-  test('as a dry run changes nothing, and is refused like a real one', () => {
+  test('as a dry run changes nothing, and is validated like a real change', () => {
     expect(change({ batch: slower }, { dryRun: true })).toMatchObject({
       status: 200,
       dryRun: true,
@@ -121,7 +119,7 @@ describe('a change of settings', () => {
     expect(cluster.channelOf(cluster.awaitLeader()).configAt.number).toBe(0);
   });
 
-  test('that would leave no majority up is refused, unless it is forced', () => {
+  test('that would leave no running majority is rejected unless it is forced', () => {
     const [down, leaving] = cluster.nodes.filter(({ name }) => name !== cluster.awaitLeader());
     cluster.kill(down!.name);
     cluster.world.runFor(3_000);
@@ -134,7 +132,7 @@ describe('a change of settings', () => {
     expect(cluster.ask(configure, dryRun).json).toMatchObject({ dryRun: true });
   });
 
-  test('beside another one is refused for the moment', () => {
+  test('is temporarily rejected while another is in progress', () => {
     const { settings, settledBy } = inForce();
     const first = cluster.request(configure, bodyOf({ ...settings, batch: slower }, settledBy));
     const second = cluster.request(configure, bodyOf({ ...settings, frozen: true }, settledBy));
@@ -157,7 +155,7 @@ describe('with a policy, a change', () => {
     return cluster.ask(configure, bodyOf(next, settledBy, { approvals })).json;
   }
 
-  test('needs the signatures that the policy in force names', () => {
+  test('needs the signatures that the current policy requires', () => {
     const policies = { admins: { keys: keys.slice(0, 2), required: 2 } };
     const known = signers.map((signer) => keys.indexOf(encodeKey(signer.publicKey)));
     const [first, second, stranger] = [0, 1, 2].map((place) => known.indexOf(place));
@@ -187,7 +185,7 @@ describe('a frozen channel', () => {
     expect(cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'after' }).json).toMatchObject({ block: 4 });
   });
 
-  test('refuses what waited in the queue when it was frozen', () => {
+  test('rejects the transactions that were queued when it was frozen', () => {
     const { settings, settledBy } = inForce();
     const frozen = cluster.request(configure, bodyOf({ ...settings, frozen: true }, settledBy));
     cluster.world.runFor(1);
@@ -197,12 +195,12 @@ describe('a frozen channel', () => {
   });
 });
 
-describe('other ticks', () => {
-  test('take effect while the channel runs: a lost leader is replaced sooner', () => {
+describe('new tick settings', () => {
+  test('take effect without a restart, so a lost leader is replaced sooner', () => {
     const gapMs = (): number => {
       const leader = cluster.awaitLeader();
       const fromMs = cluster.world.nowMs;
-      // Only cut off: the end of a process is noticed sooner.
+      // Partition the leader instead of killing it, because an exit is detected without a timeout.
       cluster.isCut = (from, to) => from === leader || to === leader;
       cluster.world.runUntil(() => ![leader, undefined].includes(cluster.leader()?.name), 10_000);
       const gap = cluster.world.nowMs - fromMs;

@@ -16,7 +16,7 @@ test('simultaneous scrapes share a page, and the next page follows after nine ti
   expect(performance.now() - startedAtMs).toBeGreaterThan(9 * 20);
 });
 
-test('a page that fails does not keep the next one from being made', async () => {
+test('a failed page does not prevent the next one', async () => {
   let made = 0;
   const page = new SharedPage(async () => {
     made += 1;

@@ -17,7 +17,7 @@ afterEach(() => threads.close());
 const verify = (signed: readonly SignedMessage[]): Promise<readonly boolean[]> =>
   new Promise((resolve) => threads.verify(signed, resolve));
 
-test('there is no thread until a signature has to be verified', async () => {
+test('no thread starts until a signature must be verified', async () => {
   threads = new SignatureThreads(2);
   expect(await verify([])).toEqual([]);
   expect(threads.threadIds).toEqual([]);
@@ -25,7 +25,7 @@ test('there is no thread until a signature has to be verified', async () => {
   expect(threads.threadIds).toHaveLength(1);
 });
 
-test('a key or signature that libraries judge differently is no signature', async () => {
+test('a key or signature on which libraries disagree is invalid', async () => {
   threads = new SignatureThreads(1);
   const smallOrder = Uint8Array.of(1, ...new Array<number>(31).fill(0));
   const notCanonical = Uint8Array.from(good.signature).fill(0xff, 32);
@@ -36,7 +36,7 @@ test('a key or signature that libraries judge differently is no signature', asyn
   expect(found).toEqual([false, false]);
 });
 
-test('the answers come in the order of the calls, however long each takes', async () => {
+test('results arrive in call order, however long each takes', async () => {
   threads = new SignatureThreads(3);
   const order: number[] = [];
   const counts = [200, 0, 1, 90, 0, 3];
@@ -52,7 +52,7 @@ test('the answers come in the order of the calls, however long each takes', asyn
   expect(order).toEqual([0, 1, 2, 3, 4, 5]);
 });
 
-test('a thread that ends is replaced, and nothing stays without an answer', async () => {
+test('a thread that exits is replaced, and every call gets a result', async () => {
   const program = "require('node:worker_threads').parentPort.on('message', () => process.exit(1))";
   threads = new SignatureThreads(1, program);
   const found = verify([good, bad, ...Array.from({ length: 40 }, () => good)]);

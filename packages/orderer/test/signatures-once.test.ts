@@ -8,7 +8,7 @@ const signed = (text: string): SignedMessage => ({
   signature: new Uint8Array(64).fill(2),
 });
 
-test('a signature that arrives again is not verified again, also while the first is on its way', () => {
+test('a duplicate signature is not verified again, even while the first is in progress', () => {
   const asked: string[][] = [];
   const answers: (() => void)[] = [];
   const once = new SignaturesOnce({

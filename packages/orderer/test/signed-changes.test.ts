@@ -1,4 +1,4 @@
-/** Changes of settings that the library signs for an administrator, judged by real orderers. */
+/** Tests settings changes that the library signs for an administrator, against real orderers. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ async function freezeAs(administrator: string | typeof first) {
   return await settle(cluster, channel.configure(settings, { settledBy }));
 }
 
-test('a change is signed with the key of the administrator, from a file or at hand', async () => {
+test("a change is signed with the administrator's key, from a file or from memory", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'cairn-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, 'admin.signing.nk');

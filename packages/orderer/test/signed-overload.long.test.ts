@@ -1,6 +1,6 @@
 /**
- * Signed transactions that come faster than the orderers can verify them, with the client library: the
- * processors verify each signature once, and everything is ordered at the rate that they allow.
+ * Submits signed transactions faster than the orderers can verify them. Each signature must be
+ * verified once, and everything must be ordered at the rate that the CPUs allow.
  */
 import { createClient } from '@cairn/client';
 import { encodeKey } from '@cairn/ledger';
@@ -12,7 +12,7 @@ import { MemoryCluster } from './support/memory-cluster.ts';
 const author = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const writers = { keys: [encodeKey(author.publicKey)] };
 
-/** Signatures that a busy processor verifies in a second. */
+/** The signatures that a busy CPU verifies per second. */
 const PER_SECOND = 150;
 
 function clusterWith(perSecondOf: (name: string) => number) {
@@ -39,7 +39,7 @@ function clusterWith(perSecondOf: (name: string) => number) {
   return { cluster, leader, verified, channel: client.channel('mychannel', { author }) };
 }
 
-/** Submits them at once; how many were ordered, and when the last one was. */
+/** Submits all at once, and returns how many were ordered and when the last one was. */
 async function submit(
   { cluster: { world }, channel }: ReturnType<typeof clusterWith>,
   count: number,
@@ -66,7 +66,7 @@ async function submit(
   return { ordered, lastMs };
 }
 
-test('a burst is ordered in sequence, without a long silence, and each is verified once', async () => {
+test('a burst is ordered in sequence without a long pause, and each signature is verified once', async () => {
   const running = clusterWith(() => PER_SECOND);
   const { world } = running.cluster;
   const lines = Array.from({ length: 1_200 }, (_, number) => ({ payload: `line ${number}` }));
@@ -91,13 +91,13 @@ test('a burst is ordered in sequence, without a long silence, and each is verifi
   expect(lastMs).toBeLessThan((1.5 * 1_200 * 1_000) / PER_SECOND);
 });
 
-test('clients that wait ten seconds get what can be ordered meanwhile', async () => {
+test('clients with a ten-second timeout get as many receipts as that time allows', async () => {
   const running = clusterWith(() => PER_SECOND);
   const { ordered } = await submit(running, 3_000, 10_000);
   expect(ordered).toBeGreaterThan(0.6 * 10 * PER_SECOND);
 });
 
-test('a leader takes no more than its followers can verify', async () => {
+test('a leader accepts no more than its followers can verify', async () => {
   let leader = '';
   const running = clusterWith((name) => (name === leader ? 10_000 : PER_SECOND));
   leader = running.leader;

@@ -15,7 +15,7 @@ function requestOf(ids: readonly string[], payload = 'x', user = ''): SubmitRequ
 const idsOf = (user: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${user}-${at}`);
 
-/** The user's part of what is taken, in order. */
+/** Returns the user's transactions in these runs, in order. */
 const partOf = (user: string, runs: readonly Run[]): string[] =>
   idsIn(runs).filter((id) => id.startsWith(user));
 
@@ -44,7 +44,7 @@ describe('the submission queue', () => {
     expect(queue.hasRoomFor('', 0)).toBe(false);
   });
 
-  test('drops what is not wanted any more', () => {
+  test('drops transactions that are no longer wanted', () => {
     const queue = new SubmissionQueue(roomy, 1);
     const request = requestOf(['a', 'b', 'c', 'd']);
     pushAll(queue, request);
@@ -55,7 +55,7 @@ describe('the submission queue', () => {
     expect(idsIn(queue.take(5))).toEqual(['c']);
   });
 
-  test('behaves as a list, whatever is pushed, taken and put back', () => {
+  test('behaves like a list under any pushes, takes and put-backs', () => {
     const step = fc.oneof(
       fc.record({ push: fc.integer({ min: 1, max: 9 }) }),
       fc.record({ take: fc.nat(5), back: fc.boolean() }),
@@ -92,7 +92,7 @@ describe('the submission queue', () => {
     );
   });
 
-  test('neighbours of one request are one part', () => {
+  test('adjacent transactions of one request form one part', () => {
     const queue = new SubmissionQueue(roomy, 1);
     const [one, other] = [requestOf(['a', 'b', 'c', 'd']), requestOf(['e'])];
     for (const position of [0, 1, 3]) queue.push(one, position);
@@ -109,7 +109,7 @@ describe('the submission queue', () => {
   });
 });
 
-describe('a queue that users share', () => {
+describe('a queue that is shared by users', () => {
   const block = { maxTransactions: 500, preferredBytes: 512 * 1024 };
 
   test('puts a few transactions into the next block, however many others wait', () => {
@@ -122,7 +122,7 @@ describe('a queue that users share', () => {
     expect(idsIn(runs)).toHaveLength(500);
   });
 
-  test('gives users that wait equal parts of each block, and keeps the order of each', () => {
+  test("gives waiting users equal parts of each block, and keeps each user's order", () => {
     const queue = new SubmissionQueue(roomy, 1);
     const users = ['a', 'b', 'c', 'd'];
     for (const user of users) pushAll(queue, requestOf(idsOf(user, 200), 'x', user));
@@ -139,7 +139,7 @@ describe('a queue that users share', () => {
     for (const user of users) expect(partOf(user, runs)).toHaveLength(20);
   });
 
-  test('accepts the equal share of a user, even if another user has filled it', () => {
+  test("accepts a user's equal share, even if another user has filled it", () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     pushAll(queue, requestOf(idsOf('flood', 100), 'x', 'flood'));
     expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([
@@ -167,7 +167,7 @@ describe('a queue that users share', () => {
     expect(queue.refusalOfFrame('bob', frame)).toBeNull();
   });
 
-  test('requeues rejected proposals at the front of the lane of each user', () => {
+  test("requeues rejected proposals at the front of each user's lane", () => {
     const queue = new SubmissionQueue(roomy, 1);
     for (const user of ['a', 'b']) pushAll(queue, requestOf(idsOf(user, 120), 'x', user));
     queue.putBack(queue.takeFor({ ...block, maxTransactions: 130 }));
@@ -178,7 +178,7 @@ describe('a queue that users share', () => {
 });
 
 describe('a run', () => {
-  test('is cut where an answer changes', () => {
+  test('is split where the outcome changes', () => {
     const run = { request: requestOf(['a']), from: 2, to: 7 };
     const parts = partsOf(run, (position) => position === 4 || position > 5);
     expect(parts.map(({ from, to, holds }) => [from, to, holds])).toEqual([

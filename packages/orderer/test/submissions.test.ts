@@ -4,15 +4,15 @@ import { blockOf, Desk, encoded, frameOf, idsIn } from './support/desk.ts';
 const receipt = (duplicate: boolean) => [{ status: 200, duplicate }];
 const refused = (status: number, code: string) => [{ status, error: { code } }];
 
-/** This request orders nothing; an earlier one under the same id may. */
+/** This request ordered nothing, but an earlier one with the same id may have. */
 const cause = {
   status: 504,
   error: { code: 'OUTCOME_UNKNOWN', cause: expect.any(String) },
 };
 const passed = refused(504, 'DEADLINE_PASSED')[0]!;
 
-describe('the way of a submission', () => {
-  test('a committed one gets its receipt once', () => {
+describe('the life cycle of a submission', () => {
+  test('a committed transaction gets its receipt once', () => {
     const desk = new Desk();
     const one = desk.submit([['a', 'x']]);
     const block = desk.propose(5, 2);
@@ -22,7 +22,7 @@ describe('the way of a submission', () => {
     expect(desk.submissions.openRequests).toBe(0);
   });
 
-  test('a refused one in a frame does not refuse the rest', () => {
+  test('a rejected transaction does not affect the rest of its batch', () => {
     const desk = new Desk();
     const frame = desk.submit([
       ['a', 'x'],
@@ -37,7 +37,7 @@ describe('the way of a submission', () => {
     ]);
   });
 
-  test('an id repeated inside one frame is a duplicate, or a conflict', () => {
+  test('an id that is repeated in one batch is a duplicate or a conflict', () => {
     const desk = new Desk();
     const frame = desk.submit([
       ['a', 'x'],
@@ -52,7 +52,7 @@ describe('the way of a submission', () => {
     ]);
   });
 
-  test('a full queue refuses', () => {
+  test('a full queue rejects new transactions', () => {
     const desk = new Desk({ transactionsMax: 1, bytesMax: 1024 });
     desk.submit([['a', 'x']]);
     expect(desk.submit([['b', 'x']]).lines).toMatchObject(refused(503, 'OVERLOADED'));
@@ -78,12 +78,12 @@ describe('the way of a submission', () => {
       ['a', 'x'],
       ['b', 'x'],
     ]);
-    // Nobody waits for "a" after its deadline, so it leaves the queue.
+    // No request waits for "a" after its deadline, so it leaves the queue.
     desk.submissions.sweep(100);
     expect(idsIn(desk.submissions.queue.take(2))).toEqual([]);
   });
 
-  test('a limit that became smaller since does not take back a receipt', () => {
+  test('a limit that was lowered later does not revoke a receipt', () => {
     const desk = new Desk();
     desk.submit([['a', 'x'.repeat(100)]]);
     const block = desk.propose(5, 2);
@@ -95,7 +95,7 @@ describe('the way of a submission', () => {
     expect(fresh.lines).toMatchObject([{ id: 'b', ...refused(413, 'TRANSACTION_TOO_LARGE')[0] }]);
   });
 
-  test('losing leadership ends what was queued and holds what was proposed', () => {
+  test('losing leadership fails queued transactions and holds proposed ones', () => {
     const desk = new Desk();
     const proposed = desk.submit([['a', 'x']]);
     desk.propose(5, 2);
@@ -107,7 +107,7 @@ describe('the way of a submission', () => {
     expect(proposed.lines).toMatchObject(refused(504, 'OUTCOME_UNKNOWN'));
   });
 
-  test('every request has an answer at the end', () => {
+  test('every request has a reply after shutdown', () => {
     const desk = new Desk();
     const all = [desk.submit([['a', 'x']])];
     desk.propose(5, 2);
@@ -117,7 +117,7 @@ describe('the way of a submission', () => {
   });
 });
 
-describe('what was proposed by a leader that leads no longer', () => {
+describe('a transaction proposed by a deposed leader', () => {
   function heldAt(desk: Desk) {
     const held = desk.submit([['a', 'x']]);
     const block = desk.propose(5, 2);
@@ -133,28 +133,28 @@ describe('what was proposed by a leader that leads no longer', () => {
     expect(held.lines).toMatchObject(receipt(false));
   });
 
-  test('gets its receipt when a block of another leader holds its id', () => {
+  test("gets its receipt when another leader's block contains its id", () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.commit(4, 3, blockOf([encoded('a', 'x')], 4));
     expect(held.lines).toMatchObject([{ status: 200, block: 4 }]);
   });
 
-  test('gets 409 when that block holds other bytes under its id', () => {
+  test('gets 409 when that block has a different payload under its id', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.commit(4, 3, blockOf([encoded('a', 'other')], 4));
     expect(held.lines).toMatchObject(refused(409, 'ID_CONFLICT'));
   });
 
-  test('orders nothing when another entry commits at its index', () => {
+  test('is not ordered when another entry commits at its index', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.commit(5, 3, null);
     expect(held.lines).toMatchObject([cause]);
   });
 
-  test('is not refused while its id stands further on in the log', () => {
+  test('is not rejected while its id is later in the log', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.foundInTail('a', 6, 3);
@@ -164,7 +164,7 @@ describe('what was proposed by a leader that leads no longer', () => {
     expect(held).toMatchObject({ replies: 1, lines: [{ status: 200, block: 6 }] });
   });
 
-  test('is not refused while its id waits in the queue of the same orderer, leading again', () => {
+  test('is not rejected while its id is queued on the same orderer, which leads again', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     const again = desk.submit([['a', 'x']]);
@@ -175,7 +175,7 @@ describe('what was proposed by a leader that leads no longer', () => {
     expect(again).toMatchObject({ replies: 1, lines: [{ status: 200, block: 7 }] });
   });
 
-  test('orders nothing after all when that place is taken too', () => {
+  test('is not ordered when that later position is overwritten too', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.foundInTail('a', 6, 3);
@@ -187,7 +187,7 @@ describe('what was proposed by a leader that leads no longer', () => {
 });
 
 describe('deadlines', () => {
-  test('one that passed since the last sweep is kept at the cut', () => {
+  test('a deadline that passed since the last sweep is enforced when the block is cut', () => {
     const desk = new Desk();
     const late = desk.submit([['a', 'x']], 100);
     const early = desk.submit([['b', 'x']], 1_000);
@@ -222,7 +222,7 @@ describe('deadlines', () => {
     expect(late.replies).toBe(1);
   });
 
-  test('of very many who wait for one id are looked for once', () => {
+  test('of many waiters for one id need only one lookup', () => {
     const desk = new Desk();
     desk.submit([['a', 'x']], 100);
     const frame = Array.from({ length: 50 }, (): [string, string] => ['a', 'x']);
@@ -235,8 +235,8 @@ describe('deadlines', () => {
   });
 });
 
-describe('a refusal that names an id', () => {
-  /** A leader that is not confirmed yet refuses in one of the ways that only a leader can. */
+describe('a rejection that names an id', () => {
+  /** The rejections that only a leader can issue, each from an unconfirmed leader. */
   const refusals: readonly [string, (desk: Desk) => { lines: unknown[] | null }][] = [
     ['DEADLINE_PASSED', (desk) => lateIn(desk)],
     [
@@ -318,7 +318,7 @@ describe('a refusal that names an id', () => {
     expect(batch!.lines).not.toMatchObject([{ id: 'a' }]);
   });
 
-  test('waits with a bounded number of others', () => {
+  test('waits in a bounded list', () => {
     const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
     desk.isConfirmed = false;
     desk.isFrozen = true;
@@ -347,7 +347,7 @@ describe('memory', () => {
     expect(desk.submit([['b', 'x']]).lines, 'once there is room').toBeNull();
   });
 
-  test('a few transactions taken from a large frame do not keep the frame', () => {
+  test('a few transactions from a large batch do not keep the whole batch alive', () => {
     const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 * 1024 });
     desk.submit([
       ['a', 'x'],
@@ -361,7 +361,7 @@ describe('memory', () => {
     expect(Buffer.from(body.bytes).includes(Buffer.from(encoded('b', 'y')))).toBe(true);
   });
 
-  test('a frame that is accepted completely is not copied', () => {
+  test('a batch that is accepted completely is not copied', () => {
     const desk = new Desk();
     const frame = frameOf([encoded('a', 'x'.repeat(1_000))]);
     desk.submitFrame(frame);

@@ -3,7 +3,7 @@ import type { NatsCredentials } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { surroundingsOf } from '../src/metrics/surroundings.ts';
 
-/** A `.creds` file as the NATS tools write it, with these claims. */
+/** Writes a `.creds` file with these claims, in the format of the NATS tools. */
 function credsFile(claims: object): string {
   const token = [{ typ: 'JWT', alg: 'ed25519-nkey' }, claims]
     .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
@@ -18,13 +18,13 @@ const nats = { servers: [] };
 const expiryOf = (credentials: NatsCredentials): number =>
   surroundingsOf(tmpdir(), credentials, nats).credentialsExpireSeconds;
 
-describe('the metrics about the environment', () => {
+describe('the environment metrics', () => {
   test('credentials expire at the time in their token', () => {
     const file = credsFile({ exp: 1_900_000_000, name: 'orderer1' });
     expect(expiryOf({ kind: 'credsFile', credsFile: file })).toBe(1_900_000_000);
   });
 
-  test('what has no date does not expire: a token without one, a key, no login, a damaged file', () => {
+  test('credentials without a date never expire: an undated token, a key, no login or a damaged file', () => {
     const never = Number.POSITIVE_INFINITY;
     expect(expiryOf({ kind: 'credsFile', credsFile: credsFile({ name: 'orderer1' }) })).toBe(never);
     expect(expiryOf({ kind: 'nkeySeed', nkeySeed: 'SUA...' })).toBe(never);
@@ -32,7 +32,7 @@ describe('the metrics about the environment', () => {
     expect(expiryOf({ kind: 'credsFile', credsFile: 'no such thing' })).toBe(never);
   });
 
-  test('free bytes are those of the file system of the directory', () => {
+  test("free bytes are those of the directory's file system", () => {
     const { diskFreeBytes } = surroundingsOf(tmpdir(), { kind: 'none' }, nats);
     expect(diskFreeBytes()).toBeGreaterThan(0);
     expect(() =>

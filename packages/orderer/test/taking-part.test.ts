@@ -1,5 +1,6 @@
 /**
- * Members that take part in a channel: the leader refuses to remove a voter that is needed, and says the same in `info` and metrics.
+ * Tests which members count as participating. The leader refuses to remove a needed voter, and
+ * `info` and the metrics agree.
  */
 import { settingsOf } from '@cairn/ledger';
 import { expect, test } from 'vitest';

@@ -6,7 +6,7 @@ import { World } from './support/world.ts';
 
 const TICK_MS = 100;
 
-/** Channels that only count their ticks. */
+/** Creates fake channels that only count their ticks. */
 function ticking(count: number, isIdle = false) {
   const world = new World(1);
   const clock = world.clockOf(() => true);
@@ -37,14 +37,14 @@ function ticking(count: number, isIdle = false) {
 }
 
 describe('ticks', () => {
-  test('come one by one to a channel that is not quiescent', () => {
+  test('arrive individually at a channel that is not quiescent', () => {
     const { world, ticks, times } = ticking(12);
     world.runFor(10 * TICK_MS + 1);
     expect(ticks).toEqual(Array(12).fill(Array(10).fill(1)));
     expect(times()).toBe(10);
   });
 
-  test('of a few channels wake the process once, those of a thousand at four moments', () => {
+  test('wake the process once for a few channels, and at four phases for a thousand', () => {
     const few = ticking(12);
     few.world.runFor(10 * TICK_MS + 1);
     expect(few.wakes()).toBe(10);
@@ -54,7 +54,7 @@ describe('ticks', () => {
     expect(many.wakes()).toBe(40);
   });
 
-  test('that were skipped come together', () => {
+  test('that were skipped arrive together', () => {
     const { world, ticks, channels } = ticking(2);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(3);
@@ -65,7 +65,7 @@ describe('ticks', () => {
     ]);
   });
 
-  test('come again after the quiescent state has ended', () => {
+  test('resume after the quiescent state has ended', () => {
     const { world, ticks, channels } = ticking(1);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(1_000);
@@ -77,30 +77,30 @@ describe('ticks', () => {
     expect(ticks).toEqual([[1, 1]]);
   });
 
-  test('wake an idle process only when a channel needs one, or after four', () => {
+  test('wake an idle process only when a channel needs one, or after four ticks', () => {
     const { world, ticks, channels, times, wakes } = ticking(2, true);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(5);
     channels[1]!.begin(1_000);
     world.runFor(8 * TICK_MS);
-    // At the first, second, sixth and seventh tick, and then at each.
+    // It wakes at the first, second, sixth and seventh tick, and then at every tick.
     expect(wakes()).toBe(6);
     expect(times()).toBe(9);
     expect(ticks).toEqual([[1, 6, 1, 1], [1]]);
   });
 
-  test('of all phases come in one wake of an idle process', () => {
+  test('of all phases arrive in one wakeup of an idle process', () => {
     const { world, ticks, channels, wakes } = ticking(1_000, true);
     world.runFor(1.5 * TICK_MS);
     for (const channel of channels) channel.begin(3);
     const before = wakes();
     world.runFor(4 * TICK_MS);
-    // The one that was due already, and one for all.
+    // One wakeup was already due, and one more serves all channels.
     expect(wakes() - before).toBe(2);
     expect(ticks.every((each) => each.at(-1) === 4)).toBe(true);
   });
 
-  test('come one by one once a channel wakes, without those that an idle process has slept through', () => {
+  test('arrive individually once a channel wakes, without those that the idle process skipped', () => {
     const { world, ticks, channels, times, wakes } = ticking(1, true);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(1_000);
@@ -112,7 +112,7 @@ describe('ticks', () => {
     expect([wakes(), times()]).toEqual([5, 5]);
   });
 
-  test('end for a channel that stays quiescent, and for all channels once stopped', () => {
+  test('stop for a channel that stays quiescent, and for all channels after a stop', () => {
     const { world, ticks, channels, ticker } = ticking(2);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(Number.POSITIVE_INFINITY);

@@ -16,7 +16,7 @@ function find(ids: TransactionIds, id: string) {
 }
 
 describe('the ids above the mark', () => {
-  test('are found at their place, also far up', () => {
+  test('are found at their position, even at large block numbers', () => {
     const ids = new TransactionIds(7);
     ids.add(block(2 ** 39, ['a', 'b']));
     expect(find(ids, 'b')).toEqual({ block: 2 ** 39, index: 1 });
@@ -39,7 +39,7 @@ describe('the ids above the mark', () => {
     expect(find(ids, 'b')).toBeUndefined();
   });
 
-  test('are those of the log, whatever is appended and truncated', () => {
+  test('match the log after any appends and truncations', () => {
     const step = fc.record({
       cut: fc.nat(3),
       ids: fc.uniqueArray(fc.nat(20), { minLength: 1, maxLength: 4 }),

@@ -1,4 +1,4 @@
-/** The place of a transaction, asked of orderers that lack its block. */
+/** Looks up transactions on orderers that do not have their block yet. */
 import { subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { WAITING_QUESTIONS_MAX } from '../src/endpoints/leader-questions.ts';

@@ -1,4 +1,4 @@
-/** Appends of a leader that repeats what has no answer, while this follower is still verifying. */
+/** Tests a leader that resends unanswered appends while the follower is still verifying them. */
 import {
   encodeBodyTransaction,
   encodeKey,
@@ -34,7 +34,9 @@ function follower() {
   };
   const log = { newest: { state: { config: { config: { policies } } } } } as unknown as ChainLog;
   const appends = new UnverifiedAppends({
-    ...{ crypto: nodeCrypto, log, authors },
+    crypto: nodeCrypto,
+    log,
+    authors,
     raft: raft as unknown as ChannelRecord['raft'],
   } as Partial<ChannelRecord> as ChannelRecord);
   const stepped: string[] = [];
@@ -43,12 +45,18 @@ function follower() {
     if (isNext && entries.length > 0) raft.lastIndex = entries.at(-1)!.index;
     stepped.push(`${isNext ? 'took' : 'refused'} ${prevIndex}+${entries.length}, commit ${commit}`);
   };
-  /** Entries [from, to], of one signed transaction each. */
+  /** Sends the entries [from, to], each with one signed transaction. */
   const receive = (from: number, to: number, commit = 1): void => {
     const entries = Array.from({ length: to - from + 1 }, (_, at) => entryAt(from + at));
     const message: AppendMessage = {
-      ...{ type: 'append', from: 1 as MemberId, to: 2 as MemberId, term: 1 as Term },
-      ...{ prevIndex: (from - 1) as Index, prevTerm: 1 as Term, commit: commit as Index, entries },
+      type: 'append',
+      from: 1 as MemberId,
+      to: 2 as MemberId,
+      term: 1 as Term,
+      prevIndex: (from - 1) as Index,
+      prevTerm: 1 as Term,
+      commit: commit as Index,
+      entries,
     };
     if (!appends.isHeld(message, step)) step(message);
   };
@@ -63,7 +71,7 @@ function entryAt(index: number): Entry {
   return { index: index as Index, term: 1 as Term, kind: 'data', data: bytes };
 }
 
-test('copies of an append that waits are not verified', () => {
+test('copies of a pending append are not verified', () => {
   const { receive, answer, answers, verified, stepped } = follower();
   receive(2, 4);
   for (let copy = 0; copy < 100; copy++) receive(2, 4);
@@ -88,7 +96,7 @@ test('an append with only a commit index takes no queue slot, and the newest com
   expect(stepped.at(-1)).toBe('took 61+0, commit 62');
 });
 
-test('after a lost append nothing is verified until it comes again', () => {
+test('after a lost append, nothing is verified until it is resent', () => {
   const { receive, answer, verified, stepped } = follower();
   receive(2, 2);
   receive(4, 4);

@@ -1,4 +1,4 @@
-/** Requests that wait for the signatures of their authors. */
+/** Tests requests that wait for their authors' signatures to be verified. */
 import {
   encodeBodyTransaction,
   encodeKey,
@@ -19,7 +19,7 @@ import { encoded, frameOf } from './support/desk.ts';
 const writer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const writers = { keys: [encodeKey(writer.publicKey)] };
 
-/** Threads that answer only when they are told to. */
+/** Uses fake verification threads that respond only when the test allows it. */
 function waiting(transactionsMax = 100_000) {
   const verified: number[] = [];
   const answers: (() => void)[] = [];
@@ -48,7 +48,7 @@ function waiting(transactionsMax = 100_000) {
   };
   const add = (user: string, receivedAtMs: number, ...ids: readonly string[]) =>
     unverified.add(requestOf(user, receivedAtMs, ids));
-  /** So many transactions that no more may begin. */
+  /** Adds enough transactions that no more verifications can start. */
   const fill = () =>
     add('one', 0, ...Array.from({ length: 256 }, (_, number) => `first-${number}`));
   return { add, fill, known, verified, answers, admitted, unverified };
@@ -56,7 +56,7 @@ function waiting(transactionsMax = 100_000) {
 
 const idsOf = (requests: readonly SubmitRequest[]) => requests.map((request) => request.idOf(0));
 
-test('a known id needs no signature: its transaction is answered with what it became', () => {
+test('a known id needs no signature check, and gets its existing outcome', () => {
   const { add, known, verified, admitted } = waiting();
   known.add('known');
   add('one', 0, 'new-1', 'known', 'new-2');
@@ -88,10 +88,10 @@ test('expired requests are rejected unverified, while running verifications cont
   expect(idsOf(admitted)).toEqual(['first-0', 'early']);
 });
 
-test('only a user with more waiting than can be ordered in time is rejected, and immediately', () => {
+test('only a user with more pending work than can be ordered in time is rejected, and immediately', () => {
   const { add, fill, unverified } = waiting();
   fill();
-  // 100 transactions a second.
+  // Report a rate of 100 transactions per second.
   unverified.ordered(100, 1_000);
   expect(add('one', 0, ...Array.from({ length: 101 }, (_, number) => `more-${number}`))).toBeNull();
   expect(add('one', 0, 'late')).toBe('OVERLOADED');
@@ -115,7 +115,7 @@ test('one user may fill the queue, and other users still get an equal share', ()
   expect(add('two', 0, 'h')).toBe('THROTTLED');
 });
 
-test('a request that was ended meanwhile is not admitted', () => {
+test('a request that has already ended is not admitted', () => {
   const { add, answers, admitted, unverified } = waiting();
   add('one', 0, 'a');
   expect(unverified.takeAll()).toHaveLength(1);
@@ -124,7 +124,7 @@ test('a request that was ended meanwhile is not admitted', () => {
   expect(admitted).toEqual([]);
 });
 
-test('the parts of a request have one reply, in the order of its transactions', () => {
+test('the parts of a request get one reply, in transaction order', () => {
   const outcomes: (readonly Part[])[] = [];
   const ids = ['a', 'b', 'c', 'd', 'e'];
   const frame = frameOf(ids.map((id) => encoded(id, 'x')));

@@ -19,7 +19,7 @@ function fetchNext(subject: string, headers: Record<string, string> = {}): Answe
   return cluster.request(subject, String(number), { 'Cairn-Wait-Ms': '10000', ...headers });
 }
 
-test('a request that waits for a block keeps nothing of the message, and is answered as it asked', () => {
+test('a request that waits for a block does not retain its message, and is answered in the requested format', () => {
   const channel = cluster.channelOf('orderer1');
   const bus = cluster.broker.connect({ name: 'reads' });
   const slices = new RequestSlices(cluster.world.clockOf(() => true));
@@ -47,7 +47,7 @@ test('a request that waits for a block keeps nothing of the message, and is answ
   expect(asBytes.message!.header('Content-Type')).toBe(contentTypes.bytes);
 });
 
-test('a user that waits for thousands of blocks keeps no other from waiting', () => {
+test('a user that waits for thousands of blocks does not prevent others from waiting', () => {
   const ofAlice = subjectsOf('cairn', 'alice').fetch('mychannel');
   const ofBob = subjectsOf('cairn', 'bob').fetch('mychannel');
   for (let at = 0; at < WAITING_READS_MAX; at++) fetchNext(ofAlice);
@@ -60,7 +60,7 @@ test('a user that waits for thousands of blocks keeps no other from waiting', ()
   expect(again.json).toMatchObject({ status: 429, error: { code: 'THROTTLED' } });
 });
 
-test('so many reads wait and no more; those that wait are answered', () => {
+test('the number of waiting reads is limited, and those that wait are answered', () => {
   const subject = subjects.fetch('mychannel');
   const waiting = Array.from({ length: WAITING_READS_MAX }, () => fetchNext(subject));
   cluster.world.runFor(100);

@@ -25,7 +25,7 @@ async function theirs(observations: readonly (readonly [number, number])[]) {
 }
 
 describe('a weighted histogram', () => {
-  test("has the buckets, sum and count of prom-client's for the same observations", async () => {
+  test('has the same buckets, sum and count as prom-client for the same observations', async () => {
     const quarters = fc.integer({ min: 0, max: 60 }).map((count) => count / 4);
     const observations = fc.array(fc.tuple(quarters, fc.integer({ min: 1, max: 20 })));
     await fc.assert(
@@ -40,7 +40,7 @@ describe('a weighted histogram', () => {
     );
   });
 
-  test('counts a value on a bound into the bucket of that bound', () => {
+  test("counts a value on a boundary in that boundary's bucket", () => {
     expect(ours([[1, 3]])[1]).toEqual({ metricName: 'h_bucket', labels: { le: 1 }, value: 3 });
   });
 });

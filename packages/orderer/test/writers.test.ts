@@ -1,6 +1,4 @@
-/**
- * A channel that names its writers: what the leader answers at admission and at the cut.
- */
+/** Tests how the leader enforces a writer policy at admission and when it cuts a block. */
 import { encodeKey, type KeyPair, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
@@ -40,8 +38,8 @@ function running(options: Partial<ClusterOptions>) {
 
 const refusedWith = (code: string) => ({ error: { code, retryable: false } });
 
-describe('a channel that names its writers', () => {
-  test('orders what they sign, on all members, and refuses all others', () => {
+describe('a channel with a writer policy', () => {
+  test("orders its writers' transactions on all members, and rejects all others", () => {
     const { cluster, submit } = running({ policies: { writers } });
     expect(submit('signed', writer)).toMatchObject({ status: 200, block: 1 });
     expect(submit('unsigned', null)).toMatchObject({
@@ -54,7 +52,7 @@ describe('a channel that names its writers', () => {
     cluster.awaitHeight(3);
   });
 
-  test('still gives the receipt of what was submitted before', () => {
+  test('still returns the receipt of a transaction from before the policy', () => {
     const { cluster, submit } = running({ orderers: 1 });
     const receipt = submit('early', null);
     const channel = cluster.channelOf('orderer1');
@@ -67,7 +65,7 @@ describe('a channel that names its writers', () => {
     expect(submit('late', null)).toMatchObject({ status: 200 });
   });
 
-  test('refuses at the cut what was admitted before, but for what a writer signed', () => {
+  test('rejects previously admitted transactions when the block is cut, unless a writer signed them', () => {
     const { cluster, begin } = running({ orderers: 1 });
     changeTo(cluster.channelOf('orderer1'), { policies: { writers } });
     const waiting = [

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 
 const built = new URL('../dist/freed-memory.js', import.meta.url).href;
 
-/** Page faults of a process that writes and frees 200 buffers of 1 MiB, which are 51,200 pages. */
+/**
+ * Counts the page faults of a process that writes and frees 200 buffers of 1 MiB (51,200 pages).
+ */
 function pageFaults(prepare: string): number {
   const program = `
     ${prepare}
@@ -16,7 +18,7 @@ function pageFaults(prepare: string): number {
     for (let i = 0; i < 10; i++) round();
     process.stdout.write(String(process.resourceUsage().minorPageFault - before));
   `;
-  // Other threads would free them some time later.
+  // Otherwise, other threads would free the buffers later.
   const once = ['--expose-gc', '--single-threaded-gc'];
   const flags = [...once, '--input-type=module', '--eval', program];
   return Number(execFileSync(process.execPath, flags, { encoding: 'utf8' }));

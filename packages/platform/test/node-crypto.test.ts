@@ -31,7 +31,7 @@ describe('node:crypto and noble', () => {
     );
   });
 
-  test('hash a slice of a larger buffer, into a place in another', () => {
+  test('hash a slice of a larger buffer into an offset of another', () => {
     const buffer = Uint8Array.from({ length: 100 }, (_, i) => i);
     for (const crypto of [nodeCrypto, nobleCrypto]) {
       const target = new Uint8Array(40).fill(7);
@@ -41,7 +41,7 @@ describe('node:crypto and noble', () => {
     }
   });
 
-  test('map signing keys to the agreement keys of libsodium, and agree on the same secret', () => {
+  test("map signing keys to libsodium's agreement keys, and derive the same secret", () => {
     // From libsodium's test of crypto_sign_ed25519_pk_to_curve25519.
     const seedHex = '421151a459faeade3d247115f94aedae42318124095afabe4d1451a559faedee';
     const agreementHex = 'f1814f0e8ff1043d8a44d25babff3cedcae6c22c3edaa48f857ae70de2baae50';
@@ -55,14 +55,14 @@ describe('node:crypto and noble', () => {
       few,
     );
     for (const crypto of [nodeCrypto, nobleCrypto]) {
-      // Of small order: the secret would be known to everybody.
+      // A small-order key would make the secret public.
       expect(() => crypto.createSigner(signer.publicKey).agree(new Uint8Array(32))).toThrow(
         'order',
       );
     }
   });
 
-  test('derive the same key and make the same signature, which both accept', () => {
+  test('derive the same key and produce the same signature, which both accept', () => {
     fc.assert(
       fc.property(seed, bytes, (secret, message) => {
         const ours = nodeCrypto.createSigner(secret);
@@ -99,7 +99,7 @@ describe('node:crypto and noble', () => {
     );
   });
 
-  test('refuse a seed or key of another length', () => {
+  test('reject a seed or key of the wrong length', () => {
     for (const crypto of [nodeCrypto, nobleCrypto]) {
       expect(() => crypto.createSigner(new Uint8Array(31))).toThrow(LedgerError);
       expect(() => crypto.createVerifier(new Uint8Array(33))).toThrow(LedgerError);

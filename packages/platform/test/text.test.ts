@@ -42,26 +42,26 @@ describe('the same text is read', () => {
   test.each(Object.entries(files))('from %s', async (_name, bytes) => {
     expect(decodeText(bytes, 'a.txt')).toBe(text);
     for (const sizes of [[1], [2, 3], [5], [1000]]) {
-      // UTF-16 without a mark is recognised by the first bytes that arrive.
+      // UTF-16 without a byte order mark is detected from the first chunk.
       if (_name.includes('without') && sizes[0]! < 5) continue;
       expect(`${await streamed(bytes, sizes)}`.replaceAll('\r\n', '\n')).toBe(text);
     }
   });
 
-  test('from lines that end with a carriage return alone, or with the end mark of DOS', async () => {
+  test('from lines that end with a lone carriage return, or with a DOS end-of-file mark', async () => {
     expect(decodeText(Buffer.from('a\rb\r'), 'a.txt')).toBe('a\nb\n');
     expect(`${await streamed(Buffer.from('a\rb\r'))}`).toBe('a\nb\n');
     expect(decodeText(Buffer.from('a\r\n\u001a'), 'a.txt')).toBe('a\n');
   });
 
-  test('from files that were joined, each with its mark', async () => {
+  test('from concatenated files that each have a byte order mark', async () => {
     expect(`${await streamed(Buffer.from('\ufeffa\n\ufeffb\n\ufeffc'), [100])}`).toBe('a\nb\nc');
     expect(`${await streamed(Buffer.from('\ufeffa\n\ufeffb\n\ufeffc'), [1])}`).toBe('a\nb\nc');
   });
 });
 
 test.each(['€', '😀'])(
-  'a first part that ends within %s is not taken for UTF-16',
+  'a first chunk that ends within %s is not mistaken for UTF-16',
   async (character) => {
     const bytes = Buffer.from(`begin\n\0a\0\na${character}\n`);
     for (let size = 4; size <= bytes.length; size++) {
@@ -70,7 +70,7 @@ test.each(['€', '😀'])(
   },
 );
 
-test('a stream of UTF-8 is passed on as it is, however it arrives', async () => {
+test('a UTF-8 stream is passed through unchanged, however it is chunked', async () => {
   const character = fc.constantFrom('a', ' ', '\t', 'ë', '€', '東', '😀', '\0', '\u001a');
   const line = fc.array(character, { maxLength: 12 }).map((characters) => characters.join(''));
   const sizes = fc.array(fc.integer({ min: 4, max: 30 }), { minLength: 1 });
@@ -82,7 +82,7 @@ test('a stream of UTF-8 is passed on as it is, however it arrives', async () => 
   );
 });
 
-describe('other content is refused by name, with line and byte', () => {
+describe('other content is rejected with its name, line and byte', () => {
   const files: readonly (readonly [string, Buffer, RegExp])[] = [
     ['Latin-1', latin1('a\nGr\xfc\xdfe an Zo\xeb\n'), /UTF-8 text: line 2, byte 3 \(0xFC\)\. Save/],
     ['Windows-1252', latin1('10 \x80, \x93as is\x94, it\x92s'), /line 1, byte 4 \(0x80\)/],
@@ -112,12 +112,12 @@ describe('other content is refused by name, with line and byte', () => {
     await expect(streamed(bytes, [1000])).rejects.toThrow(message);
   });
 
-  test('zero bytes, in settings', () => {
+  test('zero bytes in settings', () => {
     expect(() => decodeText(Buffer.from('a: 1\nb: \0xyz'), 'a.yaml')).toThrow(/line 2 .*zero byte/);
   });
 });
 
-test('spaces around and within keys are left out, also those that cannot be seen', () => {
+test('spaces around and within keys are removed, including invisible ones', () => {
   const seed = `SU${'A'.repeat(56)}`;
   expect(seedIn(`\n\u00a0${seed.slice(0, 20)} ${seed.slice(20)}\u200b \n\n`)).toBe(seed);
   expect(seedIn(`${seed}\nU${'B'.repeat(55)}\n`)).toBe(seed);
@@ -127,21 +127,21 @@ test('spaces around and within keys are left out, also those that cannot be seen
   expect(withoutSpaces('ab\u00a0c\n')).toBe('abc');
 });
 
-test('a .creds file has the form that the NATS library reads', () => {
+test('a .creds file is normalized to the form that the NATS library reads', () => {
   const given =
     '\n-----BEGIN NATS USER JWT-----\r\n\u00a0eyJ.a.b \r\n------END NATS USER JWT------';
   const expected = '-----BEGIN NATS USER JWT-----\neyJ.a.b\n------END NATS USER JWT------\n';
   expect(credsIn(given)).toBe(expected);
 });
 
-test('a variable from a file with Windows line ends has no carriage return', () => {
+test('a variable from a file with Windows line endings has no carriage return', () => {
   const environment = { A: 'nats://a \r', B: ' \r', C: undefined };
   expect(variableIn(environment, 'A')).toBe('nats://a');
   expect(variableIn(environment, 'B')).toBeUndefined();
   expect(variableIn(environment, 'C')).toBeUndefined();
 });
 
-test('block 0 is read from its bytes, and from their base64 and hex as people save them', () => {
+test('block 0 is read from raw bytes, and from base64 or hex as people save them', () => {
   const block = Buffer.from([1, 0, 255, 254, 10, 13, 0]);
   expect(genesisIn(block)).toBe(block);
   const texts = [`\ufeff${block.toString('base64')}\r\n`, `${block.toString('hex')}\n`];

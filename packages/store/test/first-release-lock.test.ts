@@ -49,7 +49,8 @@ test.runIf(isLinux)('data is not migrated if that orderer starts meanwhile', asy
   lock.listen(`\0cairn-data-${dev.toString(16)}-${ino.toString(16)}`);
   await once(lock, 'listening');
   const options = {
-    ...{ directory: path, fatal },
+    directory: path,
+    fatal,
     /** Read when the directory is locked, and before the data is. */
     get stallMs() {
       writeFileSync(join(path, 'orderer.pid'), '4711\n');
@@ -57,7 +58,9 @@ test.runIf(isLinux)('data is not migrated if that orderer starts meanwhile', asy
     },
   };
   const ports = {
-    ...{ wallMs: () => 0, setAside: () => {}, migrated: () => {} },
+    wallMs: () => 0,
+    setAside: () => {},
+    migrated: () => {},
     numbers: () => ({ known: 1, fresh: 2 }),
   };
   const opened = openDataDirectory(options, ports);

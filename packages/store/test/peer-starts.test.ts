@@ -6,7 +6,11 @@ import { type PeerStart, Store } from '../src/index.ts';
 
 const key = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
 const start = (directory: number, starts: number, of: Uint8Array | null): PeerStart => ({
-  ...{ directory, starts, nonce: 7, seal: new Uint8Array(8).fill(3), key: of },
+  directory,
+  starts,
+  nonce: 7,
+  seal: new Uint8Array(8).fill(3),
+  key: of,
 });
 
 /** The known starts after these, also once the store was opened again. */

@@ -17,7 +17,7 @@ test.each(['shorter', 'a text that is longer'])(
   },
 );
 
-test('a write in place that was interrupted is not lost', () => {
+test('an interrupted in-place write is not lost', () => {
   const path = join(temporaryFolder(), 'file');
   expect(readInPlaceFile(path)).toBeNull();
   writeFileSync(path, 'half of th');
@@ -34,7 +34,7 @@ test.each(['', '\0\0\0'])('a blank pending copy %j never replaces the file', (bl
   expect([readFileSync(path, 'utf8'), existsSync(`${path}.next`)]).toEqual(['users', false]);
 });
 
-test('files that editors and systems leave in a folder are not read', () => {
+test('files that editors and operating systems leave in a directory are ignored', () => {
   const folder = temporaryFolder();
   symlinkSync('me@host.1', join(folder, '.#orders.yaml'));
   for (const name of ['._orders.yaml', '.orders.yaml.swp', 'orders.yaml~', 'Thumbs.db', '#x.yaml#'])

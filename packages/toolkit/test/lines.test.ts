@@ -19,7 +19,7 @@ async function collect(lines: AsyncIterable<Line>): Promise<string[]> {
 
 const sizesArbitrary = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1 });
 
-test('lines are the same however the bytes arrive, and no byte is changed', async () => {
+test('lines do not depend on how the bytes are chunked, and no byte is changed', async () => {
   const lineArbitrary = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes));
   await fc.assert(
     fc.asyncProperty(fc.array(lineArbitrary), sizesArbitrary, async (raw, sizes) => {
@@ -31,12 +31,12 @@ test('lines are the same however the bytes arrive, and no byte is changed', asyn
   );
 });
 
-test('a carriage return before the line end is not part of the line; the last line needs no end', async () => {
+test('a carriage return before a newline is dropped, and the last line needs no newline', async () => {
   const bytes = Buffer.from('one\r\n\r\n\ntwo\r\nthree');
   expect(await collect(linesOf(chunked(bytes, [4])))).toEqual(['one', '', '', 'two', 'three']);
 });
 
-test('lines are numbered as an editor does, empty ones included', async () => {
+test('lines are numbered as in an editor, including empty ones', async () => {
   const numbers: number[] = [];
   for await (const { number } of linesOf(chunked(Buffer.from('one\n\nthree\nfour'), [3]))) {
     numbers.push(number);

@@ -9,13 +9,13 @@ function takeAll(allowance: Allowance, user: string): number {
 }
 
 describe('an allowance', () => {
-  test('is all for a user alone', () => {
+  test('is fully available to a single user', () => {
     const allowance = new Allowance(100);
     expect(takeAll(allowance, 'alice')).toBe(100);
     expect(allowance.refusalFor('alice')).toBe('OVERLOADED');
   });
 
-  test('has an equal part for a user that comes later, whatever others hold', () => {
+  test('has an equal share for a later user, regardless of what others hold', () => {
     const allowance = new Allowance(100);
     takeAll(allowance, 'alice');
     expect(takeAll(allowance, 'bob')).toBe(50);
@@ -25,7 +25,7 @@ describe('an allowance', () => {
     expect(takeAll(allowance, 'alice')).toBe(33);
   });
 
-  test('never refuses less than an equal part, and stays below the harmonic series', () => {
+  test('always grants an equal share, and stays below the harmonic series', () => {
     const user = fc.constantFrom('a', 'b', 'c', 'd');
     const step = fc.record({ user, amount: fc.integer({ min: 1, max: 30 }), back: fc.boolean() });
     fc.assert(
@@ -52,7 +52,7 @@ describe('an allowance', () => {
 });
 
 describe('a limited resource', () => {
-  test('is never given out beyond its total, and comes back', () => {
+  test('is never allocated beyond its total, and is released again', () => {
     const step = fc.record({
       holder: fc.constantFrom('a', 'b', 'c'),
       amount: fc.integer({ min: 1, max: 40 }),
@@ -86,7 +86,7 @@ describe('a limited resource', () => {
 });
 
 describe('lanes', () => {
-  /** Each word waits in the lane of its first letter. */
+  /** Queues each word in the lane of its first letter. */
   function lanesOf(...words: readonly string[]): Lanes<string[]> {
     const lanes = new Lanes<string[]>(
       () => [],
@@ -107,12 +107,12 @@ describe('lanes', () => {
     return served;
   }
 
-  test('give each user one turn after the other, however much one of them has', () => {
+  test('serve users in turn, however much one of them has queued', () => {
     const lanes = lanesOf('a1', 'a2', 'a3', 'b1', 'c1', 'c2');
     expect(serveAll(lanes)).toEqual(['a1', 'b1', 'c1', 'a2', 'c2', 'a3']);
   });
 
-  test('keep the place of a user that loses something without a turn, unless it was the last', () => {
+  test("keep a user's position when an item is removed out of turn, unless it was the last item", () => {
     const lanes = lanesOf('a1', 'a2', 'b1', 'c1');
     for (const user of ['a', 'b']) {
       lanes.find(user)?.shift();
@@ -121,7 +121,7 @@ describe('lanes', () => {
     expect(serveAll(lanes)).toEqual(['a2', 'c1']);
   });
 
-  test('let users be put before the others', () => {
+  test('let users be moved ahead of the others', () => {
     const lanes = lanesOf('a1', 'b1', 'c1', 'd1');
     lanes.putFirst(['d', 'b']);
     expect(serveAll(lanes)).toEqual(['d1', 'b1', 'a1', 'c1']);

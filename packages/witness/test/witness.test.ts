@@ -1,6 +1,4 @@
-/**
- * `cairn witness` beside a server that lags, lies, talks nonsense or says nothing.
- */
+/** Runs `cairn witness` against a server that lags, lies, sends garbage or does not respond. */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -31,7 +29,7 @@ function newChannel(note = ''): ModelChannel {
   return channel;
 }
 
-/** The command in this process, until the returned `stop`. */
+/** Runs the command in this process until the returned `stop` is called. */
 async function startWitness(
   folder: string,
   genesis: Uint8Array,
@@ -61,7 +59,11 @@ async function startWitness(
     return { status: response.status, channel: ((await response.json()) as any).channels[0] };
   };
   return {
-    ...{ url, vkey, notes, stop, health },
+    url,
+    vkey,
+    notes,
+    stop,
+    health,
     checkpoint: async (origin: string): Promise<SignedCheckpoint | null> => {
       const response = await fetch(`${url}${checkpointPath(origin)}`);
       return response.ok ? orThrow(parseCheckpoint(await response.text())) : null;
@@ -106,7 +108,7 @@ test('a witness reports a new key on its first start only', async () => {
 });
 
 describe('cairn witness', () => {
-  test('signs what continues, and a proof verifies that needs its signature', async () => {
+  test('signs consistent checkpoints, and a proof that requires its signature verifies', async () => {
     const channel = newChannel();
     const folder = temporaryFolder();
     const log = await startLog(channel);
@@ -136,7 +138,7 @@ describe('cairn witness', () => {
     expect(await witness.stop()).toBe(0);
   });
 
-  test('signs a block some time after the proof, which waits, and then ends with its checkpoint', async () => {
+  test('signs a block after a proof was requested, and the waiting proof then uses its checkpoint', async () => {
     const channel = newChannel();
     const log = await startLog(channel, serving(answersOf(channel, 3)));
     const witness = await startWitness(temporaryFolder(), channel.genesis, [log.url]);
@@ -156,7 +158,7 @@ describe('cairn witness', () => {
     await expect(proveWith(channel, 100)).rejects.toMatchObject({ code: 'NOT_CERTIFIED' });
     const proof = proveWith(channel, 15_000);
     log.handle = serving(answersOf(channel, 12));
-    // The new voters have not signed the checkpoint of the witness.
+    // The new voters have not signed the witness's checkpoint.
     await witness.signed(12);
     log.handle = (_, response) => void response.destroy();
     channel.exchange([
@@ -172,7 +174,7 @@ describe('cairn witness', () => {
     });
   });
 
-  test('is not replaced by a server that only passes on what the voters signed', async () => {
+  test("cannot be impersonated by a server that only relays the voters' signatures", async () => {
     const channel = newChannel();
     channel.grow(3);
     const checkpoint = channel.checkpoint();
@@ -211,7 +213,7 @@ describe('cairn witness', () => {
     expect(liars).toHaveLength(3);
     await first.stop();
 
-    // Neither a restart nor an honest server ends it.
+    // Neither a restart nor an honest server clears the fork.
     log.handle = serving(answersOf(channel));
     channel.grow(1);
     const second = await startWitness(folder, channel.genesis, [log.url]);
@@ -222,7 +224,7 @@ describe('cairn witness', () => {
     expect(second.vkey).toBe(first.vkey);
   });
 
-  test('signs no smaller, false or stale checkpoint, and continues afterwards', async () => {
+  test('signs no smaller, invalid or stale checkpoint, and continues afterward', async () => {
     const channel = newChannel();
     const log = await startLog(channel);
     const witness = await startWitness(temporaryFolder(), channel.genesis, [log.url]);
@@ -246,7 +248,7 @@ describe('cairn witness', () => {
     await witness.signed(15);
   });
 
-  test('begins after a recovery with what an administrator gives', async () => {
+  test('starts after a recovery from a state that an administrator provides', async () => {
     const { channel, silent, state } = await channelWithoutHandover();
     const log = await startLog(channel);
     log.handle = serving(silent);
@@ -262,7 +264,7 @@ describe('cairn witness', () => {
     }
   });
 
-  test('begins with a state where voters were exchanged since block 0', async () => {
+  test('starts from a trusted state if the voters have changed since block 0', async () => {
     const channel = newChannel();
     const log = await startLog(channel);
     const before = new LightClient({
@@ -286,7 +288,7 @@ describe('cairn witness', () => {
     await witness.signed(channel.size);
   });
 
-  test('reads a renewed token without a new start', async () => {
+  test('reads a renewed token without a restart', async () => {
     const channel = newChannel();
     const folder = temporaryFolder();
     const log = await startLog(channel);
@@ -298,7 +300,7 @@ describe('cairn witness', () => {
     await witness.signed(13);
   });
 
-  test('asks the next server if one does not answer', async () => {
+  test('tries the next server if one does not respond', async () => {
     const channel = newChannel();
     const [dead, log] = [await startLog(channel), await startLog(channel)];
     dead.handle = (_, response) => void response.destroy();
@@ -306,7 +308,7 @@ describe('cairn witness', () => {
     await witness.signed(13);
   });
 
-  test('signs nothing where another process signs with its key', async () => {
+  test('signs nothing if another process signs with its key', async () => {
     const channel = newChannel();
     const folder = temporaryFolder();
     const log = await startLog(channel);
@@ -321,7 +323,7 @@ describe('cairn witness', () => {
     });
   });
 
-  test('refuses a damaged state and wrong options with a sentence', async () => {
+  test('rejects a damaged state and invalid options with a short message', async () => {
     const channel = newChannel();
     const folder = temporaryFolder();
     const log = await startLog(channel);

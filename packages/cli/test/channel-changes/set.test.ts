@@ -10,9 +10,14 @@ function channelSettings() {
   const key = publicKeyOf(clusterDir.signingSeed('orderer1'));
   return orThrow(
     readSettings({
-      ...{ version: 2, channel: 'mychannel', createdMs: 1, frozen: false, policies: {} },
-      ...{ members: [{ name: 'orderer1', key, role: 'voter' }] },
-      ...{ batch: defaultBatch, raft: defaultRaft },
+      version: 2,
+      channel: 'mychannel',
+      createdMs: 1,
+      frozen: false,
+      policies: {},
+      members: [{ name: 'orderer1', key, role: 'voter' }],
+      batch: defaultBatch,
+      raft: defaultRaft,
     }),
   );
 }

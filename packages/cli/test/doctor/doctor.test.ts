@@ -126,7 +126,9 @@ function portOf(listener: 'http' | 'operations'): number {
 test('NATS that is down comes first, and what follows from it for 100 channels is one line', async () => {
   const problem = 'There is no connection to NATS.';
   const channels = Array.from({ length: 100 }, (_, at) => ({
-    ...{ channel: `channel-${at}`, code: 'DISCONNECTED', problem },
+    channel: `channel-${at}`,
+    code: 'DISCONNECTED',
+    problem,
   }));
   const replies: Readonly<Record<string, object>> = {
     '/version': { name: 'orderer1', version: '0.1.0' },

@@ -189,11 +189,20 @@ test('the remedy for a frozen channel names the channel', () => {
 
 describe('old blocks', () => {
   const member = (name: string, kept?: number) => ({
-    ...{ name, id: 1, role: 'voter' as const, state: 'follower' as const },
-    ...{ term: 2, height: 900, lag: 0, ...(kept !== undefined && { kept }) },
+    name,
+    id: 1,
+    role: 'voter' as const,
+    state: 'follower' as const,
+    term: 2,
+    height: 900,
+    lag: 0,
+    ...(kept !== undefined && { kept }),
   });
   const look = (orderer: string, prunes: boolean, ...places: readonly string[]) => ({
-    ...{ orderer, prunes, canRead: true, findings: [] },
+    orderer,
+    prunes,
+    canRead: true,
+    findings: [],
     archiveIds: new Map(places.map((id, at) => [`http://archive${at}`, id])),
   });
   const judged = (members: ReturnType<typeof member>[], looks: ReturnType<typeof look>[]) =>

@@ -39,7 +39,9 @@ async function audited(change: (stored: ChannelStore) => Promise<void>) {
     ),
   );
   const entries = blocks.map(({ header: { kind, number, term }, bytes, hash }) => ({
-    ...{ index: number + 1, term, kind },
+    index: number + 1,
+    term,
+    kind,
     block: { number, bytes, hash },
   }));
   const hard = { term: entries.at(-1)!.term, vote: 0, commit: entries.length + 1 };

@@ -52,8 +52,13 @@ test('the proof in a receipt is one of the same transaction, or the receipt is f
   const { hash, header } = channel.blocks.at(-1)!;
   const place = { block: header.number, index: 0, blockHash: toHex(hash) };
   const receipt: Receipt = {
-    ...{ status: 200, channel: 'mychannel', channelId: toHex(channel.blocks[0]!.hash) },
-    ...{ id: 'tx-3-a', ...place, duplicate: false, proof: readFileSync(proof, 'utf8') },
+    status: 200,
+    channel: 'mychannel',
+    channelId: toHex(channel.blocks[0]!.hash),
+    id: 'tx-3-a',
+    ...place,
+    duplicate: false,
+    proof: readFileSync(proof, 'utf8'),
   };
   const { genesis } = channel;
   expect(checkEmbeddedProof(receipt, genesis)).toBe(null);

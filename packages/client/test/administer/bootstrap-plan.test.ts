@@ -51,9 +51,16 @@ function answers(...standings: readonly Standing[]): JoinAnswers {
       const { block } = genesis;
       const held = { channelId: toHex(block.hash), genesis: toBase64(block.bytes) };
       const reply: JoinReply = {
-        ...{ status: 200, orderer, key: keyOf(orderer), directory: directoryOf(orderer) },
-        ...{ channels: 0, removed: false, left: [] },
-        ...{ channel: 'mychannel', state, height: null },
+        status: 200,
+        orderer,
+        key: keyOf(orderer),
+        directory: directoryOf(orderer),
+        channels: 0,
+        removed: false,
+        left: [],
+        channel: 'mychannel',
+        state,
+        height: null,
         ...(state === 'none' ? { channelId: null, genesis: null } : held),
       };
       return [orderer, reply];

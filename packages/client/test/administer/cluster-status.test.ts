@@ -226,7 +226,11 @@ describe('the status of a channel', () => {
 describe('a member whose data directory was replaced', () => {
   const voters = NAMES.slice(0, 3).map((name, i) => ({ id: i + 1, name }));
   const member = (id: number, name: string) => ({
-    ...{ id, name, role: 'voter' as const, active: true, height: 0 },
+    id,
+    name,
+    role: 'voter' as const,
+    active: true,
+    height: 0,
   });
   const members = [member(2, 'orderer2'), member(3, 'orderer3'), member(4, 'orderer1')];
   const of = (orderer: string, node: number, changes: Partial<InfoReply> = {}) =>

@@ -9,11 +9,24 @@ const subjects = subjectsOf('cairn');
 const members = ['orderer1', 'orderer2', 'orderer3'].map((name, at) => ({ id: at + 1, name }));
 
 const info: InfoReply = {
-  ...{ status: 200, channel: 'mychannel', channelId: 'ab'.repeat(32), height: 10, term: 3 },
-  ...{ newestHash: 'cd', newestTimestampMs: Date.now(), timeAheadMs: 0, configNumber: 0 },
-  ...{ leader: 'orderer3', state: 'follower', settledBy: 'ab', frozen: false, removed: false },
+  status: 200,
+  channel: 'mychannel',
+  channelId: 'ab'.repeat(32),
+  height: 10,
+  term: 3,
+  newestHash: 'cd',
+  newestTimestampMs: Date.now(),
+  timeAheadMs: 0,
+  configNumber: 0,
+  leader: 'orderer3',
+  state: 'follower',
+  settledBy: 'ab',
+  frozen: false,
+  removed: false,
   members: members.map((each) => ({ ...each, role: 'voter', active: true, height: 10 })),
-  ...{ voters: members, node: 0, problem: null },
+  voters: members,
+  node: 0,
+  problem: null,
 };
 
 test('a forgotten second process of an orderer is named, and does not speak for the right one', async () => {
@@ -25,7 +38,8 @@ test('a forgotten second process of an orderer is named, and does not speak for 
     const subject = subjects.infoFrom('mychannel', orderer);
     bus.serve({ ...about, metadata: { orderer }, endpoints: [] });
     bus.serve({
-      ...{ ...about, metadata: { orderer, channel: 'mychannel' } },
+      ...about,
+      metadata: { orderer, channel: 'mychannel' },
       endpoints: [{ name: 'info', subject, handle: (request) => request.respond(reply) }],
     });
   };

@@ -55,7 +55,9 @@ describe('a context of the nats tool', () => {
     'that names a user of an nsc store has its servers and login: %j',
     (context) => {
       expect(targetIn(context)).toMatchObject({
-        ...{ servers: ['nats://far:4222'], credentials: login, cluster: null },
+        servers: ['nats://far:4222'],
+        credentials: login,
+        cluster: null,
       });
       expect(readFileSync(join(home, 'asked'), 'utf8')).toMatch(
         /^generate profile nsc:\/\/o\/a\/u$/m,

@@ -285,7 +285,9 @@ describe('a submission', () => {
     const unproved = await settled(world, client.submit(payload, { id, certified: true }));
     const message = expect.stringContaining(`${id} is in block 6`);
     expect(unproved).toMatchObject({
-      ...{ status: 200, id, block: 6 },
+      status: 200,
+      id,
+      block: 6,
       unproved: { code: 'NOT_CERTIFIED', retryable: true, message },
     });
     expect(unproved.proof).toBeUndefined();

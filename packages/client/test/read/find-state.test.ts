@@ -34,7 +34,9 @@ const over =
   };
 
 const sourceOf = (channel: ModelChannel, serve: Serve = answersOf(channel)) => ({
-  ...{ genesis: channel.genesis, crypto, fetch: over(serve) },
+  genesis: channel.genesis,
+  crypto,
+  fetch: over(serve),
   now: () => channel.timeS * 1000 + 1_000,
 });
 

@@ -187,7 +187,9 @@ test('a verifier replaces configurations that a recovery has lost, and no others
   forged.exchange([...firstVoters, [5, 0]]);
   const source = { channel: lost };
   const verifier = new BlockVerifier({
-    ...{ channel: CHANNEL, crypto: nodeCrypto, genesis: lost.genesis },
+    channel: CHANNEL,
+    crypto: nodeCrypto,
+    genesis: lost.genesis,
     pin: new ChannelPin(CHANNEL, lost.channelId),
     fetch: async (number) => source.channel.blocks[number]!.bytes,
   });

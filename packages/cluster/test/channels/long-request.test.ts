@@ -1,4 +1,6 @@
-/** `cairn orderer backup` and other requests that may take hours: they wait for a process that runs, and for no other. */
+/**
+ * Long requests such as `cairn orderer backup` wait for as long as the serving process is alive.
+ */
 import { realClock } from '@cairn/client';
 import { utf8 } from '@cairn/ledger';
 import { type Bus, connectNatsBus, type ServiceRequest, subjectsOf } from '@cairn/transport';
@@ -25,7 +27,7 @@ afterAll(async () => {
 
 const subjects = subjectsOf('cairn');
 
-/** An orderer of which only the backup works, as a process of its own on the server. */
+/** Starts a fake orderer on its own connection that serves only backups. */
 async function serveBackups(orderer: string, handle: (request: ServiceRequest) => void) {
   const own = await connectNatsBus({
     servers: [server.url],
@@ -42,7 +44,7 @@ function request(orderer: string): Promise<unknown> {
   return requestLong(orderer, 'backup', { ...patient, patient } as unknown as Connection);
 }
 
-test('an orderer that works for longer than the timeout is waited for', async () => {
+test('a request waits for an orderer that works longer than the timeout', async () => {
   const own = await serveBackups('orderer1', (asked) => {
     setTimeout(() => asked.respond(utf8('{"path":"/copy"}')), 2 * TIMEOUT_MS);
   });

@@ -46,19 +46,19 @@ describe('a channel definition', () => {
     },
   );
 
-  test.each(['101', '1e3', '0x10'])('called %s is not advised to use quotes', (name) => {
+  test.each(['101', '1e3', '0x10'])('called %s gets no advice to use quotes', (name) => {
     const rule = /"channel" must be lower-case letters, digits and "-", beginning with a letter/;
     expect(() => parseChannelFile('a.yaml', `channel: ${name}`)).toThrow(rule);
     expect(() => parseChannelFile('a.yaml', `channel: "${name}"`)).toThrow(rule);
   });
 
-  test('may have comments behind its values', () => {
+  test('may have comments after its values', () => {
     const text =
       'channel: a # the first\ndescription: "Shop #1" #quoted\nbatch:\n  timeoutMs: 20 #ms\n';
     expect(parseChannelFile('a.yaml', text)).toMatchObject({ description: 'Shop #1' });
   });
 
-  test('needs nothing but its name', () => {
+  test('needs only its name', () => {
     expect(parseChannelFile('a.yaml', 'channel: a')).toMatchObject({
       channel: 'a',
       members: 'all',
@@ -78,11 +78,11 @@ describe('a channel definition', () => {
     ['channel: a\nmembers: []', /"members"/],
     ['channel: a\nmembers: orderer1, orderer2', /list such as \[orderer1/],
     ['channel: submit', /reserved/],
-  ])('is refused in one sentence (%#)', (text, sentence) => {
+  ])('is rejected with a short message (%#)', (text, sentence) => {
     expect(() => parseChannelFile('a.yaml', text)).toThrow(sentence);
   });
 
-  test('is looked for in a directory that must exist and hold one', () => {
+  test('is read from a directory that must exist and contain a definition', () => {
     expect(() => readChannelFiles('/nonexistent')).toThrow(/does not exist/);
     expect(() => readChannelFiles(temporaryFolder())).toThrow(/contains no channel definitions/);
   });

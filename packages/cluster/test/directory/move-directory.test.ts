@@ -6,7 +6,7 @@ import { moveDirectory } from '../../src/directory/move-directory.ts';
 
 const HOUR_S = 3_600;
 
-/** A copy whose data was written so long ago. */
+/** Creates a copy whose data is this many hours old. */
 function copyIn(folder: string, name: string, ageHours: number): string {
   const path = join(folder, name);
   const seconds = Date.now() / 1000 - ageHours * HOUR_S;
@@ -17,7 +17,7 @@ function copyIn(folder: string, name: string, ageHours: number): string {
   return path;
 }
 
-test('the half copy of a killed command is gone, and those of running ones stay', async () => {
+test("a killed command's partial copy is removed, but those of running commands are kept", async () => {
   const [from, to] = [temporaryFolder(), temporaryFolder()];
   copyIn(to, 'killed.part', 2);
   copyIn(to, 'running.part', 0.5);

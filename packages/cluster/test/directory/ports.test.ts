@@ -14,7 +14,7 @@ test('fixed bases give base + i', async () => {
   });
 });
 
-test('ports on which browsers and fetch open no connection are refused', async () => {
+test('ports that browsers and fetch block are rejected', async () => {
   const bases = { natsPort: 6000, httpPort: 8080, operationsPort: 9100 };
   expect((await choosePorts(bases, 1)).nats).toBe(6000);
   await expect(choosePorts({ ...bases, httpPort: 10_079 }, 1)).rejects.toMatchObject({
@@ -23,14 +23,14 @@ test('ports on which browsers and fetch open no connection are refused', async (
   });
 });
 
-test('0 gives free ports, each once', async () => {
+test('port 0 selects distinct free ports', async () => {
   const ports = await choosePorts({ natsPort: 0, httpPort: 0, operationsPort: 0 }, 5);
   const all = [ports.nats, ...ports.orderers.flatMap(({ http, operations }) => [http, operations])];
   expect(new Set(all).size).toBe(11);
   await requireFreePorts(ports);
 });
 
-test('a port that is taken is named, with what it is for and exit code 4', async () => {
+test('a port in use is reported with its purpose and exit code 4', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());

@@ -1,4 +1,4 @@
-/** What a command writes where the user says, on a file system that cannot rename, such as a mounted bucket. */
+/** Tests commands that write to a file system without renames, such as a mounted bucket. */
 import fs, { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { moveDirectory } from '../../src/directory/move-directory.ts';
 
-/** A folder in which every rename fails with this code. */
+/** Returns a directory in which every rename fails with this code. */
 function folderThatAnswers(inside: string): string {
   const folder = temporaryFolder();
   const rename = vi.spyOn(fs, 'renameSync').mockImplementation((from) => {
@@ -21,7 +21,7 @@ function folderThatAnswers(inside: string): string {
   return folder;
 }
 
-test('a backup is copied under its name', async () => {
+test('a backup is copied directly to its final name', async () => {
   const data = temporaryFolder();
   mkdirSync(join(data, 'newest'));
   writeFileSync(join(data, 'newest', 'data.mdb'), 'blocks');

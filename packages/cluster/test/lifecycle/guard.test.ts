@@ -10,7 +10,10 @@ function running() {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const parameters = ['-e', 'setInterval(() => {}, 1000)'];
   const { ended, ...identity } = launch(clusterDir, {
-    ...{ name: 'orderer1', command: process.execPath, parameters, environment: process.env },
+    name: 'orderer1',
+    command: process.execPath,
+    parameters,
+    environment: process.env,
   });
   onTestFinished(() => void stopProcess(clusterDir, 'orderer1', { isKilled: true, identity }));
   return { clusterDir, identity };
@@ -27,7 +30,7 @@ test('a guard stops the processes even if their directory was removed with the c
   expect(isRunning(identity)).toBe(false);
 });
 
-test('a guard that is released ends nothing', async () => {
+test('a released guard stops nothing', async () => {
   const { clusterDir, identity } = running();
   async function* released() {
     yield Buffer.from('end\n');

@@ -54,7 +54,7 @@ function foundHere(clusterDir: ClusterDirectory): Buffer {
   return Buffer.from(bytes);
 }
 
-/** Every file of a home with its content, to see what a second run changes. */
+/** Returns the content of every file in a cluster directory, to compare it after a second run. */
 function snapshot(clusterDir: ClusterDirectory): Record<string, string> {
   const files = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true });
   const contents = files
@@ -65,7 +65,7 @@ function snapshot(clusterDir: ClusterDirectory): Record<string, string> {
 }
 
 describe('init', () => {
-  test('makes two keys for each orderer, the client and the administrator, readable by their owner only', () => {
+  test('creates two keys each for the orderers, the client and the administrator, readable only by their owner', () => {
     const { clusterDir, options } = setUp();
     expect(initialise(clusterDir, options).keysMade).toBe(10);
     const names = ['admin', 'client', 'orderer1', 'orderer2', 'orderer3'];
@@ -78,7 +78,7 @@ describe('init', () => {
     expect(new Set(keys.map(publicKeyOf)).size).toBe(10);
   });
 
-  test('writes orderer files that load, and creates no channel', () => {
+  test('writes valid orderer files, and creates no channel', () => {
     const { clusterDir, options } = setUp();
     const { cluster } = initialise(clusterDir, options);
     expect(cluster.channels).toEqual(['mychannel']);
@@ -124,7 +124,7 @@ describe('init', () => {
     expect(initialise(clusterDir, options).cluster.channels).toEqual(['mychannel', 'two']);
   });
 
-  test("keeps what an orderer file's owner wrote, comments included, when the ports change", () => {
+  test("keeps the user's edits and comments in an orderer file when the ports change", () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     const path = clusterDir.ordererFile('orderer1');
@@ -146,14 +146,14 @@ describe('init', () => {
     );
   });
 
-  test('refuses another number of orderers', () => {
+  test('rejects a different number of orderers', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     const five = { ...options, ports: portsFrom(30_000, 5) };
     expect(() => initialise(clusterDir, five)).toThrow(/was created with 3 orderers, not 5/);
   });
 
-  test('refuses to replace a lost signing key whose data is there', () => {
+  test('refuses to replace a lost signing key while its data exists', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     rmSync(clusterDir.signingSeed('orderer2'));
@@ -163,7 +163,7 @@ describe('init', () => {
     expect(existsSync(clusterDir.signingSeed('orderer2'))).toBe(false);
   });
 
-  test('makes no signing seed for a member whose seed is only on its own machine', () => {
+  test('creates no signing seed for a member whose seed is only on its own machine', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     foundHere(clusterDir);
@@ -174,7 +174,7 @@ describe('init', () => {
     expect(signingKeyOf(clusterDir, 'orderer2')).toBe(key);
   });
 
-  test('keeps the key that an orderer got there since', () => {
+  test('keeps a key that an orderer has since rotated on its own machine', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     foundHere(clusterDir);
@@ -189,14 +189,14 @@ describe('init', () => {
     ['members: [nobody]', /"nobody" is not an orderer of this cluster/],
     ['batch: { preferredBytes: 655360 }', /largest block/],
     ['raft: { electionTicks: 1, heartbeatTicks: 2 }', /definition of channel mychannel is invalid/],
-  ])('refuses a definition that cannot be used: %s', (line, sentence) => {
+  ])('rejects an invalid definition: %s', (line, sentence) => {
     const { clusterDir, options, channelsDirectory } = setUp();
     appendFileSync(join(channelsDirectory, 'mychannel.yaml'), `${line}\n`);
     expect(() => initialise(clusterDir, options)).toThrow(sentence);
     expect(existsSync(clusterDir.genesis('mychannel'))).toBe(false);
   });
 
-  test('refuses a genesis file that is none, by name', () => {
+  test('rejects an invalid genesis file, and reports its name', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     foundHere(clusterDir);
@@ -218,7 +218,7 @@ describe('init', () => {
   });
 });
 
-describe('the command init', () => {
+describe('the init command', () => {
   test('prints what it did and the next step, or JSON', async () => {
     const { clusterDir, channelsDirectory } = setUp();
     const words = ['init', '--dir', clusterDir.directory, '--channels-dir', channelsDirectory];
@@ -236,7 +236,7 @@ describe('the command init', () => {
     });
   });
 
-  test('keeps to the given channels when it is repeated beside a directory "channels" with others', async () => {
+  test('keeps the given channels when it is rerun next to a different "channels" directory', async () => {
     const { clusterDir, channelsDirectory } = setUp();
     const words = ['init', '--dir', clusterDir.directory, '--json'];
     await cairn([...words, '--channels-dir', channelsDirectory]);
@@ -244,7 +244,7 @@ describe('the command init', () => {
     expect(JSON.parse((await cairn(words)).out).cluster.channels).toEqual(['mychannel']);
   });
 
-  test('fails in one sentence on a file where the directory should be', async () => {
+  test('fails with a short message if the directory is a file', async () => {
     const folder = temporaryFolder();
     writeFileSync(join(folder, 'file'), '');
     const { exitCode, notes } = await cairn(['init', '--dir', join(folder, 'file')]);

@@ -1,4 +1,7 @@
-/** Commands that are killed at any of their writes: the same command, repeated, leaves what it leaves without that. */
+/**
+ * Kills commands at each of their writes. Repeating the command must give the same result as an
+ * uninterrupted run.
+ */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { exitCodes } from '@cairn/transport';
@@ -7,7 +10,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
 import { killedAt } from '../support/killed.ts';
 
-/** Names and modes of all files, and the users that are listed. Keys differ from home to home. */
+/** Returns all file names and modes, and the listed users. Keys are omitted because they vary. */
 function contentOf(clusterDir: string) {
   const names = readdirSync(clusterDir, { recursive: true, encoding: 'utf8' }).sort();
   const files = names.map((name) => {
@@ -50,7 +53,7 @@ test.each(commands.map((words, at) => [words.slice(0, 3).join(' '), at] as const
       const clusterDir = await homeBefore(command);
       if (!(await killedAt(at, () => run(clusterDir, words)))) break;
       const { exitCode, notes } = await run(clusterDir, words);
-      // Killed behind its last change, a removal finds nothing to remove.
+      // If a removal was killed after its last change, repeating it finds nothing to remove.
       const isOver = words.includes('remove') && exitCode === exitCodes.notFound;
       expect({ at, notes, exitCode: isOver ? 0 : exitCode }).toMatchObject({ at, exitCode: 0 });
       expect({ at, ...contentOf(clusterDir) }).toEqual({ at, ...wanted });

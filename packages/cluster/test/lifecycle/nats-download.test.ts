@@ -1,4 +1,4 @@
-/** Against a real HTTP server. The archives are made by tar, as those of the project are. */
+/** Downloads from a real HTTP server. The archives are created with tar, like the official ones. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
 
-/** By path, as the server sends them. */
+/** The archives that the server sends, by path. */
 const archives = new Map<string, Buffer>();
 let server: Server;
 let address: string;
@@ -38,7 +38,7 @@ afterAll(() => {
   server.close();
 });
 
-/** An archive with these files, sent at `path`. Returns how it is asked for. */
+/** Serves an archive with these files at `path`, and returns its source description. */
 function serve(path: string, files: Readonly<Record<string, string>>) {
   const folder = temporaryFolder();
   for (const [name, content] of Object.entries(files)) {
@@ -62,7 +62,7 @@ function download(source: { url: string; sha256: string }) {
   return { clusterDir, steps, done };
 }
 
-test('the program of the expected archive is taken out, and nothing else', async () => {
+test('only the binary is extracted from the expected archive', async () => {
   const release = 'nats-server-v2.15.3-linux-amd64';
   const source = serve('/right', {
     [`${release}/LICENSE`]: 'Apache',
@@ -87,14 +87,14 @@ test.each([
     null,
     /does not run on this machine/,
   ],
-])('%s is refused and leaves no file', async (name, files, sha256, sentence) => {
+])('%s is rejected and leaves no file', async (name, files, sha256, sentence) => {
   const source = serve(`/${encodeURIComponent(name)}`, files);
   const { clusterDir, done } = download({ ...source, sha256: sha256 ?? source.sha256 });
   await expect(done).rejects.toThrow(sentence);
   expect(existsSync(clusterDir.natsProgram)).toBe(false);
 });
 
-test('an answer without an end, none, and a missing one are refused', async () => {
+test('endless, unanswered and missing downloads are rejected', async () => {
   const sha256 = '0'.repeat(64);
   const refusal = (url: string) => download({ url, sha256 }).done;
   await expect(refusal(`${address}/endless`)).rejects.toThrow(/larger than 33.6 MB/);
@@ -102,7 +102,7 @@ test('an answer without an end, none, and a missing one are refused', async () =
   await expect(refusal('http://127.0.0.1:1/')).rejects.toThrow(/ECONNREFUSED|bad port/);
 });
 
-test('a mirror has the pinned checksum, and another platform needs one', () => {
+test('a mirror uses the pinned checksum, and an unknown platform needs an explicit one', () => {
   const mirror = archiveFor({ url: 'http://mirror/nats.tar.gz' }, 'linux-arm64');
   expect(mirror?.sha256).toMatch(/^4a2088b3/);
   expect(archiveFor({}, 'linux-x64')?.url).toContain('v2.15.3-linux-amd64.tar.gz');

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { findNatsServer, natsServerEnvironment } from '../../src/lifecycle/nats-server.ts';
 
-test('NATS_SERVER_BIN goes before PATH', () => {
+test('NATS_SERVER_BIN takes precedence over PATH', () => {
   const folder = temporaryFolder();
   const program = join(folder, 'nats-server');
   writeFileSync(program, '#!/bin/sh\n');
@@ -13,13 +13,13 @@ test('NATS_SERVER_BIN goes before PATH', () => {
   expect(findNatsServer({ PATH: '/nonexistent', NATS_SERVER_BIN: program })).toBe(program);
 });
 
-test('a NATS_SERVER_BIN that is no program is refused instead of looked past', () => {
+test('an invalid NATS_SERVER_BIN is rejected instead of ignored', () => {
   expect(() => findNatsServer({ NATS_SERVER_BIN: '/nonexistent/nats-server' })).toThrow(
     /NATS_SERVER_BIN is set to \/nonexistent\/nats-server/,
   );
 });
 
-test('a NATS server collects its garbage less often than by default, unless the user says how often', () => {
+test('a NATS server collects garbage less often than by default, unless the user sets GOGC', () => {
   expect(natsServerEnvironment({ PATH: '/bin' })).toMatchObject({ PATH: '/bin', GOGC: '1000' });
   expect(natsServerEnvironment({ GOGC: '50' })).toMatchObject({ GOGC: '50' });
 });

@@ -6,7 +6,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { prepareCluster } from '../../src/lifecycle/init.ts';
 
-test('a port that is taken is not recorded: the next up would want it again', async () => {
+test('a port that is in use is not recorded, so that the next start does not retry it', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
@@ -14,7 +14,10 @@ test('a port that is taken is not recorded: the next up would want it again', as
   const prepared = prepareCluster(
     clusterDir,
     {
-      ...{ orderers: 1, natsPort: port, httpPort: 0, operationsPort: 0 },
+      orderers: 1,
+      natsPort: port,
+      httpPort: 0,
+      operationsPort: 0,
       channelsDir: fileURLToPath(new URL('../../../../channels', import.meta.url)),
     },
     { mustBeFree: true },

@@ -18,7 +18,7 @@ async function answering(status: number, body: string): Promise<string> {
 const withChannels = (...channels: object[]): string => JSON.stringify({ ready: false, channels });
 
 describe('an orderer', () => {
-  test('is quoted with its first problem', async () => {
+  test('is reported with its first problem', async () => {
     const fine = { channel: 'audit', problem: null };
     const late = { channel: 'mychannel', code: 'NO_LEADER', problem: 'It knows no leader.' };
     const url = await answering(503, withChannels(fine, late));

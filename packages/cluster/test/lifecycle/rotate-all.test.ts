@@ -1,4 +1,7 @@
-/** `cairn orderer rotate-key --all`: which keys are replaced after an interruption, and what the commands say of it. */
+/**
+ * Tests which keys `cairn orderer rotate-key --all` replaces after an interruption, and what it
+ * reports.
+ */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exitCodes } from '@cairn/transport';
@@ -16,13 +19,20 @@ let clusterDir: ClusterDirectory;
 beforeEach(() => {
   clusterDir = clusterDirectoryAt(temporaryFolder());
   const orderers = all.map((name) => ({
-    ...{ name, pid: null, http: '', operations: '', data: clusterDir.data(name), log: '' },
+    name,
+    pid: null,
+    http: '',
+    operations: '',
+    data: clusterDir.data(name),
+    log: '',
   }));
   const cluster = { nats: 'nats://127.0.0.1:1', creds: '', orderers, channels: [] };
   writeFileSync(clusterDir.clusterFile, JSON.stringify(cluster));
 });
 
-/** The orderers that get new keys, until the command is interrupted while it works on the last one. */
+/**
+ * Runs a round that may be interrupted, and returns the orderers whose keys it started to rotate.
+ */
 async function round(first: string | null, interruptedAt = Number.POSITIVE_INFINITY) {
   const [rotated, notes]: [string[], string[]] = [[], []];
   const steps = {
@@ -56,17 +66,17 @@ test.each([
   ['weeks later', 'orderer2', 20 * DAY_MS],
   ['after the theft of another key', 'orderer3', 0],
   ['when the clock was set back', 'orderer2', -20 * DAY_MS],
-])('%s, every key that is in force is replaced', async (_when, stolen, laterMs) => {
+])('%s, every current key is replaced', async (_when, stolen, laterMs) => {
   await round('orderer2', 2);
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + laterMs });
   const { rotated, notes } = await round(stolen).finally(() => vi.useRealTimers());
-  // The first one is half done: its next key is as old as the interrupted round.
+  // The first rotation is half done, so its next key dates from the interrupted round.
   expect(rotated[0]).toBe('orderer1');
   expect(rotated.slice(1)).toEqual([stolen, ...all.filter((name) => name !== stolen)]);
   expect(notes).toContain('Starting a new rotation of all keys');
 });
 
-test('a list that is damaged, or has no time, begins a new round', async () => {
+test('a damaged or undated list starts a new round', async () => {
   const path = join(clusterDir.keysDirectory, 'rotations.json');
   await round('orderer1', 3);
   for (const text of ['{"first"', '{"first":"orderer1","left":["orderer3"]}']) {
@@ -76,7 +86,7 @@ test('a list that is damaged, or has no time, begins a new round', async () => {
   }
 });
 
-test('the advice is the complete command until all keys are replaced', async () => {
+test('the advice gives the complete command until all keys are replaced', async () => {
   await round('orderer1', 2);
   const command = 'cairn orderer rotate-key orderer1 --all';
   expect(unfinishedRotations(clusterDir)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
@@ -92,7 +102,7 @@ test('the advice is the complete command until all keys are replaced', async () 
 test('Ctrl-C prints the command that finishes the round', async () => {
   await round('orderer1', 2);
   const words = ['orderer', 'rotate-key', 'orderer1', '--all', '--dir', clusterDir.directory];
-  // The lock keeps the command from a cluster that does not run.
+  // The lock prevents the command from contacting the cluster, which is not running.
   await withProcessLock(clusterDir, async () => {
     const { terminal, notes } = recordingTerminal();
     const exitCode = await run(words, { terminal, signal: AbortSignal.abort() });

@@ -1,4 +1,4 @@
-/** `cairn orderer rotate-key --config`: what happens on the machine of an orderer that runs elsewhere. */
+/** Tests `cairn orderer rotate-key --config` on a remote orderer's own machine. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -19,7 +19,7 @@ const fatal = (error: unknown): never => {
   throw error;
 };
 
-/** The number of a data directory; the disk stays open. */
+/** Opens a data directory to read its number, and leaves the disk open. */
 async function opened(directory: string) {
   const disk = await openLmdbDisk({ directory, mapBytes: 1024 ** 3, fatal });
   return { disk, number: Store.open(disk, { directory: () => 5 }).directory };
@@ -41,7 +41,7 @@ async function orderer() {
   return { directory, seedFile, words: ['orderer', 'rotate-key', '--config', config] };
 }
 
-test('the seed is replaced, and the data gets another number, under which it may vote again', async () => {
+test('the seed is replaced, and the data gets a new number under which it may vote again', async () => {
   const { directory, seedFile, words } = await orderer();
   const { disk, number } = await opened(directory);
   expect(number).toBe(5);
@@ -68,7 +68,7 @@ test('an interrupted replacement resumes with the seed that it generated', async
   expect(existsSync(`${seedFile}.next`)).toBe(false);
 });
 
-test('an interrupted destruction of the old seed is finished, and the new one stays', async () => {
+test('an interrupted destruction of the old seed is finished, and the new seed is kept', async () => {
   const { seedFile, words } = await orderer();
   const key = publicKeyOf(seedFile);
   writeFileSync(`${seedFile}.old`, `${encodeSeed(new Uint8Array(32).fill(3))}\n`, { mode: 0o600 });
@@ -76,7 +76,7 @@ test('an interrupted destruction of the old seed is finished, and the new one st
   expect(existsSync(`${seedFile}.old`)).toBe(false);
 });
 
-test('without the variable that names its data directory, nothing is changed', async () => {
+test('nothing changes without the variable that specifies the data directory', async () => {
   const { directory, seedFile, words } = await orderer();
   const elsewhere = temporaryFolder();
   await (await opened(elsewhere)).disk.close();
@@ -96,7 +96,8 @@ test('a member keeps its key', async () => {
   const { directory, seedFile, words } = await orderer();
   const key = publicKeyOf(seedFile);
   const definition = {
-    ...{ channel: parseChannelName('mychannel'), createdMs: 1 },
+    channel: parseChannelName('mychannel'),
+    createdMs: 1,
     members: [{ name: parseOrdererName('orderer1'), key, role: 'voter' as const }],
   };
   const { hash: channelId, bytes } = genesisBlock(initialConfig(definition, () => 5));
@@ -113,7 +114,7 @@ test('a member keeps its key', async () => {
   expect(publicKeyOf(seedFile)).toBe(key);
 });
 
-test('the seed stays while the orderer runs', async () => {
+test('the seed is not replaced while the orderer runs', async () => {
   const { directory, seedFile, words } = await orderer();
   const { disk } = await opened(directory);
   const before = readFileSync(seedFile, 'utf8');

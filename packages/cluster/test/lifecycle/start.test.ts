@@ -9,7 +9,10 @@ function launched(script: string) {
   const parameters = ['-e', script];
   const name = 'orderer1';
   const started = launch(clusterDir, {
-    ...{ name, command: process.execPath, parameters, environment: process.env },
+    name,
+    command: process.execPath,
+    parameters,
+    environment: process.env,
   });
   onTestFinished(() => void stopProcess(clusterDir, name, { isKilled: true }));
   return { clusterDir, name, started };
@@ -17,7 +20,7 @@ function launched(script: string) {
 
 const STAYS = 'setInterval(() => {}, 1000)';
 
-test('a process that never becomes ready is named, with what it waits for', async () => {
+test('a process that never becomes ready is reported, with what it is waiting for', async () => {
   const { clusterDir, ...one } = launched(STAYS);
   const look = async () => ({ problem: 'audit: It knows no leader.' });
   await expect(waitFor(clusterDir, { ...one, timeoutMs: 100, look })).rejects.toMatchObject({
@@ -29,7 +32,7 @@ test('a process that never becomes ready is named, with what it waits for', asyn
   });
 });
 
-test('a process that ends instead gives its own sentence and exit code', async () => {
+test('a process that exits instead is reported with its own message and exit code', async () => {
   const { clusterDir, ...one } = launched(
     'console.log("{}\\ncairn: The disk is full."); process.exit(3)',
   );
@@ -40,10 +43,10 @@ test('a process that ends instead gives its own sentence and exit code', async (
   });
 });
 
-test('a wait ends after its limit without a new block, whatever others order meanwhile', async () => {
+test('a wait times out if the orderer gets no new block, even while the others keep ordering', async () => {
   const { clusterDir, ...one } = launched(STAYS);
   const startMs = performance.now();
-  // It does not answer for a moment, and then has what it had.
+  // The orderer briefly stops responding, and then reports the same height as before.
   const heldAt = (ms: number): number => (ms < 300 ? 1 : ms < 600 ? 4_478 : ms < 700 ? 0 : 4_478);
   const look = async () => ({ held: heldAt(performance.now() - startMs) });
   await expect(waitFor(clusterDir, { ...one, timeoutMs: 500, look })).rejects.toThrow(

@@ -5,16 +5,33 @@ import { catchUpProgress } from '../../src/lifecycle/survey.ts';
 function channel(name: string, height: number, node: number): ChannelAnswers {
   const names = ['orderer1', 'orderer2'];
   const members = names.map((each, i) => ({
-    ...{ id: i + 1, name: each, role: 'voter' as const, active: true, height: 0 },
+    id: i + 1,
+    name: each,
+    role: 'voter' as const,
+    active: true,
+    height: 0,
   }));
   const answer = (orderer: string, own: object): InfoAnswer => ({
     orderer,
     info: {
-      ...{ status: 200, channel: name, channelId: 'ab', newestHash: 'cd', newestTimestampMs: 0 },
-      ...{ timeAheadMs: 0, leader: 'orderer2', state: 'follower', term: 3, configNumber: 0 },
-      ...{ settledBy: 'ab', frozen: false, removed: false, members, problem: null },
-      ...{ voters: members.map((member) => ({ id: member.id, name: member.name })) },
-      ...{ height: 400, node: 2 },
+      status: 200,
+      channel: name,
+      channelId: 'ab',
+      newestHash: 'cd',
+      newestTimestampMs: 0,
+      timeAheadMs: 0,
+      leader: 'orderer2',
+      state: 'follower',
+      term: 3,
+      configNumber: 0,
+      settledBy: 'ab',
+      frozen: false,
+      removed: false,
+      members,
+      problem: null,
+      voters: members.map((member) => ({ id: member.id, name: member.name })),
+      height: 400,
+      node: 2,
       ...own,
     } as InfoAnswer['info'],
   });
@@ -31,7 +48,7 @@ test('reports the missing blocks of an orderer for each channel, with its height
   expect(catchUpProgress(channels, 'orderer3'), 'no channel names it').toBeNull();
 });
 
-test('blocks and votes of an orderer are counted, not those of the channel', () => {
+test("an orderer's own blocks and votes are counted, not the channel's", () => {
   const channels = [channel('audit', 120, 0), channel('late', 300, 1)];
   expect(catchUpProgress(channels, 'orderer1')?.held).toBe(421);
 });

@@ -36,7 +36,7 @@ describe('cairn user add', () => {
     ['no', 1, false],
     ['yes', 0, true],
   ])(
-    'asks a person before the first token closes the REST API: %s',
+    'asks for confirmation before the first token restricts the REST API: %s',
     async (answer, exitCode, isClosed) => {
       const { clusterDir } = clusterThatIsDown();
       const keyboard = Object.assign(Readable.from([`${answer}\n`]), { isTTY: true });
@@ -52,7 +52,7 @@ describe('cairn user add', () => {
     },
   );
 
-  test('writes the user into the configuration of a cluster that is down, and init keeps it', async () => {
+  test("adds the user to a stopped cluster's configuration, and init keeps it", async () => {
     const { clusterDir, init } = clusterThatIsDown();
     const { exitCode, out } = await cairn([
       'user',
@@ -83,7 +83,7 @@ describe('cairn user add', () => {
     expect(files.map((file) => readFileSync(file, 'utf8'))).toEqual(before);
   });
 
-  test('prints the entry for the NATS server where there is no cluster', async () => {
+  test('prints the NATS server entry if there is no cluster', async () => {
     const clusterDir = clusterDirectoryAt(join(temporaryFolder(), 'keys-only'));
     const { exitCode, out } = await cairn([
       'user',
@@ -99,7 +99,7 @@ describe('cairn user add', () => {
   });
 
   test.each(['client', 'orderer1', 'orderer7', 'any', 'members', 'submit', 'Big', 'a.b', '*'])(
-    'refuses the name %s',
+    'rejects the name %s',
     async (name) => {
       const { clusterDir } = clusterThatIsDown();
       const { exitCode } = await cairn(['user', 'add', name, '--dir', clusterDir.directory]);
@@ -109,7 +109,7 @@ describe('cairn user add', () => {
   );
 });
 
-test('a user is listed with its rights, which only a removal changes', async () => {
+test('a user is listed with its permissions, which only a removal changes', async () => {
   const { clusterDir } = clusterThatIsDown();
   const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
   await user('add', 'reader', '--read-only', '--channels', 'mychannel');
@@ -127,7 +127,7 @@ test('a user is listed with its rights, which only a removal changes', async () 
   expect(await list()).toEqual([web]);
 });
 
-test('config print names the place of each value, and no password', async () => {
+test('config print shows the source of each value, and no password', async () => {
   const { clusterDir } = clusterThatIsDown();
   const values = async (words: readonly string[], environment: Record<string, string> = {}) => {
     const { out } = await cairn(['config', 'print', ...words, '--json'], environment);
@@ -149,15 +149,15 @@ test('config print names the place of each value, and no password', async () => 
   expect(own.get('prefix')).toEqual(['cairn', 'default']);
 });
 
-test('the configuration denies nothing: nats-server does not apply that to overlapping wildcards', () => {
+test('the configuration has no deny rules, which nats-server does not apply to overlapping wildcards', () => {
   const { clusterDir } = clusterThatIsDown();
   expect(readFileSync(clusterDir.natsConfiguration, 'utf8')).not.toContain('deny');
 });
 
-test('a file of users that is mounted alone has what the commands change', async () => {
+test("a users file that is mounted by itself reflects the commands' changes", async () => {
   const { clusterDir } = clusterThatIsDown();
   const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
-  // An open file leads to the same place as such a mount.
+  // An open file descriptor keeps its inode, like a single-file mount.
   const [http, nats] = [clusterDir.httpUsers, clusterDir.natsUsers].map((path) =>
     openSync(path, 'r'),
   );

@@ -1,6 +1,6 @@
 /**
- * Ends the work of a command at one of its writes, as SIGKILL does: that write is done by half, and nothing follows. The
- * command runs in this process, because hundreds of processes would take minutes.
+ * Simulates SIGKILL at one of a command's writes: that write is half done, and no others follow.
+ * The command runs in this process, because hundreds of processes would take minutes.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -11,7 +11,7 @@ class Killed extends Error {
 
 type Change = (...parameters: never[]) => unknown;
 
-/** Functions that change the disk; a command calls no others. */
+/** All the functions through which commands modify the disk. */
 const CHANGES = [
   ...['appendFileSync', 'chmodSync', 'copyFileSync', 'ftruncateSync', 'linkSync', 'mkdirSync'],
   ...['renameSync', 'rmSync', 'symlinkSync', 'unlinkSync', 'writeFileSync', 'writeSync'],
@@ -19,7 +19,7 @@ const CHANGES = [
 
 const functions = fs as unknown as Record<string, Change>;
 
-/** Whether the command was killed: false if it has fewer writes than `at`. */
+/** Returns whether the command was killed, which is false if it has fewer than `at` writes. */
 export async function killedAt(at: number, command: () => Promise<unknown>): Promise<boolean> {
   const whole = new Map(CHANGES.map((name) => [name, functions[name]!]));
   let changes = 0;
@@ -31,7 +31,7 @@ export async function killedAt(at: number, command: () => Promise<unknown>): Pro
         const [path, content, options] = parameters as unknown as [string, string, object];
         change(...([path, content.slice(0, content.length / 2), options] as never[]));
       }
-      // The end of a process also ends its locks, which are released behind this.
+      // A process's exit releases its locks, so let the cleanup calls return normally.
       if (name === 'rmSync' || name === 'unlinkSync') return undefined;
       throw new Killed(`killed at ${name}`);
     };

@@ -230,11 +230,9 @@ function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup 
           'BatchSize',
           value(
             batchSize.write({
-              ...{
-                maxMessageCount: 1 + size(),
-                absoluteMaxBytes: 2 ** 22,
-                preferredMaxBytes: 2 ** 20,
-              },
+              maxMessageCount: 1 + size(),
+              absoluteMaxBytes: 2 ** 22,
+              preferredMaxBytes: 2 ** 20,
             }),
           ),
         ),

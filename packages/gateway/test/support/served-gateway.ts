@@ -30,7 +30,11 @@ export async function serveGateway(options: Partial<GatewayOptions> = {}): Promi
   });
   const gateway = new Gateway({
     bus: broker.connect({ name: 'gateway' }),
-    ...{ subjects, name: 'test', version: '0.0.0', natsServers: [], orderer: null },
+    subjects,
+    name: 'test',
+    version: '0.0.0',
+    natsServers: [],
+    orderer: null,
     streamsMax: 10,
     usersFile: null,
     log: { debug: () => {}, info: () => {}, error: () => {} },
@@ -48,9 +52,19 @@ export async function serveGateway(options: Partial<GatewayOptions> = {}): Promi
 
 export function infoOf(channel: string, channelId: string): object {
   return {
-    ...{ status: 200, channel, channelId, height: 5, newestHash: 'cd'.repeat(32) },
-    ...{ leader: null, state: 'follower', term: 1, configNumber: 0, members: [] },
-    ...{ settledBy: channelId, frozen: false, removed: false },
+    status: 200,
+    channel,
+    channelId,
+    height: 5,
+    newestHash: 'cd'.repeat(32),
+    leader: null,
+    state: 'follower',
+    term: 1,
+    configNumber: 0,
+    members: [],
+    settledBy: channelId,
+    frozen: false,
+    removed: false,
   };
 }
 

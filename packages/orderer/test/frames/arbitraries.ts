@@ -1,4 +1,4 @@
-/** Raft messages that have a frame of their own, for fast-check. */
+/** fast-check arbitraries for the Raft messages that have their own frames. */
 import type { Entry, Index, MemberId, SnapshotMeta, Term } from '@cairn/raft';
 import fc from 'fast-check';
 import type { FramedMessage } from '../../src/frames/index.ts';
@@ -74,7 +74,7 @@ export const message: fc.Arbitrary<FramedMessage> = fc.oneof(
   simple({ type: fc.constant('timeoutNow'), lastIndex: index }),
 );
 
-/** Bytes near a good frame find more than bytes at random: one byte changed. */
+/** Changes one byte of a valid frame, which finds more bugs than random bytes. */
 export function changedAt(frame: Uint8Array, position: number, value: number): Uint8Array {
   const changed = new Uint8Array(frame);
   changed[position % changed.length] = value;

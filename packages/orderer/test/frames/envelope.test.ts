@@ -36,7 +36,7 @@ function opened(bytes: Uint8Array): Frame {
 }
 
 describe('the envelope', () => {
-  test('is opened as it was written, with any body', () => {
+  test('round-trips with any body', () => {
     fc.assert(
       fc.property(
         fc.record({ kind, members }),
@@ -77,7 +77,7 @@ describe('the envelope', () => {
     );
   });
 
-  test('is refused when cut anywhere, and never an exception', () => {
+  test('is rejected without throwing if it is truncated anywhere', () => {
     const bytes = frameOf({ kind: 'vote', members: [2, 3] });
     for (let length = 0; length < bytes.length; length++) {
       expect(openFrame(bytes.subarray(0, length))).toBeTypeOf('string');
@@ -98,7 +98,7 @@ describe('the envelope', () => {
     ['an authentication code', 2, 17, 'badField'],
     ['more members than bytes', 3, 1, 'truncated'],
     ['a directory number over 2^53', 8, 0x20, 'unsafeInteger'],
-  ])('with %s is refused', (_, position, value, fault) => {
+  ])('with %s is rejected', (_, position, value, fault) => {
     const bytes = frameOf({ kind: 'vote', members: [] });
     expect(openFrame(changedAt(bytes, position, value))).toBe(fault);
   });

@@ -33,13 +33,13 @@ function framesIn(results: readonly Reassembly[]): Buffer[] {
 }
 
 describe('splitting', () => {
-  test('leaves alone what fits', () => {
+  test('leaves a frame that fits unchanged', () => {
     const frame = frameOf(200);
     expect(splitFrame(frame, 1, 200)).toEqual([frame]);
     expect(splitFrame(frame, 1, 199)).toHaveLength(2);
   });
 
-  test('makes messages that fit, and they come back together in any order and repeated', () => {
+  test('produces fragments that fit, and that reassemble in any order and with duplicates', () => {
     const scenario = fc.record({
       length: fc.integer({ min: envelopeBytes, max: 5000 }),
       max: fc.integer({ min: 100, max: 3000 }),
@@ -61,13 +61,13 @@ describe('splitting', () => {
     );
   });
 
-  test('refuses a message size that cannot carry the frame', () => {
+  test('rejects a message size that is too small for the frame', () => {
     expect(() => splitFrame(frameOf(100), 1, 62)).toThrow(RangeError);
     expect(() => splitFrame(frameOf(200_000), 1, 63)).toThrow(RangeError);
   });
 });
 
-describe('putting together', () => {
+describe('reassembly', () => {
   test('keeps interleaved frames and peers apart', () => {
     const reassembler = createReassembler(limits);
     const [first, second] = [frameOf(500, 3), frameOf(700, 7)];
@@ -86,7 +86,7 @@ describe('putting together', () => {
     expect(framesIn(results)).toHaveLength(3);
   });
 
-  test('forgets a frame that misses a piece, by age', () => {
+  test('drops an incomplete frame after a timeout', () => {
     const reassembler = createReassembler(limits);
     const pieces = splitFrame(frameOf(500), 1, 200);
     for (const piece of pieces.slice(1)) reassembler.accept('orderer2', opened(piece));
@@ -94,7 +94,7 @@ describe('putting together', () => {
     expect(reassembler.accept('orderer2', opened(pieces[0]!))).toEqual({ kind: 'partial' });
   });
 
-  test('forgets the oldest of too many', () => {
+  test('drops the oldest incomplete frame if there are too many', () => {
     const reassembler = createReassembler(limits);
     const frames = [1, 2, 3, 4, 5].map((id) => splitFrame(frameOf(500, id), id, 200));
     for (const pieces of frames) reassembler.accept('orderer2', opened(pieces[0]!));
@@ -102,11 +102,12 @@ describe('putting together', () => {
       framesIn(pieces.slice(1).map((piece) => reassembler.accept('orderer2', opened(piece)))),
     );
     expect(endings.map((ending) => ending.length)).toEqual([0, 0, 0, 0, 0]);
-    // Frame 1 was driven out, and its late pieces drove out the next, and so on: bounded, and Raft repeats.
+    // Frame 1 was evicted, and its late fragments evicted the next one, and so on. Raft retries
+    // them.
     expect(reassembler.tick()).toBe(0);
   });
 
-  test('forgets a peer that has gone', () => {
+  test('drops the frames of a peer that is gone', () => {
     const reassembler = createReassembler(limits);
     const pieces = splitFrame(frameOf(500), 1, 200);
     reassembler.accept('orderer2', opened(pieces[0]!));
@@ -115,7 +116,7 @@ describe('putting together', () => {
     expect(framesIn(rest)).toEqual([]);
   });
 
-  test('takes the newer frame when a restarted sender uses a number again', () => {
+  test('takes the newer frame when a restarted sender reuses a number', () => {
     const reassembler = createReassembler(limits);
     const [old, young] = [frameOf(500, 3), frameOf(500, 7)];
     reassembler.accept('orderer2', opened(splitFrame(old, 1, 200)[0]!));
@@ -125,7 +126,7 @@ describe('putting together', () => {
     expect(framesIn(results)).toEqual([Buffer.from(young)]);
   });
 
-  test('refuses a frame over the bound before it takes memory for it', () => {
+  test('rejects an oversized frame before allocating memory for it', () => {
     const [piece] = splitFrame(frameOf(20_000), 1, 200);
     expect(createReassembler(limits).accept('orderer2', opened(piece!))).toEqual({
       kind: 'refused',
@@ -133,7 +134,7 @@ describe('putting together', () => {
     });
   });
 
-  test('refuses a frame whose checksum differs', () => {
+  test('rejects a frame with a wrong checksum', () => {
     const reassembler = createReassembler(limits);
     const pieces = splitFrame(frameOf(250), 1, 200);
     reassembler.accept('orderer2', opened(changedAt(pieces[0]!, 100, 0xee)));
@@ -164,7 +165,7 @@ describe('putting together', () => {
     expect(results).toEqual([{ kind: 'partial' }, refused]);
   });
 
-  test('is never an exception and never gives a frame that was not sent', () => {
+  test('never throws, and never returns a frame that was not sent', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const writer = frameWriter('fragment', origin);
@@ -183,7 +184,7 @@ describe('putting together', () => {
   });
 });
 
-test('fragments that announce large frames hold no more memory than they have', () => {
+test('fragments that announce large frames use only as much memory as they contain', () => {
   const reassembler = createReassembler({
     frameBytesMax: 2 ** 21,
     partialFramesMax: 16,

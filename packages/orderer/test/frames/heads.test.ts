@@ -11,8 +11,11 @@ import { changedAt } from './arbitraries.ts';
 const heads = Array.from({ length: 10 }, (_, at): Head => {
   const bytes = (length: number): Uint8Array => new Uint8Array(length).fill(at + 1);
   return {
-    ...{ channelId: bytes(32), root: bytes(32), signature: bytes(64) },
-    ...{ size: 2 ** 40 + at, time: 1_790_000_000 },
+    channelId: bytes(32),
+    root: bytes(32),
+    signature: bytes(64),
+    size: 2 ** 40 + at,
+    time: 1_790_000_000,
   };
 });
 
@@ -20,7 +23,7 @@ const opened = (bytes: Uint8Array): Frame => openFrame(bytes) as Frame;
 const readFrom = (frames: readonly Uint8Array[]): unknown[] =>
   frames.flatMap((frame): unknown => decodeHeads(opened(frame)));
 
-test('heads arrive as they were sent, in as few frames as the payload allows', () => {
+test('heads round-trip, in as few frames as the payload limit allows', () => {
   const [all, ...others] = encodeHeads(5, heads, 10_000);
   expect(others).toEqual([]);
   expect(opened(all!)).toMatchObject({ kind: 'heads', directory: 5, node: 0 });
@@ -30,7 +33,7 @@ test('heads arrive as they were sent, in as few frames as the payload allows', (
   expect(readFrom(several)).toEqual(heads);
 });
 
-test('a frame that announces other heads than it has is refused', () => {
+test('a frame with a wrong count of heads is rejected', () => {
   const [frame] = encodeHeads(5, heads, 10_000);
   for (const count of [0, 1, 200]) {
     expect(decodeHeads(opened(changedAt(frame!, 49, count)))).toBe('truncated');

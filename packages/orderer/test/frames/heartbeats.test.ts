@@ -28,13 +28,15 @@ const anySender = fc.record({
 const sender = {
   directory: 5,
   wallMs: 1_790_000_000_000,
-  ...{ isBelowDiskReserve: false, leads: 0, isDrained: false },
+  isBelowDiskReserve: false,
+  leads: 0,
+  isDrained: false,
   own: NO_START,
   known: { starts: 7, nonce: 8, seal: new Uint8Array(8).fill(9) },
 };
 const headerBytes = envelopeBytes + 9 + 2 + 2 * 16 + 2;
 
-/** What the frame says, or the first rule that the bytes break. */
+/** Returns the decoded frame, or the first error. */
 function decode(bytes: Uint8Array) {
   const frame = openFrame(bytes);
   return typeof frame === 'string' ? frame : decodeHeartbeats(frame);
@@ -90,7 +92,9 @@ describe('a heartbeat frame', () => {
         ...sender,
         directory: 0x01020304050607,
         wallMs: 0x1a0b0c0d0e0,
-        ...{ isBelowDiskReserve: true, leads: 0x0203, isDrained: true },
+        isBelowDiskReserve: true,
+        leads: 0x0203,
+        isDrained: true,
       },
       [
         {
@@ -111,7 +115,7 @@ describe('a heartbeat frame', () => {
     expect(Buffer.from(frame!).toString('hex')).toBe(expected);
   });
 
-  test('asks for a clock when it has no heartbeats', () => {
+  test('can request a clock when it has no heartbeats', () => {
     const [frame] = encodeHeartbeatFrames({ ...sender, asksForClock: true }, [], 1_000_000);
     expect(decode(frame!)).toMatchObject({ asksForClock: true, heartbeats: [] });
   });
@@ -121,7 +125,7 @@ describe('a heartbeat frame', () => {
     expect(decode(frame!)).toMatchObject({ wallMs: 0 });
   });
 
-  test('is never an exception, whatever the bytes', () => {
+  test('never throws for any bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         expect(decode(Buffer.concat([one(1).subarray(0, envelopeBytes), bytes]))).toBeDefined();
@@ -130,7 +134,7 @@ describe('a heartbeat frame', () => {
     );
   });
 
-  test('has one encoding: what decodes encodes to the same bytes', () => {
+  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat({ max: 255 }), (position, value) => {
         const changed = changedAt(one(3), position, value);
@@ -143,7 +147,7 @@ describe('a heartbeat frame', () => {
     );
   });
 
-  test('is refused when cut anywhere, and with a byte too many', () => {
+  test('is rejected if it is truncated or has an extra byte', () => {
     const frame = one(2);
     for (let length = 0; length < frame.length; length++) {
       expect(decode(frame.subarray(0, length))).toBeTypeOf('string');
@@ -162,7 +166,7 @@ describe('a heartbeat frame', () => {
     ['a clock that is no safe integer', 49, 0xff, 'unsafeInteger'],
     ['an unknown kind', headerBytes + 32, 3, 'unknownKind'],
     ['a term that is no safe integer', headerBytes + 37, 0xff, 'unsafeInteger'],
-  ])('with %s is refused', (_, position, value, fault) => {
+  ])('with %s is rejected', (_, position, value, fault) => {
     expect(decode(changedAt(one(1), position, value))).toBe(fault);
   });
 });

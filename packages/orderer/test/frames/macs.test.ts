@@ -1,4 +1,4 @@
-/** Codes of frames: under the right key alone, and forevery byte but those of block bodies. */
+/** A frame's MAC verifies only under the right key, and covers every byte except block bodies. */
 
 import { createHmac, hkdfSync } from 'node:crypto';
 import { BODY_OFFSET } from '@cairn/ledger';
@@ -36,7 +36,7 @@ const atCarol = keysOf(carol, alice);
 const origin = { channelId: new Uint8Array(32).fill(7), node: 3, directory: 5 };
 const numbers = { version: 6, start: 0xfffffff0, count: 2 ** 40 + 1, question: 8, answer: 9 };
 
-/** An append with blocks of these lengths. */
+/** Builds an append with blocks of these lengths. */
 function appendOf(lengths: readonly number[], members: readonly number[] = []): Payload {
   const entries = lengths.map(
     (length, at): Entry => ({
@@ -48,8 +48,13 @@ function appendOf(lengths: readonly number[], members: readonly number[] = []): 
   );
   const message: FramedMessage = {
     type: 'append',
-    ...{ from: 1 as MemberId, to: 2 as MemberId, term: 2 as Term, entries },
-    ...{ prevIndex: 4 as Index, prevTerm: 1 as Term, commit: 3 as Index },
+    from: 1 as MemberId,
+    to: 2 as MemberId,
+    term: 2 as Term,
+    entries,
+    prevIndex: 4 as Index,
+    prevTerm: 1 as Term,
+    commit: 3 as Index,
   };
   return encodeRaftMessage(origin, message, { members: members as MemberId[] });
 }
@@ -74,8 +79,8 @@ function heartbeats(): Uint8Array {
   return encodeHeartbeatFrames({ ...sender, own: NO_START, known: NO_START }, [], 1_000)[0]!;
 }
 
-describe('the key of two orderers', () => {
-  test('is that of RFC 5869 and RFC 2104 over what they agree on', () => {
+describe('the MAC key of two orderers', () => {
+  test('is derived from their shared secret as in RFC 5869 and RFC 2104', () => {
     const info = Buffer.concat([Buffer.from('cairn-mac-v1\0'), alice.publicKey, bob.publicKey]);
     const shared = alice.agree(bob.publicKey);
     const key = Buffer.from(hkdfSync('sha256', shared, new Uint8Array(0), info, 32));
@@ -93,8 +98,8 @@ describe('the key of two orderers', () => {
   });
 });
 
-describe('a frame with codes', () => {
-  test('arrives with its numbers, as the frame that it was', () => {
+describe('a frame with MACs', () => {
+  test('round-trips with its sequence numbers', () => {
     for (const frame of [heartbeats(), appendOf([300, 40_000, 0, 100]), appendOf([])]) {
       const read = readMacs(coded(frame, toBob)) as AuthenticatedFrame;
       const isGreeting = whole(frame)[1] === 8;
@@ -109,19 +114,19 @@ describe('a frame with codes', () => {
     const both = coded(appendOf([300], [2, 3]), toBob, toCarol);
     expect([isFrom(both, atBob), isFrom(both, atCarol)]).toEqual([true, true]);
     expect(isFrom(both, keysOf(carol, bob))).toBe(false);
-    // Its sender does not take it for a frame of a receiver.
+    // The sender does not accept its own frame as coming from a receiver.
     expect(isFrom(both, toBob)).toBe(false);
     const one = coded(appendOf([300]), toBob);
     expect([isFrom(one, atBob), isFrom(one, atCarol)]).toEqual([true, false]);
   });
 
-  test('does not depend on the pieces in which it is sent', () => {
+  test('does not depend on how it is split into pieces', () => {
     const large = appendOf([300, 40_000, 50_000, 100]);
     expect(large.length).toBeGreaterThan(1);
     expect(Buffer.from(coded(large, toBob))).toEqual(Buffer.from(coded(whole(large), toBob)));
   });
 
-  test('is refused with any bit changed, but for bits in bodies of blocks', () => {
+  test('is rejected if any bit outside the block bodies changes', () => {
     const lengths = [300, 250];
     const frames = [heartbeats(), whole(appendOf(lengths)), whole(appendOf([], [2]))];
     frames.push(...splitFrame(whole(appendOf([2_000])), 4, 1_000));
@@ -144,7 +149,7 @@ describe('a frame with codes', () => {
     }
   });
 
-  test('is refused with bytes of a body taken out, added or moved to another block', () => {
+  test('is rejected if body bytes are removed, added or moved to another block', () => {
     const bytes = coded(appendOf([300, 300]), toBob);
     const firstBody = 48 + 36 + 13 + BODY_OFFSET;
     const without = Uint8Array.from([...bytes.subarray(0, firstBody), ...bytes.subarray(394)]);
@@ -157,7 +162,7 @@ describe('a frame with codes', () => {
     expect(isFrom(longer, atBob)).toBe(false);
   });
 
-  test('never causes an exception, whatever the bytes are', () => {
+  test('never throws for any bytes', () => {
     const frames = [coded(heartbeats(), toBob), coded(appendOf([300], [2, 3]), toBob, toCarol)];
     for (const bytes of frames) {
       for (let length = 0; length < bytes.length; length++) {

@@ -66,7 +66,7 @@ function describeNotice<Notice extends object>(
   };
 
   describe(`a ${name} notice`, () => {
-    test('is read as it was written', () => {
+    test('round-trips', () => {
       fc.assert(
         fc.property(notice, (sent) => {
           expect(read(encode(origin, sent))).toEqual(sent);
@@ -74,7 +74,7 @@ function describeNotice<Notice extends object>(
       );
     });
 
-    test('is refused when cut anywhere, or with a byte too many', () => {
+    test('is rejected if it is truncated or has an extra byte', () => {
       fc.assert(
         fc.property(notice, (sent) => {
           const frame = encode(origin, sent);
@@ -87,7 +87,7 @@ function describeNotice<Notice extends object>(
       );
     });
 
-    test('has one encoding: what decodes encodes to the same bytes', () => {
+    test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
       fc.assert(
         fc.property(notice, fc.nat(), fc.nat({ max: 255 }), (sent, position, value) => {
           const changed = changedAt(encode(origin, sent), position, value);
@@ -100,7 +100,7 @@ function describeNotice<Notice extends object>(
       );
     });
 
-    test('is no frame of another kind', () => {
+    test('is not confused with a frame of another kind', () => {
       expect(read(frameWriter('vote', origin).finish())).toBe('unknownKind');
     });
   });

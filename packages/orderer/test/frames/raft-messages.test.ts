@@ -15,7 +15,7 @@ import { address, changedAt, channelId, directory, message, node } from './arbit
 const wholeFrame = (...given: Parameters<typeof encodeRaftMessage>): Uint8Array =>
   whole(encodeRaftMessage(...given));
 
-/** The message, or the first rule that the bytes break. */
+/** Returns the decoded message, or the first error. */
 function decode(bytes: Uint8Array) {
   const frame = openFrame(bytes);
   return typeof frame === 'string' ? frame : decodeRaftMessage(frame, address);
@@ -53,14 +53,14 @@ function entriesIn(bytes: Uint8Array): readonly Entry[] {
   return decoded.message.entries;
 }
 
-/** The receivers that a frame names, in their order. */
+/** Returns the receivers that a frame lists, in order. */
 function membersOf({ bytes, memberCount }: Frame): MemberId[] {
   const at = (position: number) => Buffer.from(bytes).readUInt32BE(envelopeBytes + 4 * position);
   return Array.from({ length: memberCount }, (_, position) => at(position) as MemberId);
 }
 
 describe('a Raft message', () => {
-  test('comes back as it went', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(fc.record({ channelId, node, directory }), message, (from, sent) => {
         const frame = wholeFrame(from, sent);
@@ -71,7 +71,7 @@ describe('a Raft message', () => {
     );
   });
 
-  test('has one encoding: what decodes encodes to the same bytes', () => {
+  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat({ max: 255 }), (sent, position, value) => {
         const changed = changedAt(wholeFrame(origin, sent), position, value);
@@ -86,7 +86,7 @@ describe('a Raft message', () => {
     );
   });
 
-  test('is never an exception, whatever the bytes', () => {
+  test('never throws for any bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         const body = wholeFrame(origin, appendOf([])).subarray(0, envelopeBytes);
@@ -96,7 +96,7 @@ describe('a Raft message', () => {
     );
   });
 
-  test('is refused when cut anywhere, or with a byte too many', () => {
+  test('is rejected if it is truncated or has an extra byte', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const frame = wholeFrame(origin, sent);
@@ -121,7 +121,7 @@ describe('a Raft message', () => {
     );
   });
 
-  test('gives entries as views of the payload', () => {
+  test('returns entries as views of the payload', () => {
     const frame = wholeFrame(origin, appendOf([entry(42, new Uint8Array(1000).fill(5))]));
     expect(entriesIn(frame)[0]?.data.buffer).toBe(frame.buffer);
   });
@@ -132,18 +132,18 @@ describe('a Raft message', () => {
     ['more entries than bytes', 80, 0xff, 'truncated'],
     ['an unknown kind of entry', 92, 9, 'unknownKind'],
     ['a no-op with data', 92, 0, 'badField'],
-  ])('with %s is refused', (_, position, value, fault) => {
+  ])('with %s is rejected', (_, position, value, fault) => {
     const frame = wholeFrame(origin, appendOf([entry(42, new Uint8Array(3))]));
     expect(decode(changedAt(frame, position, value))).toBe(fault);
   });
 
-  test('refuses to carry an entry out of place', () => {
+  test('cannot be encoded with an entry at the wrong index', () => {
     const sent = appendOf([entry(43, new Uint8Array(1))]);
     expect(() => wholeFrame(origin, sent)).toThrow('expected entry 42, but found entry 43');
   });
 });
 
-test('a large block is a piece of its frame and not copied; small ones stand in one piece', () => {
+test('references a large block without copying it, and merges small ones into one piece', () => {
   const large = new Uint8Array(40_000).fill(7);
   const small = new Uint8Array(300).fill(9);
   const sent = appendOf([entry(42, large), entry(43, small), entry(44, large), entry(45, small)]);
@@ -160,7 +160,7 @@ describe('the same append', () => {
   const data = new Uint8Array(100);
   const one = appendOf([entry(42, data)]);
 
-  test('differs in nothing but its receiver', () => {
+  test('may differ only in its receiver', () => {
     expect(isSameAppend(one, { ...appendOf([entry(42, data)]), to: 9 as MemberId })).toBe(true);
   });
 

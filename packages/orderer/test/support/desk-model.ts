@@ -1,9 +1,10 @@
 /**
- * What each waiter of the desk may be told, said by a model that knows the log of this orderer, and those of others.
+ * A model that checks every reply of the submission code against this orderer's log and those of
+ * other leaders.
  *
- * The log is a list of entries of which a part is committed. Another leader may replace what is not: by blocks of its own,
- * or by entries that stood here before and that it has kept. Every answer is held against the log of the moment in which
- * the transaction ended, and against all that committed later.
+ * The log is a list of entries with a committed prefix. Another leader may replace the rest with
+ * its own blocks, or with entries that were here earlier. Each reply is checked against the log at
+ * the time of the reply, and against everything that commits later.
  */
 import { type Block, idsOf, type TxId, toHex, transactionAt } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
@@ -23,7 +24,7 @@ export type Step =
   | { readonly kind: 'wait'; readonly ms: number; readonly sweep: boolean }
   | { readonly kind: 'limit'; readonly bytesMax: number };
 
-/** It has one of the logs that stood here, of which so much reaches this orderer, and blocks of its own. */
+/** Another leader, with part of an earlier log from this orderer, followed by its own blocks. */
 export interface OtherLeader {
   readonly log: number;
   readonly kept: number;
@@ -41,11 +42,15 @@ interface Tracked {
   readonly submitted: Submitted;
   readonly frame: readonly Sent[];
   readonly deadlineAtMs: number;
-  /** Where its ids stood before it came. */
+  /** The positions of the request's ids before it arrived. */
   readonly stoodBefore: readonly Stand[];
-  /** For each transaction that has ended: where its id stood before and after what ended it. */
+  /**
+   * For each finished transaction, its id's position before and after the event that finished it.
+   */
   readonly ends: (End | null)[];
-  /** Whether another leader's log held the id when its answer was decided, and could still commit it. */
+  /**
+   * Whether another leader's log held the id when the reply was decided, and could still commit it.
+   */
   readonly heldElsewhere: (boolean | null)[];
 }
 
@@ -61,9 +66,9 @@ const QUEUE = { transactionsMax: 5, bytesMax: 500 };
 export class DeskModel {
   readonly desk = new Desk(QUEUE);
   readonly #all: Tracked[] = [];
-  /** Logs that stood here. */
+  /** The logs that this orderer has had. */
   readonly #logs: (readonly Entry[])[] = [];
-  /** Where a transaction was proposed by this leader: by request and position. */
+  /** Where this leader proposed each transaction, keyed by request and position. */
   readonly #proposed = new Map<string, { readonly index: number; readonly term: number }>();
   #log: Entry[] = [];
   #committed = 0;
@@ -79,7 +84,7 @@ export class DeskModel {
     this.#checkWaiting(step.kind === 'wait' && step.sweep);
   }
 
-  /** The process ends: everybody has an answer, and each answer was true. */
+  /** Stops the process, and checks that every request has a correct reply. */
   stop(): void {
     const before = new Map(this.#ids().map((id) => [id, this.#standOf(id)]));
     this.desk.submissions.endAll('STOPPING');
@@ -120,7 +125,9 @@ export class DeskModel {
     this.#all.push({ submitted, frame, deadlineAtMs, stoodBefore, ends, heldElsewhere });
   }
 
-  /** A turn of the channel. The majority confirms a leader that has committed an entry of its term. */
+  /**
+   * Runs a channel turn. The majority confirms a leader that has committed an entry of its term.
+   */
   #proveWhatIsTrue(): void {
     if (this.#leads) this.desk.proof.prove();
     if (this.desk.proof.isWanted) return;
@@ -221,7 +228,7 @@ export class DeskModel {
     return 1 + log.filter(({ block }) => block !== null).length;
   }
 
-  /** What the channel would find. */
+  /** Provides the id lookups that the channel would return. */
   #tellWhatStands(): void {
     this.#tellWhoLeads();
     this.desk.found.clear();
@@ -261,7 +268,9 @@ export class DeskModel {
     );
   }
 
-  /** Who still waits has something to wait for, and nothing is kept that nobody waits for. */
+  /**
+   * Checks that every waiter has something to wait for, and that nothing is kept without a waiter.
+   */
   #checkWaiting(isSwept: boolean): void {
     const open = this.#open();
     for (const { id, deadlineAtMs } of open) {
@@ -283,7 +292,7 @@ export class DeskModel {
     }
   }
 
-  /** Some log holds it at an index that is not decided. */
+  /** Returns whether any log holds the id at an undecided index. */
   #mayCommit(id: string): boolean {
     return [this.#log, ...this.#logs].some((log) =>
       log.slice(this.#committed).some((entry) => holds(entry, id)),
@@ -326,7 +335,7 @@ export class DeskModel {
     }
   }
 
-  /** Of a refusal that says: it will never be in a block. */
+  /** Checks a final rejection, which claims that the transaction will never be in a block. */
   #checkRefusal(code: string, { ends, deadlineAtMs, frame }: Tracked, at: number, hint: string) {
     const { cause, before, after, atMs } = ends[at]!;
     switch (code) {

@@ -1,6 +1,4 @@
-/**
- * The leader's desk on its own: frames in, lines out, and a host that knows what the test says it knows.
- */
+/** Runs the leader's submission code in isolation, with a fake host that the test controls. */
 import {
   type Block,
   buildBlock,
@@ -29,7 +27,7 @@ import { newChannelCounters, silentChannelObserver } from '../../src/telemetry.t
 
 export interface Submitted {
   readonly request: SubmitRequest;
-  /** One answer a line; null until the request has ended. */
+  /** One reply per line, or null until the request has finished. */
   lines: unknown[] | null;
   replies: number;
 }
@@ -40,7 +38,7 @@ export function encoded(id: string, payload: string): Uint8Array {
   return encodeBodyTransaction({ id: parseTxId(id), payload: Buffer.from(payload) });
 }
 
-/** Transactions in body form, one behind the other. */
+/** Builds a batch from encoded transactions. */
 export function frameOf(transactions: readonly Uint8Array[]): SubmittedFrame {
   const bounds = new Uint32Array(transactions.length + 1);
   for (const [at, { length }] of transactions.entries()) bounds[at + 1] = bounds[at]! + length;
@@ -69,7 +67,9 @@ export class Desk {
   constructor(limits: QueueLimits = { transactionsMax: 100, bytesMax: 1024 * 1024 }) {
     const desk = this;
     const channel = {
-      ...{ crypto: nodeCrypto, counters: newChannelCounters(), idSeed: 7 },
+      crypto: nodeCrypto,
+      counters: newChannelCounters(),
+      idSeed: 7,
       authors: new AuthorSignatures(nodeCrypto, ZERO_HASH, signaturesHere(nodeCrypto).verify),
       blocks: {
         findAt: (bytes: Uint8Array, start: number, length: number) =>
@@ -128,7 +128,7 @@ export class Desk {
     return submitted;
   }
 
-  /** Cuts and proposes everything that waits; the block. */
+  /** Proposes all queued transactions in one block, and returns it. */
   propose(index: number, term: number, number = index): Block {
     const { submissions } = this;
     const runs = submissions.queue.take(submissions.queue.count);

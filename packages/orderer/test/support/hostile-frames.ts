@@ -1,4 +1,7 @@
-/** A cluster of which one member gets frames of somebody without the signing key of another. */
+/**
+ * A cluster in which one member receives frames from an attacker who lacks another member's signing
+ * key.
+ */
 import { toHex } from '@cairn/ledger';
 import { expect } from 'vitest';
 import { type attacks, hostileFrames } from '../../../../test/support/hostile-frames.ts';
@@ -22,13 +25,18 @@ export function attacked() {
     return [...dropped.values()].reduce((sum, count) => sum + count, 0);
   };
 
-  /** Sends so many of each kind; fails unless each is counted and nothing changes. */
+  /** Sends `copies` frames of each kind, and checks that all are counted and have no effect. */
   const expectNothing = (attack: (typeof attacks)[string], copies: number): void => {
     const before = stateOf();
     const droppedBefore = droppedBy(to);
     const { signer, directory } = cluster.node(from);
     const target = {
-      ...{ subjects, from, to, signer, directory, newest: cluster.newestFrom(from, to) },
+      subjects,
+      from,
+      to,
+      signer,
+      directory,
+      newest: cluster.newestFrom(from, to),
       channelId: cluster.genesis.get('mychannel')!.hash,
       toKey: cluster.node(to).signer.publicKey,
       thirdKey: cluster.node(third).signer.publicKey,

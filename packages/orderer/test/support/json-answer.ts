@@ -1,4 +1,4 @@
-/** What a listener of an orderer answers in JSON. */
+/** The JSON response of an orderer's listener. */
 
 // biome-ignore lint/suspicious/noExplicitAny: the shape of an answer is what the tests check
 export type Json = any;

@@ -1,6 +1,4 @@
-/**
- * A whole cluster of real orderers in one thread, over the memory bus and memory disks.
- */
+/** A cluster of real orderers in one thread, with an in-memory bus and disks. */
 
 import {
   type Block,
@@ -40,11 +38,11 @@ export interface ClusterOptions {
   readonly payloadBytesMax?: number;
   readonly batch?: Parameters<typeof initialConfig>[0]['batch'];
   readonly policies?: Policies;
-  /** Default 10. */
+  /** Defaults to 10. */
   readonly deliverStreamsMax?: number;
-  /** Addresses of archives, which all orderers read. */
+  /** The addresses of the archives that all orderers read. */
   readonly archives?: readonly string[];
-  /** When blocks may leave the disks, as in the settings of an orderer. Left out: they stay. */
+  /** The pruning settings. By default, blocks are not pruned. */
   readonly pruning?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
 }
 
@@ -77,31 +75,33 @@ export class MemoryCluster {
   readonly genesis: ReadonlyMap<string, Block>;
   readonly clientBus: MemoryBus;
   readonly archive: MemoryArchive;
-  /** The archives of an orderer that does not have those of the cluster, by name. */
+  /** Overrides the cluster's archives for individual orderers. */
   readonly archivesOf = new Map<string, readonly string[]>();
-  /** True for a pair that cannot hear each other. */
+  /** Returns true for a pair that is partitioned. */
   isCut: (from: string, to: string) => boolean = () => false;
-  /** Messages of a hundred that are lost, and that arrive twice. */
+  /** The percentages of messages that are lost and duplicated. */
   lossPercent = 0;
   repeatPercent = 0;
-  /** How far the wall clock of an orderer is ahead of the others', by name. */
+  /** Each orderer's wall clock offset. */
   readonly clockAheadMs = new Map<string, number>();
-  /** What is left on an orderer's disk, by name; no limit unless told. */
+  /** Each orderer's free disk space. The default is unlimited. */
   readonly freeBytes = new Map<string, number>();
-  /** The releases of orderers started from now on, by name; today's unless told. */
+  /** The release for each orderer's next start. The default is the current release. */
   readonly releases = new Map<string, Release>();
-  /** What verifies the signatures of authors in orderers started from now on; synchronous by default. */
+  /**
+   * Verifies authors' signatures in orderers that start from now on. The default is synchronous.
+   */
   signatures: ((name: string) => Signatures) | null = null;
-  /** What orderers started from now on tell, by name. */
+  /** Returns the telemetry for orderers that start from now on. */
   observe: (name: string) => OrdererTelemetry = () => ({});
 
-  /** What the broker makes of a message between orderers: it may change, repeat and lose it. */
+  /** Lets a test modify, duplicate or drop each message between orderers. */
   between: (to: string, payload: Uint8Array) => readonly Uint8Array[] = (_, payload) => [payload];
 
-  /** Makes frames with the codes of an orderer. */
+  /** Creates frames with an orderer's valid MACs. */
   readonly #forger = new Forger(nodeCrypto);
 
-  /** Numbers for channels that begin anew in a directory that has held them before. */
+  /** A counter for channels that start again in a directory that already held them. */
   #drawn = 0;
 
   readonly #limits: OrdererOptions['limits'];
@@ -176,7 +176,7 @@ export class MemoryCluster {
     return genesisBlock(initialConfig(definition, directoryOf), nodeCrypto);
   }
 
-  /** What a right clock shows. */
+  /** The time on a correct clock. */
   get wallMs(): number {
     return this.world.clockOf(() => true).wallMs();
   }
@@ -227,7 +227,8 @@ export class MemoryCluster {
         release: this.releases.get(node.name) ?? thisRelease,
         crypto: nodeCrypto,
         signer: node.signer,
-        // The first for the directory, others for channels that begin there again.
+        // The first number is the directory's own. Later ones are for channels that start again
+        // there.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
         limits: this.#limits,
         archive: {
@@ -236,7 +237,11 @@ export class MemoryCluster {
         },
       },
       {
-        ...{ clock, random: this.world.random, bus, memberBus: bus, disk },
+        clock,
+        random: this.world.random,
+        bus,
+        memberBus: bus,
+        disk,
         archive: this.archive,
         ...(this.signatures !== null && { signatures: this.signatures(node.name) }),
       },
@@ -256,18 +261,21 @@ export class MemoryCluster {
     }
   }
 
-  /** The numbers of the newest frame that one orderer has sent to another. */
+  /** Returns the sequence numbers of the latest frame from one orderer to another. */
   newestFrom(from: string, to: string): FrameNumbers {
     return this.#forger.newest(from, to);
   }
 
-  /** The frame with the codes of one orderer for others, as the owner of its signing key makes it. */
+  /** Adds one orderer's MACs for the receivers, as the owner of its signing key would. */
   coded(frame: Payload, from: string, ...to: string[]): Uint8Array {
     const receivers = to.map((name) => this.node(name));
     return this.#forger.forge(this.node(from), receivers, frame);
   }
 
-  /** An administrator founds each channel here once. After that a start opens what the disk holds, and no more. */
+  /**
+   * Bootstraps each channel once, as an administrator would. Later starts only open what is on
+   * disk.
+   */
   #open(node: Node, isAlive: () => boolean): void {
     const orderer = node.orderer!;
     orderer.open();
@@ -278,14 +286,14 @@ export class MemoryCluster {
     }
   }
 
-  /** Begins a channel on one orderer, whatever the others say: also where it has lost its data. */
+  /** Starts a channel on one orderer regardless of the others, even if it has lost its data. */
   found(name: string, genesis: Block): void {
     const node = this.node(name);
     const decoded = orThrow(decodeGenesis(nodeCrypto, genesis.bytes));
     node.orderer!.begin(decoded, () => node.founded.add(decoded.config.channel));
   }
 
-  /** The process exits immediately: nothing pending on its disk or socket happens. */
+  /** Kills the process immediately, discarding its pending writes and messages. */
   kill(name: string): void {
     const node = this.node(name);
     node.life += 1;
@@ -295,7 +303,7 @@ export class MemoryCluster {
     node.bus = null;
   }
 
-  /** A planned stop; the process ends when it is done. */
+  /** Starts a graceful shutdown. The process exits when it completes. */
   stop(name: string): void {
     const { life, orderer } = this.node(name);
     orderer?.stop(() => {
@@ -323,7 +331,7 @@ export class MemoryCluster {
     return this.channelOf(this.alive[0]!.name, channel).membership.nodeNamed(name)!;
   }
 
-  /** Why channels have stopped on this orderer. */
+  /** Returns the reasons why channels have stopped on this orderer. */
   problemsOf(name: string): string[] {
     const channels = this.node(name).orderer?.channels ?? [];
     return channels.flatMap(({ problem }) => (problem === null ? [] : [problem.message]));
@@ -341,7 +349,7 @@ export class MemoryCluster {
     return leaders[0]?.node ?? null;
   }
 
-  /** Runs until there is a leader whose doors are open; its name. */
+  /** Runs until a leader is accepting submissions, and returns its name. */
   awaitLeader(channel = 'mychannel', limitMs = 10_000): string {
     if (!this.world.runUntil(() => this.leader(channel) !== null, limitMs)) {
       throw new Error('no leader was elected');
@@ -350,7 +358,7 @@ export class MemoryCluster {
     return this.leader(channel)!.name;
   }
 
-  /** All living orderers hold `height` committed blocks. */
+  /** Runs until all running orderers have `height` committed blocks. */
   awaitHeight(height: number, channel = 'mychannel', limitMs = 20_000): void {
     const isThere = () =>
       this.alive.every((node) => (node.orderer!.channel(channel)?.visible.height ?? 0) >= height);
@@ -381,7 +389,7 @@ export class MemoryCluster {
     return answer;
   }
 
-  /** Submits and runs until the answer has come. */
+  /** Sends a request, and runs until the reply arrives. */
   ask(subject: string, payload: string | Uint8Array, headers: Record<string, string> = {}): Answer {
     const answer = this.request(subject, payload, headers);
     this.world.runUntil(() => answer.done, 30_000);

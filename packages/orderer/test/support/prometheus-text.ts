@@ -1,10 +1,11 @@
 /**
- * A strict reader of Prometheus' text format: throws at whatever Prometheus would not take.
+ * A strict parser for the Prometheus text format, which throws on anything that Prometheus would
+ * reject.
  */
 
 export interface TextSample {
   readonly name: string;
-  /** Of the family: without `_bucket`, `_sum`, `_count` of a histogram. */
+  /** The family's name, without a histogram's `_bucket`, `_sum` or `_count` suffix. */
   readonly metric: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
@@ -56,7 +57,7 @@ function readLabels(text: string): Record<string, string> {
   return labels;
 }
 
-/** The value of the one series of this channel. */
+/** Returns the value of this channel's only series. */
 export function readingOf(samples: readonly TextSample[], name: string, channel: string): number {
   const found = samples.filter((each) => each.name === name && each.labels.channel === channel);
   if (found.length !== 1) throw new Error(`${found.length} series of ${name}`);

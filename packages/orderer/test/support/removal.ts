@@ -1,5 +1,6 @@
 /**
- * Four orderers with two channels, and what it takes to remove one of them from one of these, or to add it again.
+ * Starts four orderers with two channels, with helpers to remove one from a channel and add it
+ * again.
  */
 import { encodeKey, type Member, type OrdererName } from '@cairn/ledger';
 import { expect } from 'vitest';
@@ -17,7 +18,7 @@ export function started(seed: number, channels = ['mychannel', 'audit']): Memory
   return cluster;
 }
 
-/** Proposes the members that `change` makes of those there are. */
+/** Proposes the members that `change` returns for the current ones. */
 export function changeMembers(
   cluster: MemoryCluster,
   change: (members: readonly Member[]) => readonly Member[],
@@ -40,7 +41,7 @@ export function remove(cluster: MemoryCluster, name: string, channel = 'mychanne
   cluster.world.runFor(500);
 }
 
-/** A follower that was down while it was removed, and runs again. */
+/** Removes a follower while it is down, restarts it, and returns its name. */
 export function removedWhileDown(cluster: MemoryCluster): string {
   const name = followerIn(cluster);
   cluster.kill(name);
@@ -56,13 +57,13 @@ export function restart(cluster: MemoryCluster, name: string): void {
   cluster.world.runFor(2_000);
 }
 
-/** Somebody who does not lead. */
+/** Returns an orderer that is not the leader. */
 export function followerIn(cluster: MemoryCluster, channel = 'mychannel'): string {
   const leader = cluster.awaitLeader(channel);
   return NAMES.find((name) => name !== leader)!;
 }
 
-/** The same orderer with the same data directory, under a new id. */
+/** Re-adds the same orderer with the same data directory, under a new id. */
 export function addAgain(
   cluster: MemoryCluster,
   removed: string,
@@ -74,7 +75,7 @@ export function addAgain(
   cluster.world.runFor(4_000);
 }
 
-/** It stays a member, and only learns. */
+/** Makes the member a learner. */
 export function demote(cluster: MemoryCluster, name: string): void {
   changeMembers(cluster, (members) =>
     members.map((member) => (member.name === name ? { ...member, role: 'learner' } : member)),

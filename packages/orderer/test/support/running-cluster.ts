@@ -1,6 +1,4 @@
-/**
- * Orderers as their processes run them, in this process: real NATS, real disks in a temporary directory, real listeners.
- */
+/** Runs complete orderers in this process, with real NATS, real disks and real listeners. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,12 +23,12 @@ import { type RunningOrderer, type RunOptions, runOrderer } from '../../src/proc
 
 export interface ClusterWish {
   readonly orderers: number;
-  /** Names of the orderers of each channel. */
+  /** The orderers of each channel. */
   readonly channels: Readonly<Record<string, readonly string[]>>;
   readonly batch?: Parameters<typeof initialConfig>[0]['batch'];
-  /** For nats-server. */
+  /** Additional nats-server configuration. */
   readonly configuration?: string;
-  /** Done to each orderer's files before any of them is started. */
+  /** Called for each orderer's files before any orderer starts. */
   readonly prepare?: (config: OrdererConfig) => Promise<void>;
 }
 
@@ -125,7 +123,7 @@ export class RunningCluster {
     this.#running.delete(name);
   }
 
-  /** Address of the REST API. */
+  /** Returns the address of the orderer's REST API. */
   door(name: string): string {
     return `http://127.0.0.1:${this.#running.get(name)!.httpPort}`;
   }
@@ -138,7 +136,10 @@ export class RunningCluster {
     return [...this.#running.keys()];
   }
 
-  /** Waits until every orderer is ready and knows the leader of each channel: a channel that has not begun is no problem. */
+  /**
+   * Waits until every orderer is ready and knows each channel's leader. Readiness alone ignores
+   * channels that have not begun.
+   */
   async ready(): Promise<void> {
     const isWell = async (name: string) => {
       const response = await fetch(`${this.operations(name)}/readyz`);
@@ -155,7 +156,7 @@ export class RunningCluster {
   }
 }
 
-/** Puts the channels of a configuration into the orderer's directory, as creating them does. */
+/** Writes a configuration's channels into the orderer's directory, as channel creation does. */
 async function foundChannels({ name, directory, channels }: OrdererConfig): Promise<void> {
   const fatal = (error: Error): void => {
     throw error;

@@ -32,7 +32,7 @@ export async function readEvents(url: string, headers: Record<string, string> = 
   return { response, take, close: () => controller.abort() };
 }
 
-/** Null for comments and settings. */
+/** Returns null for comments and settings. */
 function eventOf(frame: string): SentEvent | null {
   const field = (name: string): string =>
     frame

@@ -1,11 +1,9 @@
-/**
- * Changes of settings, as an administrator of a channel without a policy sends them.
- */
+/** Sends settings changes, as an administrator of a channel without a policy would. */
 import { type ChannelSettings, settingsOf, toHex } from '@cairn/ledger';
 import type { Channel } from '../../src/channel/channel.ts';
 import type { ChangeOutcome, SettingsChange } from '../../src/channel/settings-changes.ts';
 
-/** The outcomes that have come: none while the change is under way. */
+/** Returns the outcomes so far, which is an empty list while the change is in progress. */
 export function changeTo(
   channel: Channel,
   settings: Partial<ChannelSettings>,

@@ -1,9 +1,10 @@
 /**
- * Virtual time for a whole cluster in one thread: an event heap, a seeded chance, and nothing else that decides.
+ * Virtual time for a cluster in one thread. An event heap and a seeded generator determine
+ * everything.
  */
 import type { Clock, Random } from '../../src/ports.ts';
 
-/** sfc32: small, fast, and the same everywhere. */
+/** sfc32, which is small, fast and portable. */
 export function seededRandom(seed: number): Random {
   let a = seed | 0;
   let b = 0x9e3779b9 | 0;
@@ -24,7 +25,7 @@ export function seededRandom(seed: number): Random {
   };
 }
 
-/** A livelock: events that cause events without time passing. */
+/** More events than this at one instant indicate a livelock. */
 const EVENTS_PER_INSTANT_MAX = 100_000;
 
 interface TimedEvent {
@@ -51,7 +52,7 @@ export class World {
 
   after(delayMs: number, run: () => void): { cancel(): void } {
     const event = {
-      // A wait is at least a microsecond, or rounding could make it none at all.
+      // Wait at least a microsecond, or rounding could eliminate the delay.
       atMs: this.#nowMs + (delayMs > 0 ? Math.max(delayMs, 0.001) : 0),
       order: this.#order++,
       run,
@@ -78,7 +79,7 @@ export class World {
     this.#events.splice(low, 0, event);
   }
 
-  /** Runs until `condition` holds; false if the time is over first. */
+  /** Runs until `condition` holds. Returns false on a timeout. */
   runUntil(condition: () => boolean, limitMs: number): boolean {
     const endMs = this.#nowMs + limitMs;
     while (!condition()) {
@@ -100,7 +101,7 @@ export class World {
     this.runUntil(() => false, durationMs);
   }
 
-  /** A process's clock: its callbacks stop with the process. */
+  /** Returns a clock whose callbacks stop with the process. */
   clockOf(isAlive: () => boolean): Clock {
     const guarded = (run: () => void) => () => {
       if (isAlive()) run();

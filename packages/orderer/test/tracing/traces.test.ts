@@ -22,7 +22,7 @@ afterAll(async () => {
   await cluster?.end();
 });
 
-/** A trace nobody had before. */
+/** Creates a new, unique trace. */
 function newTrace(flags = '01') {
   made += 1;
   const id = `${made}`.padStart(32, 'a');
@@ -51,7 +51,7 @@ interface Answer {
   readonly leader: string;
 }
 
-/** The first line of what is answered. */
+/** Returns the first line of the reply. */
 function ask(
   subject: string,
   payload: Uint8Array = new Uint8Array(0),
@@ -68,7 +68,7 @@ function ask(
   });
 }
 
-/** On a busy machine there may be none for a while. */
+/** On a busy machine, there may be no leader for a while. */
 async function leader(): Promise<string> {
   let name: string | null = null;
   await until(async () => {
@@ -81,8 +81,8 @@ async function leader(): Promise<string> {
 const submit = (payload: string, header: string) =>
   ask('cairn.mychannel.submit', utf8(payload), header);
 
-describe('the trace of a submission', () => {
-  test('is in the log of the leader that answered, and of every member that has the block', async () => {
+describe("a submission's trace", () => {
+  test('is in the log of the leader that replied, and of every member that has the block', async () => {
     const { id, header } = newTrace();
     const leading = await leader();
     const { block } = await submit('traced', header);
@@ -118,7 +118,7 @@ describe('the trace of a submission', () => {
     await until(async () => tracedAt(other, id, 'contains'));
   });
 
-  test('of a follower that is asked by name is in its log, with the refusal', async () => {
+  test("to a specific follower is in that follower's log, with the rejection", async () => {
     const { id, header } = newTrace();
     const leading = await leader();
     const other = names.find((name) => name !== leading)!;
@@ -127,7 +127,7 @@ describe('the trace of a submission', () => {
     expect(linesAt(leading, id)).toEqual([]);
   });
 
-  test('of a frame is one line for all its transactions', async () => {
+  test('for a batch is one line for all its transactions', async () => {
     const { id, header } = newTrace();
     const frame = batchFrame([
       transactionBytes('traced-1', 'a'),
@@ -159,7 +159,7 @@ describe('the trace of a submission', () => {
     expect(others.flatMap((name) => linesAt(name, id))).toEqual([]);
   });
 
-  test('that is no valid trace changes nothing', async () => {
+  test('that is invalid has no effect', async () => {
     for (const header of ['hello', `00-${'0'.repeat(32)}-00f067aa0ba902b7-01`]) {
       expect(await submit('plain', header)).toMatchObject({ status: 200 });
     }

@@ -13,7 +13,7 @@ test.each([
   '_INBOX.orderer1.5f0c.17',
   '_R_.aVVBJb.lVGXnb',
   `_INBOX.${'a'.repeat(REPLY_SUBJECT_BYTES_MAX - '_INBOX.'.length)}`,
-])('%s can be answered to', (subject) => {
+])('%s is a valid reply subject', (subject) => {
   expect(isReplySubject(subject)).toBe(true);
 });
 
@@ -30,11 +30,11 @@ test.each([
   ],
   [`_INBOX.${'a'.repeat(REPLY_SUBJECT_BYTES_MAX - '_INBOX.'.length + 1)}`],
   ['cairn.mychannel.submit', '$SRV.PING', '$JS.API.INFO', '_INBOXES.x'],
-])('neither %j nor the like can', (...subjects) => {
+])('%j and similar subjects are not valid reply subjects', (...subjects) => {
   expect(subjects.filter(isReplySubject)).toEqual([]);
 });
 
-/** Characters that mean something to NATS or to an expression, and any others. */
+/** Characters that are special to NATS or to regular expressions, and arbitrary others. */
 const character = fc.oneof(
   fc.constantFrom('.', '*', '>', ' ', '\t', '\v', '\r', '\n', '\0', '\u0085', '\u00a0', '\ufeff'),
   fc.string({ minLength: 1, maxLength: 1 }),
@@ -44,7 +44,7 @@ const nearlyInboxes = fc
   .tuple(fc.constantFrom('_INBOX.', '_R_.', '_INBOX', ''), fc.array(character, { maxLength: 12 }))
   .map(([start, rest]) => start + rest.join(''));
 
-test('whatever can be answered to is a subject for the bus, and stands for itself alone', () => {
+test('every valid reply subject is a valid bus subject that matches only itself', () => {
   fc.assert(
     fc.property(nearlyInboxes, (subject) => {
       if (!isReplySubject(subject)) return;
@@ -59,7 +59,7 @@ test('whatever can be answered to is a subject for the bus, and stands for itsel
   );
 });
 
-test('a subject made to be slow is judged within the time of a test', () => {
+test('a subject that is designed to be slow is validated quickly', () => {
   const subject = `_INBOX${'.a'.repeat(500_000)}.`;
   expect(isReplySubject(subject)).toBe(false);
   expect(isReplySubject(subject.slice(0, REPLY_SUBJECT_BYTES_MAX))).toBe(true);

@@ -1,8 +1,8 @@
 /**
- * What every bus must do: the same scenarios run against NATS and against memory.
+ * The conformance tests for every bus, which run against both NATS and the in-memory broker.
  *
- * A world has the users orderer1, orderer2, alice and bob with the permissions of their kind; any other name may do
- * everything.
+ * Each test has the users orderer1, orderer2, alice and bob, with the permissions of their roles.
+ * Any other user is unrestricted.
  */
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -21,7 +21,7 @@ export interface WorldConnectOptions {
   readonly onFailure?: (error: unknown) => void;
 }
 
-/** As a client can write it that keeps to no rule of ours. */
+/** A message from a client that ignores Cairn's rules. */
 export interface HostileMessage {
   readonly subject: string;
   readonly reply?: string;
@@ -55,7 +55,9 @@ export async function eventually(condition: () => boolean, limitMs = 10_000): Pr
   }
 }
 
-/** Returns when everything this bus sent before, subscriptions included, has reached the server and come back. */
+/**
+ * Resolves when everything that this bus has sent, including subscriptions, has made a round trip.
+ */
 export async function settled(bus: Bus): Promise<void> {
   const inbox = bus.createInbox();
   let arrived = false;
@@ -96,7 +98,7 @@ export function echo(request: ServiceRequest): void {
   request.respond(request.payload);
 }
 
-/** For the tests of the suite around it: each has a new world, and its buses end with it. */
+/** Gives each test in the enclosing suite a new broker, and closes its buses afterward. */
 export function worldOfEachTest(openWorld: () => Promise<BusWorld>) {
   let world: BusWorld;
   const opened: Bus[] = [];
@@ -138,7 +140,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(received).toEqual(sent);
     });
 
-    test('a payload in pieces arrives as one, with and without headers', async () => {
+    test('delivers a payload that was sent in pieces as one, with and without headers', async () => {
       const [publisher, subscriber] = [await connect(), await connect()];
       const received: string[] = [];
       subscriber.subscribe('pieces', (message) => received.push(textOf(message)));
@@ -190,7 +192,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(received).toEqual(['one']);
     });
 
-    test('leaves a payload alone after it was handed over', async () => {
+    test('does not modify a payload after it was handed over', async () => {
       const bus = await connect();
       const received: Uint8Array[] = [];
       bus.subscribe('kept', (message) => received.push(message.payload));
@@ -221,7 +223,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(received.slice(4)).toEqual([undefined, undefined, undefined, undefined]);
     });
 
-    test('tells the reply subject, or null', async () => {
+    test('reports the reply subject, or null', async () => {
       const bus = await connect();
       const received: (string | null)[] = [];
       bus.subscribe('asked', (message) => received.push(message.reply));
@@ -236,7 +238,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await ask(bus, 'nobody.home')).toEqual({ kind: 'noResponders' });
     });
 
-    test('tells a publisher with a reply subject that nobody listens', async () => {
+    test('tells a publisher with a reply subject that there are no subscribers', async () => {
       const bus = await connect();
       const inbox = bus.createInbox();
       const statuses: (string | undefined)[] = [];
@@ -246,7 +248,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(statuses).toEqual(['503']);
     });
 
-    test('ends a request that is not answered in time', async () => {
+    test('times out an unanswered request', async () => {
       const bus = await connect();
       bus.subscribe('silent', () => {});
       expect(await ask(bus, 'silent', '', { timeoutMs: 50 })).toEqual({ kind: 'timeout' });
@@ -296,7 +298,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(outcomes).toBe(0);
     });
 
-    test('carries the largest payload and refuses one byte more without losing the connection', async () => {
+    test('carries the largest payload, and rejects one more byte without losing the connection', async () => {
       const reasons: string[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       const sizes: number[] = [];
@@ -311,7 +313,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(bus.connected).toBe(true);
     });
 
-    test('refuses a subject that would be a command', async () => {
+    test('rejects a subject that would inject a protocol command', async () => {
       const bus = await connect();
       let outcomes = 0;
       for (const subject of ['', 'a b', 'a\r\nPUB b 0\r\n']) {
@@ -324,14 +326,14 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(outcomes).toBe(0);
     });
 
-    test('refuses a header that would break the header block apart', async () => {
+    test('rejects a header that would break the header block', async () => {
       const bus = await connect();
       for (const headers of [{ 'a b': 'x' }, { 'a:': 'x' }, { a: 'x\r\nb: y' }]) {
         expect(() => bus.publish('headed', bytesOf(''), { headers })).toThrow(RangeError);
       }
     });
 
-    test('comes back after the server was away, with its subscriptions and without old messages', async () => {
+    test('reconnects after an outage, with its subscriptions and without old messages', async () => {
       const reasons: string[] = [];
       const publisher = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       const subscriber = await connect();
@@ -358,7 +360,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(reasons).toEqual(Array.from({ length: 21 }, () => 'disconnected'));
     });
 
-    test('ends open requests when the connection is lost, and answers new ones afterwards', async () => {
+    test('fails pending requests when the connection is lost, and answers new ones afterward', async () => {
       const bus = await connect();
       const server = await connect();
       server.subscribe('silent', () => {});
@@ -375,7 +377,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await askText(bus, 'door', 'after')).toBe('after');
     });
 
-    test('lets an orderer speak as itself only', async () => {
+    test('lets an orderer publish only as itself', async () => {
       const errors: string[] = [];
       const first = await connect('orderer1', { onError: (text) => errors.push(text) });
       const second = await connect('orderer2');
@@ -396,7 +398,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(errors[0]).toContain(subjects.raft(forged));
     });
 
-    test('keeps users away from members, from administration and from other inboxes', async () => {
+    test('denies users access to member subjects, administration and other inboxes', async () => {
       const errors: string[] = [];
       const alice = await connect('alice', { onError: (text) => errors.push(text) });
       const from = { channel: 'mychannel', to: 'orderer1', from: 'alice' };
@@ -442,7 +444,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       });
     });
 
-    test('carries the requests of a user under its own name', async () => {
+    test("carries a user's requests under that user's name", async () => {
       const [orderer, alice] = [await connect('orderer1'), await connect('alice')];
       const ofUsers = subjectsOf('cairn', EVERY_USER);
       orderer.serve(serviceAt(ofUsers.info('mychannel'), echo));
@@ -453,7 +455,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await askText(alice, own.infoFrom('mychannel', 'orderer1'), 'one')).toBe('one');
     });
 
-    test('lets a user ask an orderer and acknowledge what it sends, once', async () => {
+    test('lets a user query an orderer and acknowledge each of its messages once', async () => {
       const errors: string[] = [];
       const orderer = await connect('orderer1');
       const alice = await connect('alice', { onError: (text) => errors.push(text) });
@@ -476,7 +478,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(acknowledged).toEqual(['one']);
     });
 
-    test('answers discovery as ADR-32 says', async () => {
+    test('answers discovery as ADR-32 specifies', async () => {
       const bus = await connect();
       bus.serve(serviceAt('door', echo));
       await settled(bus);
@@ -534,7 +536,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       });
     });
 
-    test('hands over what was delivered before a service stopped, and then nothing', async () => {
+    test('passes on the messages delivered before a service stopped, and no later ones', async () => {
       const bus = await connect();
       const client = await connect();
       let handled = 0;
@@ -556,7 +558,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await ask(client, '$SRV.PING.cairn')).toEqual({ kind: 'noResponders' });
     });
 
-    test('does not let a requester choose what an orderer publishes on', async () => {
+    test('does not let a requester choose the subject on which an orderer publishes', async () => {
       const reasons: string[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       let submitted = 0;

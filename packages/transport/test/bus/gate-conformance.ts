@@ -1,6 +1,4 @@
-/**
- * What every bus does with messages that keep to no rule, and with handlers that throw.
- */
+/** The conformance tests for malformed messages, and for handlers that throw. */
 import { describe, expect, test } from 'vitest';
 import { HEADER_BLOCK_BYTES_MAX } from '../../src/bus/arrival-gate.ts';
 import type { BusMessage } from '../../src/index.ts';
@@ -44,7 +42,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       expect(await askText(bus, 'door', 'still here')).toBe('still here');
     });
 
-    test('refuses a header block that is too long, whatever is in it', async () => {
+    test('rejects an oversized header block, regardless of its content', async () => {
       const reasons: string[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       const handled: (string | undefined)[] = [];
@@ -72,7 +70,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       expect(JSON.parse(textOf(answers[0]!)).error.code).toBe('BAD_HEADER');
     });
 
-    test('reads headers that keep to no rule as far as they can be read', async () => {
+    test('parses malformed headers as far as possible', async () => {
       const bus = await connect();
       const received: (string | undefined)[] = [];
       bus.subscribe('headed', (message) => received.push(message.header('Nats-Msg-Id')));
@@ -90,7 +88,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       expect(received).toEqual(['first', 'padded', 'folded', undefined]);
     });
 
-    test('an exception in a handler is reported, and ends nothing else', async () => {
+    test('reports an exception in a handler, and keeps running', async () => {
       const reasons: string[] = [];
       const failures: unknown[] = [];
       const bus = await connect('tester', {
@@ -119,7 +117,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
       expect(reasons).toEqual(failures.map(() => 'handlerFailed'));
     });
 
-    test('refuses a request that is longer than its endpoint takes, before the handler', async () => {
+    test("rejects a request that exceeds its endpoint's limit before calling the handler", async () => {
       const reasons: string[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       const definition = serviceAt('door', echo);

@@ -8,7 +8,7 @@ import { headerBytesOf, ReceivedMessage } from '../../src/bus/headers.ts';
 const headersIn = (block: Uint8Array) =>
   new ReceivedMessage({ subject: 'a', payload: new Uint8Array(0), reply: null }, block);
 
-test('headers count as NATS counts them', () => {
+test('header sizes are counted as NATS counts them', () => {
   expect(headerBytesOf(undefined)).toBe(0);
   expect(headerBytesOf({ a: 'ü' })).toBe(
     new TextEncoder().encode('NATS/1.0\r\na: ü\r\n\r\n').length,
@@ -26,7 +26,7 @@ test.each([
   expect(() => headerBytesOf({ [name]: value })).toThrow(RangeError);
 });
 
-/** What a sender that keeps to the rules may write. */
+/** The header names that a well-behaved sender may use. */
 const name = fc.oneof(
   fc.constantFrom('Nats-Msg-Id', 'nats-msg-id', 'Status', 'Cairn-Wait-Ms', 'a', 'A', 'b'),
   fc.stringMatching(/^[!-9;-~]{1,8}$/),
@@ -40,7 +40,7 @@ function blockOf(statusText: string, pairs: readonly (readonly [string, string])
   return new TextEncoder().encode(`NATS/1.0${statusText}\r\n${text}\r\n`);
 }
 
-test('a header block reads as the parser of the nats library reads it', () => {
+test('a header block is parsed as the nats library parses it', () => {
   fc.assert(
     fc.property(status, lines, (statusText, pairs) => {
       const block = blockOf(statusText, pairs);
@@ -57,7 +57,7 @@ test('a header block reads as the parser of the nats library reads it', () => {
   );
 });
 
-test('what is written is what the library would write', () => {
+test('headers are encoded as the nats library encodes them', () => {
   const record = fc.dictionary(fc.stringMatching(/^[A-Za-z-]{1,8}$/), value, {
     noNullPrototype: true,
   });
@@ -75,7 +75,7 @@ test('what is written is what the library would write', () => {
   );
 });
 
-test('any bytes can be read, and only for names that stand at the beginning of a line', () => {
+test('any bytes can be parsed, and names are matched only at the start of a line', () => {
   const piece = fc.oneof(
     fc.constantFrom('\r\n', '\r', '\n', ':', ' ', 'NATS/1.0', 'Status', 'Nats-Msg-Id', '503'),
     fc.string({ unit: 'binary', maxLength: 4 }),
@@ -91,7 +91,7 @@ test('any bytes can be read, and only for names that stand at the beginning of a
   );
 });
 
-test('bytes that are not UTF-8 do not disappear from a value', () => {
+test('invalid UTF-8 bytes do not disappear from a value', () => {
   const block = Buffer.concat([
     Buffer.from('NATS/1.0\r\nNats-Msg-Id: a'),
     Buffer.of(0xff, 0xa0),

@@ -22,7 +22,7 @@ function steppedWorld() {
   };
 }
 
-test('an answer given later counts its time, an unanswered request none', () => {
+test('a delayed reply counts its processing time, and an unanswered request counts none', () => {
   const { bus, advance, ask } = steppedWorld();
   const waiting: ServiceRequest[] = [];
   bus.serve(serviceAt('door', (request) => waiting.push(request)));
@@ -80,7 +80,7 @@ test('a released request is still answered, and cannot be read after it is relea
   expect(answers.map(textOf)).toEqual(['late']);
 });
 
-test('a client that asks in a loop hides no service from the others', () => {
+test('a client that polls discovery in a loop hides no service from the others', () => {
   const { bus, advance } = steppedWorld();
   bus.serve(serviceAt('door', () => {}));
   const answersTo = { clumsy: 0, billing: 0 };

@@ -21,7 +21,7 @@ test.each([
   expect(matchesSubject(pattern, subject)).toBe(matches);
 });
 
-test('a table finds exactly what matches, in the order it came', () => {
+test('a table returns exactly the matching entries, in insertion order', () => {
   const token = fc.constantFrom('a', 'b', '*');
   const pattern = fc.array(token, { minLength: 1, maxLength: 3 }).map((tokens) => tokens.join('.'));
   const subject = fc
@@ -54,7 +54,7 @@ test.each(['a', 'a.*', 'a.>'])('removing a subscription twice removes no other: 
   expect(table.find(pattern.replace(/[*>]/, 'b'))).toEqual(['second']);
 });
 
-test('a subject with white space of any kind, or with nothing in it, is refused', () => {
+test('an empty subject, or one with any white space, is rejected', () => {
   for (const subject of ['', 'a b', 'a\r\nPUB b', 'a\u00a0b', '\u2028', 'a\t']) {
     expect(() => assertSubject(subject)).toThrow('is not a NATS subject');
   }

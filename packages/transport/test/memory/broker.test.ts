@@ -76,7 +76,7 @@ test('the caller decides when, in which order, how often and whether a message a
   expect(received).toEqual(['c', 'a', 'a']);
 });
 
-test('what is on its way to a connection that is cut never arrives, not even after it is back', () => {
+test('a message in flight to a lost connection never arrives, even after it reconnects', () => {
   const { broker, held } = holdingBroker();
   const [first, second] = [broker.connect({ name: 'first' }), broker.connect({ name: 'second' })];
   const received: string[] = [];

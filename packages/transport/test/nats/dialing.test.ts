@@ -80,8 +80,12 @@ test.for(['TLSv1.3', 'TLSv1.2'] as const)(
     const { caFile, certify } = createAuthority();
     const { certFile, keyFile } = certify('nats', 'IP:127.0.0.1');
     const server = createTlsServer({
-      ...{ cert: readFileSync(certFile), key: readFileSync(keyFile), ca: readFileSync(caFile) },
-      ...{ requestCert: true, minVersion: version, maxVersion: version },
+      cert: readFileSync(certFile),
+      key: readFileSync(keyFile),
+      ca: readFileSync(caFile),
+      requestCert: true,
+      minVersion: version,
+      maxVersion: version,
     });
     const port = await listen(
       createServer((socket) => {
@@ -131,7 +135,9 @@ test.concurrent.for([false, true])(
     const abort = new AbortController();
     const failed = connectNatsBus({
       servers: [`127.0.0.1:${(frozen.address() as AddressInfo).port}`],
-      ...{ credentials: { kind: 'none' }, name: 'test', tls: { handshakeFirst } },
+      credentials: { kind: 'none' },
+      name: 'test',
+      tls: { handshakeFirst },
       signal: abort.signal,
     }).catch((error: unknown) => error);
     try {

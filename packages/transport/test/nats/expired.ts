@@ -1,4 +1,4 @@
-/** A certificate for localhost that expired on 2025-01-01, its key, and the authority that has signed it. */
+/** A localhost certificate that expired on 2025-01-01, its key, and the CA that signed it. */
 export const expiredKey = `-----BEGIN PRIVATE KEY-----
 MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQg5h8m8YY94c2gdMoe
 NwFL+ZTZ21Fl4GCdkpNvnT1SaHWhRANCAAS0xa8+HIpAmtLQ+kw6J2AGf+DKe5Ox

@@ -1,4 +1,4 @@
-/** What expires, and what is said when an expired certificate ends the connection to NATS. */
+/** Tests expiry dates, and the messages when an expired certificate breaks the NATS connection. */
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -42,7 +42,7 @@ const tlsOf = (name: string, certificate: string, key: string): string => {
 };
 
 test.skipIf(process.platform !== 'linux')(
-  'an expired certificate that was renewed outside a container is named with the cause',
+  'an expired certificate that was renewed outside a container is reported with the cause',
   () => {
     const path = fileOf('mounted.pem', expiredCertificate);
     const expired = (certFile: string) =>
@@ -56,13 +56,13 @@ test.skipIf(process.platform !== 'linux')(
   },
 );
 
-test('a file of certificates expires with the first of them; one that cannot be read, never', () => {
+test('a certificate file expires with its earliest certificate, and an unreadable file never expires', () => {
   const both = fileOf('both.pem', selfSignedCertificate, expiredCertificate);
   expect(certificateFileExpiresMs(both)).toBe(EXPIRED_MS);
   expect(certificateFileExpiresMs(join(directory, 'none.pem'))).toBe(Number.POSITIVE_INFINITY);
 });
 
-test('what expires within two weeks is said once a day, and what does not, never', () => {
+test('an expiry within two weeks is reported once a day, and a later one is not reported', () => {
   vi.useFakeTimers({ now: EXPIRED_MS - 20 * DAY_MS });
   onTestFinished(() => void vi.useRealTimers());
   const said: string[] = [];
@@ -85,20 +85,21 @@ test('what expires within two weeks is said once a day, and what does not, never
   expect(said.at(-1)).toBe('The certificate expired on 2025-01-01. Renew it.');
 });
 
-test('a token expires like a file of credentials', () => {
+test('a token expires like a credentials file', () => {
   const claims = Buffer.from(JSON.stringify({ exp: 1_900_000_000 })).toString('base64url');
   const jwt = `e30.${claims}.c2ln`;
   expect(credentialsExpireMs({ kind: 'jwt', jwt })).toBe(1_900_000_000_000);
 });
 
-test('a server shows its certificate to anyone, and none without TLS', async () => {
+test("a server's certificate can be read without logging in, and a server without TLS has none", async () => {
   const server = await startNatsServer({
     configuration: tlsOf('old', expiredCertificate, expiredKey),
   });
   const bare = await startNatsServer();
   try {
     expect((await lookAtNats(server.url)).certificate).toEqual({
-      ...{ name: 'expired', expiresMs: EXPIRED_MS },
+      name: 'expired',
+      expiresMs: EXPIRED_MS,
     });
     expect(await lookAtNats(bare.url)).toEqual({
       greeting: expect.stringMatching(/^INFO \{/),
@@ -109,14 +110,17 @@ test('a server shows its certificate to anyone, and none without TLS', async () 
   }
 });
 
-test('a lost connection says that it is lost, why it does not come back, and when it does', async () => {
+test('a lost connection is reported, with the reason why it stays down and when it is restored', async () => {
   const good = tlsOf('good', selfSignedCertificate, selfSignedKey);
   let server = await startNatsServer({ configuration: good });
   const { port } = server;
   const caFile = fileOf('ca.pem', selfSignedCertificate, authorityOfExpired);
   const said: (string | null)[] = [];
   const bus = await connectNatsBus({
-    ...{ servers: [`tls://localhost:${port}`], credentials, name: 'test', tls: { caFile } },
+    servers: [`tls://localhost:${port}`],
+    credentials,
+    name: 'test',
+    tls: { caFile },
     onConnection: (problem) => said.push(problem),
   });
   try {
@@ -137,7 +141,7 @@ test('a lost connection says that it is lost, why it does not come back, and whe
   expect(said.at(-1), 'closing is no loss').toBeNull();
 });
 
-test('a server that offers TLS and never answers the handshake, or ends it, is looked at without harm', async () => {
+test('a server that offers TLS but stalls or aborts the handshake can be probed safely', async () => {
   for (const act of [(socket: Socket) => void socket.destroy(), () => {}]) {
     const server = createServer((socket) => {
       socket.on('error', () => {}).write('INFO {"tls_required":true}\r\n');
@@ -148,6 +152,6 @@ test('a server that offers TLS and never answers the handshake, or ends it, is l
     expect((await lookAtNats(`127.0.0.1:${port}`)).certificate).toBeNull();
     server.close();
   }
-  // An error that nobody handles would end the process now.
+  // An unhandled error would stop the process at this point.
   await new Promise((resolve) => setTimeout(resolve, 50));
 });

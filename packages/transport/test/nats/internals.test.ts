@@ -1,6 +1,6 @@
 /**
- * Content and order must be the library's own, whatever the shortcuts do: the same messages go through the real parser
- * in random pieces, and through a real server in bursts and over a lost connection.
+ * The optimizations must preserve the library's content and order. The same messages go through the
+ * real parser in random chunks, and through a real server in bursts and across a lost connection.
  */
 import fc from 'fast-check';
 import { connect as connectBare } from 'nats';
@@ -27,7 +27,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** Every message differs from every other in every region, so that a mixed-up piece cannot go unnoticed. */
+/** Messages differ in every region, so that a misplaced chunk is always detected. */
 function messageOf(seed: number, size: number): Uint8Array {
   const bytes = new Uint8Array(size);
   let state = (seed + 1) * 2_654_435_761;
@@ -47,7 +47,7 @@ function expectSame(received: readonly Uint8Array[], sent: readonly Uint8Array[]
   expect(differing).toEqual([]);
 }
 
-test('what is published while the connection ends is dropped', async () => {
+test('messages published while the connection closes are dropped', async () => {
   const server = await startNatsServer();
   cleanups.push(() => server.stop());
   const login = { servers: [server.url], credentials: { kind: 'none' }, name: 'ending' } as const;
@@ -55,7 +55,7 @@ test('what is published while the connection ends is dropped', async () => {
   cleanups.push(() => bus.close());
   const { socket } = (bus as unknown as { readonly protocol: NatsProtocol }).protocol.transport;
   const published = new Promise((resolve) => {
-    // The library has noticed the end, and still counts as connected.
+    // The library has seen the socket close, but still considers itself connected.
     socket!.once('close', () => {
       try {
         for (const size of [10, chunkBytes]) bus.publish('news', new Uint8Array(size));
@@ -69,7 +69,7 @@ test('what is published while the connection ends is dropped', async () => {
   expect(await published).toBeUndefined();
 });
 
-test('a connection on which messages still arrive is not taken for dead', async () => {
+test('a connection that is still receiving messages is not considered dead', async () => {
   const server = await startNatsServer();
   cleanups.push(() => server.stop());
   const bus = await connectNatsBus({
@@ -83,7 +83,8 @@ test('a connection on which messages still arrive is not taken for dead', async 
   bus.onConnectionChange((connected) => states.push(connected));
   const startedMs = performance.now();
   const isOver = () => performance.now() - startedMs > 9_000;
-  // It takes nine seconds to read what lies before the first pong: more than three intervals.
+  // Reading the backlog before the first pong takes nine seconds, which is over three ping
+  // intervals.
   const neverWoken = new Int32Array(new SharedArrayBuffer(4));
   bus.subscribe('flood', () => {
     if (!isOver()) Atomics.wait(neverWoken, 0, 0, 0.75);
@@ -98,7 +99,7 @@ test('a connection on which messages still arrive is not taken for dead', async 
   expect(states).toEqual([]);
 });
 
-describe('reading in pieces', () => {
+describe('reading in chunks', () => {
   interface Sample {
     readonly payload: Uint8Array;
     readonly header: string;
@@ -117,18 +118,21 @@ describe('reading in pieces', () => {
     const pieces: Uint8Array[] = [];
     for (let offset = 0, turn = 0; offset < wire.length; turn += 1) {
       const length = pieceBytes[turn % pieceBytes.length] ?? 1;
-      // As from a socket: every chunk in memory of its own.
+      // Each chunk has its own memory, as it does from a socket.
       pieces.push(Buffer.from(wire.subarray(offset, offset + length)));
       offset += length;
     }
     return pieces;
   }
 
-  /** As much of a connection as reading needs. */
+  /** Creates the part of a connection that reading needs. */
   function protocolWith(parser: Parser): NatsProtocol {
     const nothing = () => {};
     const protocol: unknown = {
-      ...{ parser, heartbeats: { pendings: [] }, flushPending: nothing, resetOutbound: nothing },
+      parser,
+      heartbeats: { pendings: [] },
+      flushPending: nothing,
+      resetOutbound: nothing,
       transport: { socket: { pause: () => ({ resume: nothing }) } },
     };
     return protocol as NatsProtocol;
@@ -169,7 +173,7 @@ describe('reading in pieces', () => {
     return Buffer.concat([Buffer.from(header), payload]);
   }
 
-  test('gives the messages that were sent, wherever the pieces end', () => {
+  test('returns the messages that were sent, wherever the chunks end', () => {
     fc.assert(
       fc.property(samples, splits, (sent, pieceBytes) => {
         const received = parse(piecesOf(Buffer.concat(sent.map(wireOf)), pieceBytes));
@@ -183,7 +187,7 @@ describe('reading in pieces', () => {
     );
   });
 
-  test.each(borderSizes)('a message of %i bytes in chunks of a socket', (size) => {
+  test.each(borderSizes)('a message of %i bytes in socket-sized chunks', (size) => {
     const sent = [5, size, 7, size].map((length, seed) => ({
       payload: messageOf(seed, length),
       header: '',
@@ -195,14 +199,14 @@ describe('reading in pieces', () => {
     );
   });
 
-  test('a message that spans chunks has memory of its own, and exactly enough', () => {
+  test('a message that spans chunks gets its own buffer of exactly the right size', () => {
     const sent = [1, 2, 3].map((seed) => ({ payload: messageOf(seed, 540_000), header: '' }));
     const received = parse(piecesOf(Buffer.concat(sent.map(wireOf)), [chunkBytes]));
     expect(received.map(({ data }) => data.buffer.byteLength)).toEqual([540_000, 540_000, 540_000]);
     expect(new Set(received.map(({ data }) => data.buffer)).size).toBe(3);
   });
 
-  test('an announced size that no server may have reserves nothing', () => {
+  test('an impossibly large announced size allocates nothing', () => {
     const line = Buffer.from('MSG news 1 4000000000\r\nfirst bytes');
     expect(() => parse([line, Buffer.from('and more')])).not.toThrow();
   });
@@ -233,7 +237,7 @@ async function collect(bus: Bus): Promise<BusMessage[]> {
   return received;
 }
 
-/** A small piece, a large one and an empty one, as far as there is enough. */
+/** Splits a payload into a small, a large and an empty piece, as far as its length allows. */
 function inPieces(payload: Uint8Array): readonly Uint8Array[] {
   return [
     payload.subarray(0, 90),
@@ -248,7 +252,7 @@ function payloadsOf(messages: readonly BusMessage[]): readonly Uint8Array[] {
 }
 
 describe('through a server', () => {
-  test('small and large messages arrive whole and in the order they were published in', async () => {
+  test('small and large messages arrive intact and in order', async () => {
     const server = await startServer();
     const [publisher, subscriber] = [await connect(server), await connect(server)];
     const received = await collect(subscriber);
@@ -268,7 +272,7 @@ describe('through a server', () => {
     expect(received[3]?.header('position')).toBe('3');
   });
 
-  test('large messages to a server that stands still wait whole and in order', async () => {
+  test('large messages to a stalled server are buffered intact and in order', async () => {
     const server = await startServer();
     const [publisher, subscriber] = [await connect(server), await connect(server)];
     const received = await collect(subscriber);
@@ -286,7 +290,7 @@ describe('through a server', () => {
     expectSame(payloadsOf(received), sent);
   });
 
-  test('a connection lost in the middle loses whole messages, and its successor reads as well', async () => {
+  test('a connection that is lost midway loses only whole messages, and the next connection works', async () => {
     const server = await startServer();
     const [publisher, subscriber] = [await connect(server), await connect(server)];
     const received = await collect(subscriber);
@@ -316,7 +320,7 @@ describe('through a server', () => {
   });
 });
 
-test('a flood of messages leaves time for everything else', async () => {
+test('a flood of messages leaves time for other work', async () => {
   const server = await startNatsServer();
   cleanups.push(() => server.stop());
   const connect = (name: string): Promise<Bus> =>
@@ -347,6 +351,6 @@ test('a flood of messages leaves time for everything else', async () => {
   await settled(receiver);
   for (let at = 0; at < count; at += 1) sender.publish('flood', new Uint8Array(100));
   await eventually(() => handled === count, 30_000);
-  // Half a second of work at least.
+  // The flood takes at least half a second to process.
   expect(turns).toBeGreaterThan(8);
 });

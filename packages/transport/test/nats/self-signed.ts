@@ -1,4 +1,4 @@
-/** A certificate for localhost that only itself has signed, and its key: for servers that clients must not trust. */
+/** A self-signed localhost certificate and its key, for servers that clients must not trust. */
 export const selfSignedKey = `-----BEGIN EC PRIVATE KEY-----
 MHcCAQEEIEAWVfhjECtqcRvBc9KGu1xPQycqHcQ3rBxbZjRDZzEXoAoGCCqGSM49
 AwEHoUQDQgAEEnRXzoT+oEvOWzDetrFwKCQPVJSGq2/kfgo1QwW6qtxthdrNogdl

@@ -28,7 +28,7 @@ function frame(count: number, ...parts: Uint8Array[]): Uint8Array {
 describe('a batch frame', () => {
   const two = [encoded('a', 'x'), encoded('b', 'y')];
 
-  test('holds exactly its transactions, in the form of a block body', () => {
+  test('holds exactly its transactions, encoded like a block body', () => {
     fc.assert(
       fc.property(payloads, (items) => {
         const members = items.map((payload, index) => {
@@ -47,7 +47,7 @@ describe('a batch frame', () => {
     );
   });
 
-  test('is its transactions', () => {
+  test('decodes to its transactions', () => {
     const bytes = frame(2, ...two);
     expect(decodeBatch(bytes)).toEqual({
       bytes,
@@ -70,11 +70,11 @@ describe('a batch frame', () => {
     ],
     ['too many transactions', frame(2_001), 'BATCH_TOO_LARGE'],
     ['too many bytes', frame(1, new Uint8Array(512 * 1024)), 'BATCH_TOO_LARGE'],
-  ])('of %s is refused', (_, bytes, code) => {
+  ])('of %s is rejected', (_, bytes, code) => {
     expect(decodeBatch(bytes)).toMatchObject({ code });
   });
 
-  test('read from any bytes tiles them, or is refused', () => {
+  test('decoded from arbitrary bytes covers them exactly, or is rejected', () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 4 });
     fc.assert(
       fc.property(fc.nat(5), parts, (count, list) => {

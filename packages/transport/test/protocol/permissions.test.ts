@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { deniedRequest } from '../../src/protocol/permissions.ts';
 import { subjectsOf } from '../../src/protocol/subjects.ts';
 
-test('a denial by NATS is explained in the terms of Cairn', () => {
+test("a NATS permission error is explained in Cairn's terms", () => {
   const own = subjectsOf('cairn', 'support');
   expect(deniedRequest(own.batch('payments'))).toMatch(
     /^The user support may not submit to payments \(/,

@@ -24,7 +24,7 @@ describe('the error table', () => {
     expect(row.retryAfterMs !== undefined).toBe(row.retryable);
   });
 
-  test('only what may pass by itself is retryable', () => {
+  test('only transient errors are retryable', () => {
     const retryable = errorCodes.filter((code) => errorRow(code).retryable);
     expect(new Set(retryable.map((code) => errorRow(code).status))).toEqual(
       new Set([409, 429, 503, 504, 507]),
@@ -69,7 +69,7 @@ describe('a refusal', () => {
     });
   });
 
-  test('keeps null apart from unknown: there is no leader', () => {
+  test('distinguishes a null leader from an unknown one', () => {
     expect(refusal('NOT_LEADER', { leader: null }).error.leader).toBeNull();
     expect('leader' in refusal('NOT_LEADER').error).toBe(false);
   });
@@ -86,7 +86,7 @@ describe('a refusal', () => {
 });
 
 describe('a CairnError', () => {
-  test('is printed without the fields that repeat its message, and written as JSON with them', () => {
+  test('is printed without the fields that repeat its message, but includes them in JSON', () => {
     const error = cairnError('NO_NATS', { message: 'No NATS server answers.' });
     expect(inspect(error)).toMatch(/\{\n {2}code: 'NO_NATS'\n\}$/);
     expect(JSON.parse(JSON.stringify(error))).toEqual({
@@ -96,7 +96,7 @@ describe('a CairnError', () => {
     });
   });
 
-  test('is the refusal as an exception', () => {
+  test('represents a refusal as an exception', () => {
     const cause = new Error('socket');
     const error = cairnError('NO_NATS', { message: 'No NATS server answers.' }, cause);
     expect(error).toBeInstanceOf(CairnError);
@@ -123,6 +123,6 @@ test.each([
   [500, 1],
   [503, 4],
   [504, 4],
-])('status %d ends a command with %d', (status, exitCode) => {
+])('status %d maps to exit code %d', (status, exitCode) => {
   expect(exitCodeOf(status)).toBe(exitCode);
 });

@@ -35,21 +35,21 @@ describe('a subject', () => {
     [alice.transaction('mychannel'), 'cairn.mychannel.transaction.any.alice'],
     [alice.info('mychannel'), 'cairn.mychannel.info.any.alice'],
     [alice.infoFrom('mychannel', 'orderer1'), 'cairn.mychannel.info.orderer1.alice'],
-  ])('%s names the user that sends it', (subject, documented) => {
+  ])('%s includes the user that sends it', (subject, documented) => {
     expect(subject).toBe(documented);
     expect(userIn(subject)).toBe('alice');
   });
 
-  test('without a user token names no user', () => {
+  test('without a user token has no user', () => {
     expect(userIn(subjects.submit('mychannel'))).toBeNull();
     expect(userIn(subjects.submitTo('mychannel', 'orderer1'))).toBeNull();
   });
 
-  test('begins with the prefix it is given', () => {
+  test('starts with the given prefix', () => {
     expect(subjectsOf('test7').submit('mychannel')).toBe('test7.mychannel.submit');
   });
 
-  test('between members names receiver and sender, and is read back', () => {
+  test('between members includes the receiver and sender, and can be parsed', () => {
     const raft = { channel: 'mychannel', to: 'orderer1', from: 'orderer2' };
     expect(subjects.raft(raft)).toBe('cairn.mychannel.raft.orderer1.orderer2');
     expect(subjects.parseRaft(subjects.raft(raft))).toEqual(raft);
@@ -68,7 +68,7 @@ describe('a subject', () => {
     'cairn.mychannel.raft.orderer1.',
     'cairn.submit.raft.orderer1.orderer2',
     'cairn.mychannel.submit.orderer1.orderer2',
-  ])('"%s" is no Raft subject', (subject) => {
+  ])('"%s" is not a Raft subject', (subject) => {
     expect(subjects.parseRaft(subject)).toBeNull();
     expect(subjects.parseHeartbeat(subject)).toBeNull();
   });
@@ -86,7 +86,7 @@ describe('a name', () => {
     },
   );
 
-  test('as prefix is one token', () => {
+  test('that is used as a prefix is one token', () => {
     expect(isSubjectPrefix('cairn')).toBe(true);
     for (const prefix of ['', 'a.b', '*', 'a b']) expect(isSubjectPrefix(prefix)).toBe(false);
   });

@@ -6,7 +6,7 @@ const SPAN_ID = '00f067aa0ba902b7';
 const GOOD = `00-${TRACE_ID}-${SPAN_ID}-01`;
 
 describe('traceparent', () => {
-  test('is read into trace, span and flags', () => {
+  test('is parsed into trace, span and flags', () => {
     const trace = parseTraceparent(GOOD)!;
     expect(trace).toEqual({
       traceparent: GOOD,
@@ -28,7 +28,7 @@ describe('traceparent', () => {
     expect(['00', '01', '02', '03', 'ff'].map(sampled)).toEqual([false, true, false, true, true]);
   });
 
-  test('of a later version is read by its known part', () => {
+  test('of a later version is parsed as far as it is known', () => {
     expect(parseTraceparent(`cc-${TRACE_ID}-${SPAN_ID}-01-what-comes`)?.traceId).toBe(TRACE_ID);
     expect(parseTraceparent(`cc-${TRACE_ID}-${SPAN_ID}-01`)?.spanId).toBe(SPAN_ID);
   });
@@ -47,11 +47,11 @@ describe('traceparent', () => {
     `cc-${TRACE_ID}-${SPAN_ID}-01more`,
     `cc-${TRACE_ID}-${SPAN_ID}-01-${'x'.repeat(300)}`,
     `00-${TRACE_ID}-${SPAN_ID}-0g`,
-  ])('that is not valid is none: %j', (text) => {
+  ])('that is invalid is ignored: %j', (text) => {
     expect(parseTraceparent(text)).toBeNull();
   });
 
-  test('comes with a tracestate that is handed on only if it can be a header', () => {
+  test('has a tracestate that is forwarded only if it is a valid header', () => {
     expect(tracestateOf('rojo=00f067aa0ba902b7,congo=t61rcWkgMzE')).toMatch(/^rojo/);
     expect(tracestateOf(undefined)).toBeNull();
     expect(tracestateOf('a=b\r\nCairn-Author: me')).toBeNull();
