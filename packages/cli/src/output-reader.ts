@@ -8,6 +8,7 @@
  */
 import { spawn } from 'node:child_process';
 import { fstatSync, writeSync } from 'node:fs';
+import { isLinux } from '@cairn/platform/system';
 import { systemReason } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 
@@ -30,7 +31,7 @@ export function watchOutputReader(): (exitCode: number) => void {
     exitCode = code;
     const output = fstatSync(STANDARD_OUTPUT);
     if (output.isFIFO() || output.isSocket()) onWriteFailure(end);
-    if (output.isFIFO() && process.platform === 'linux') onTailExit(end);
+    if (output.isFIFO() && isLinux()) onTailExit(end);
   };
 }
 

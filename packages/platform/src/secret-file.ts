@@ -1,5 +1,6 @@
 /** Checks whether a secret file is readable by other users or has been replaced. */
 import { statSync } from 'node:fs';
+import { isWindows } from './system.ts';
 
 interface Stats {
   readonly mode: number;
@@ -13,7 +14,7 @@ interface Stats {
  */
 function isExposed({ mode, uid }: Stats): boolean {
   const isOwn = uid === process.getuid?.();
-  return process.platform !== 'win32' && (mode & (isOwn ? 0o077 : 0o027)) !== 0;
+  return !isWindows() && (mode & (isOwn ? 0o077 : 0o027)) !== 0;
 }
 
 /** Returns a warning with the fix if other users can read the file, and null otherwise. */

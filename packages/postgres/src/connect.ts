@@ -9,6 +9,7 @@ import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { ConnectionOptions, SecureVersion } from 'node:tls';
+import { isWindows } from '@cairn/platform/system';
 import { readTextOrFail } from '@cairn/toolkit';
 import pg from 'pg';
 import { badConnectionString, type Settings } from './connection-string.ts';
@@ -145,7 +146,7 @@ function tlsOptionsOf(settings: Settings): ConnectionOptions {
 function passwordFromFile(client: pg.Client, path = join(homedir(), '.pgpass')): string {
   const { host, port, database, user } = client;
   const mode = statSync(path, { throwIfNoEntry: false })?.mode;
-  const isPrivate = mode !== undefined && (process.platform === 'win32' || (mode & 0o077) === 0);
+  const isPrivate = mode !== undefined && (isWindows() || (mode & 0o077) === 0);
   const wanted = [[host, host.startsWith('/') && 'localhost'], [`${port}`], [database], [user]];
   for (const line of isPrivate ? readTextOrFail(path).split(/\r?\n/) : []) {
     const fields = [...line.matchAll(/((?:\\.|[^:])*)(?::|$)/g)];

@@ -5,6 +5,7 @@
  * by a kernel that uses only 39 address bits.
  */
 import { readFileSync } from 'node:fs';
+import { isLinux } from '@cairn/platform/system';
 import { StoreError } from './errors.ts';
 
 /** Returns the largest possible size of a new mapping, given the files in `/proc/self`. */
@@ -38,7 +39,7 @@ function largestGapIn(maps: string): number {
 const ASSUMED_BYTES = 32 * 1024 ** 4;
 
 function availableAddressSpace(): number {
-  if (process.platform !== 'linux') return ASSUMED_BYTES;
+  if (!isLinux()) return ASSUMED_BYTES;
   const read = (name: string): string => readFileSync(`/proc/self/${name}`, 'utf8');
   try {
     return mappableBytes({ limits: read('limits'), status: read('status'), maps: read('maps') });

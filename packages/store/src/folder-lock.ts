@@ -19,6 +19,7 @@ import { resolve as absolute, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread } from 'node:worker_threads';
 import { makeDirectory, movePath, openFile, removeFile } from '@cairn/platform/files';
+import { isLinux } from '@cairn/platform/system';
 
 export interface FolderLock {
   release(): Promise<void>;
@@ -106,7 +107,7 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
  * a path that is too long, or reports it like a file system without sockets.
  */
 function createShortPath(folder: string, name: string): { readonly path: string; end(): void } {
-  if (process.platform === 'linux') {
+  if (isLinux()) {
     const descriptor = openFile(folder, 'r');
     return { path: `/proc/self/fd/${descriptor}/${name}`, end: () => closeSync(descriptor) };
   }

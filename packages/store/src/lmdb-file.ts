@@ -9,9 +9,9 @@
  * Writable maps and unsynced modes are disabled. The map is virtual address space whose size is
  * chosen when the file is opened, and Cairn stops writing before the file outgrows it.
  */
-
 import { join } from 'node:path';
 import { FileError, withSafeFiles } from '@cairn/platform/files';
+import { platformName } from '@cairn/platform/system';
 import type { Database, RootDatabaseOptions } from 'lmdb';
 import { StoreError } from './errors.ts';
 
@@ -26,7 +26,7 @@ export async function loadLmdb(): Promise<typeof import('lmdb')> {
   try {
     return await import('lmdb');
   } catch (error) {
-    const platform = `${process.platform}-${process.arch}`;
+    const platform = platformName();
     const message = `LMDB is not installed for this machine (${platform}), or its native code cannot be loaded. To fix this, run "npm ci" on it without --omit=optional. A node_modules directory copied from another platform does not work.`;
     throw new StoreError('LMDB_MISSING', message, {}, error);
   }

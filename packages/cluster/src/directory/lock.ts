@@ -2,10 +2,10 @@
  * Locks that let only one command at a time modify a cluster directory. Starting processes can take
  * a minute, so it uses a separate lock.
  */
-
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { makeDirectory } from '@cairn/platform/files';
+import { isWindows } from '@cairn/platform/system';
 import { finishInPlaceWrite, unavailable } from '@cairn/toolkit';
 import { requireAccess } from './access.ts';
 import type { ClusterDirectory } from './paths.ts';
@@ -37,6 +37,10 @@ export const withProcessLock = <Result>(
   work: () => Promise<Result>,
   waiting: Omit<Waiting, 'what'> = { patienceMs: 0 },
 ): Promise<Result> => {
+  if (isWindows()) {
+    const message = 'A local cluster needs Linux or macOS: on Windows, run it inside WSL.';
+    return Promise.reject(unavailable('START_FAILED', message));
+  }
   const what = 'is starting, stopping or changing the orderers';
   return withLock(clusterDir, clusterDir.runDirectory, { what, ...waiting }, work);
 };

@@ -3,11 +3,11 @@
  * pid and start time, because pids are reused. A new process also records itself, in case the
  * command that starts it is killed.
  */
-
 import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeDirectory, openFile, removeFile, writeFile } from '@cairn/platform/files';
+import { isLinux } from '@cairn/platform/system';
 import { listFileStems, unavailable, until } from '@cairn/toolkit';
 import { requireOwnDirectory } from './cluster-file.ts';
 import type { ClusterDirectory } from './paths.ts';
@@ -62,7 +62,7 @@ export function statusFromPs(pid: number): Status {
 export function statusOf(pid: number): Status | null {
   if (pid <= 0 || !exists(pid)) return null;
   try {
-    const status = process.platform === 'linux' ? statusFromProc(pid) : statusFromPs(pid);
+    const status = isLinux() ? statusFromProc(pid) : statusFromPs(pid);
     return /^[XZ]/.test(status.state) ? null : status;
   } catch {
     return exists(pid) ? { state: '', startTime: UNKNOWN } : null;

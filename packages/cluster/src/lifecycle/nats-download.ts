@@ -3,12 +3,12 @@
  * and decompression. It is not opened until its SHA-256 matches, and only the executable is
  * extracted.
  */
-
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import { classifyError, classifyStatus, clauseOf } from '@cairn/platform';
 import { FileError, removeFile, writeFile } from '@cairn/platform/files';
+import { platformName } from '@cairn/platform/system';
 import { CommandError, unavailable } from '@cairn/toolkit';
 
 /** Overrides the pinned release, for a mirror, another version or another platform. */
@@ -38,7 +38,7 @@ interface Archive {
 /** Returns the archive to download, or null if no URL or checksum is known for the platform. */
 export function archiveFor(
   { url, sha256 }: NatsDownload,
-  platform = `${process.platform}-${process.arch}`,
+  platform = platformName(),
 ): Archive | null {
   const release = pinned[platform];
   const expected = sha256 ?? release?.sha256;

@@ -1,6 +1,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { pretendPlatform } from '../../../../test/support/pretend-platform.ts';
+import { withProcessLock } from '../../src/directory/lock.ts';
 import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import {
   isRunning,
@@ -25,16 +27,21 @@ function launchNode(clusterDir: ClusterDirectory, name: string, script: string) 
 
 const STAYS = 'process.stdout.write("here\\n"); setInterval(() => {}, 1000)';
 
-test('a started process is known until it has ended, and its output is in its log', async () => {
-  const clusterDir = clusterDirectoryAt(temporaryFolder());
-  const started = launchNode(clusterDir, 'orderer1', STAYS);
-  expect(runningProcess(clusterDir, 'orderer1')?.pid).toBe(started.pid);
-  expect(runningNames(clusterDir)).toEqual(['orderer1']);
-  await expect.poll(() => readFileSync(clusterDir.log('orderer1'), 'utf8')).toBe('here\n');
-  expect(await stopProcess(clusterDir, 'orderer1')).toBe('stopped');
-  expect(isRunning(started)).toBe(false);
-  expect(await stopProcess(clusterDir, 'orderer1')).toBe('notRunning');
-});
+test.for(['linux', 'darwin'] as const)(
+  'on %s, a started process is known until it has ended, and its output is in its log',
+  async (platform, { skip }) => {
+    skip(platform === 'linux' && process.platform !== 'linux', 'needs /proc');
+    pretendPlatform(platform);
+    const clusterDir = clusterDirectoryAt(temporaryFolder());
+    const started = launchNode(clusterDir, 'orderer1', STAYS);
+    expect(runningProcess(clusterDir, 'orderer1')?.pid).toBe(started.pid);
+    expect(runningNames(clusterDir)).toEqual(['orderer1']);
+    await expect.poll(() => readFileSync(clusterDir.log('orderer1'), 'utf8')).toBe('here\n');
+    expect(await stopProcess(clusterDir, 'orderer1')).toBe('stopped');
+    expect(isRunning(started)).toBe(false);
+    expect(await stopProcess(clusterDir, 'orderer1')).toBe('notRunning');
+  },
+);
 
 test('a killed process has ended when the call returns', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
@@ -94,4 +101,10 @@ test('a process list in another language or time zone names the same process', (
   vi.stubEnv('TZ', 'Asia/Tokyo');
   vi.stubEnv('LC_ALL', 'de_DE.UTF-8');
   expect(statusFromPs(process.pid).startTime).toBe(here);
+});
+
+test('native Windows is refused before any process is started', async () => {
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
+  pretendPlatform('win32');
+  await expect(withProcessLock(clusterDir, async () => {})).rejects.toThrow('run it inside WSL');
 });

@@ -5,6 +5,7 @@ import { copyFile, lstat, open, readdir, rename, rmdir, stat, unlink } from 'nod
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { isWindows } from '../system.ts';
 import { errnoOf, explain, FileError, ignoreUnsupported, isRenameUnsupported } from './errors.ts';
 import { needsPinning, pathOfDescriptor, pinEntry, resolveLinks } from './links.ts';
 import { copyAttributes, createEntry, openFile } from './open.ts';
@@ -79,7 +80,7 @@ function truncate(path: string, mode: number): number {
 }
 
 async function syncDirectory(path: string): Promise<void> {
-  if (process.platform === 'win32') return;
+  if (isWindows()) return;
   await withEntry('sync', path, async (pinned) => {
     const directory = await open(pinned, 'r');
     await directory
@@ -141,7 +142,7 @@ export async function cloneFile(from: string, to: string, onSynced: (bytes: numb
 }
 
 /** A copy may be read-only, but Windows syncs only files that are open for writing. */
-const SYNC_FLAGS = process.platform === 'win32' ? 'r+' : 'r';
+const SYNC_FLAGS = isWindows() ? 'r+' : 'r';
 
 /**
  * Resolves when `copying` has finished and the file at `path` is on disk. A single sync at the end

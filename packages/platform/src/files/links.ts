@@ -7,6 +7,7 @@
  */
 import { closeSync, constants, lstatSync, openSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { isLinux } from '../system.ts';
 import { FileError } from './errors.ts';
 
 const WRITABLE_BY_OTHERS = 0o022;
@@ -25,7 +26,7 @@ const hasSharedPart = (directory: string): boolean =>
 
 /** Returns whether root must access this resolved directory through a file descriptor. */
 export const needsPinning = (directory: string): boolean =>
-  isRoot() && process.platform === 'linux' && hasSharedPart(directory);
+  isRoot() && isLinux() && hasSharedPart(directory);
 
 export const pathOfDescriptor = (descriptor: number): string => `/proc/self/fd/${descriptor}`;
 

@@ -20,6 +20,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { isWindows } from '../system.ts';
 import { attempt, errnoOf, ignoreUnsupported, isRenameUnsupported } from './errors.ts';
 import { isRoot, resolveLinks, withEntry } from './links.ts';
 import { createEntry, inheritOwner, openFile } from './open.ts';
@@ -58,10 +59,9 @@ function syncDescriptor(descriptor: number): void {
 
 /** Syncs a file, or the entries of a directory. */
 export function syncPath(path: string): void {
-  const isWindows = process.platform === 'win32';
   // Windows syncs only files, and only if they are open for writing.
-  if (isWindows && statSync(path).isDirectory()) return;
-  const open = () => openSync(path, isWindows ? 'r+' : 'r');
+  if (isWindows() && statSync(path).isDirectory()) return;
+  const open = () => openSync(path, isWindows() ? 'r+' : 'r');
   attempt('sync', path, () => withDescriptor(open(), syncDescriptor));
 }
 

@@ -6,12 +6,12 @@
  * A 0.1 orderer ignores the current lock, so this lock is acquired whenever such an orderer might
  * be using the directory. A 0.1 orderer writes `orderer.pid` when it starts.
  */
-
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeFile } from '@cairn/platform/files';
+import { isLinux, isWindows } from '@cairn/platform/system';
 import { StoreError } from '../errors.ts';
 import { acceptsConnections, listen } from '../folder-lock.ts';
 
@@ -20,8 +20,8 @@ const PID_FILE = 'orderer.pid';
 function endpointOf(directory: string): string {
   const { dev, ino } = statSync(directory, { bigint: true });
   const name = `cairn-data-${dev.toString(16)}-${ino.toString(16)}`;
-  if (process.platform === 'linux') return `\0${name}`;
-  return process.platform === 'win32' ? `\\\\.\\pipe\\${name}` : join(tmpdir(), `${name}.sock`);
+  if (isLinux()) return `\0${name}`;
+  return isWindows() ? `\\\\.\\pipe\\${name}` : join(tmpdir(), `${name}.sock`);
 }
 
 export const mayHaveFirstLock = (directory: string): boolean =>
@@ -42,7 +42,7 @@ async function claim(endpoint: string, directory: string): Promise<Server> {
   const first = await listenAt(endpoint);
   if (first !== null) return first;
   // Of the three kinds of endpoint, only a socket file can outlive its process.
-  const isFile = !['linux', 'win32'].includes(process.platform);
+  const isFile = !isLinux() && !isWindows();
   if (isFile && !(await acceptsConnections(endpoint))) {
     removeFile(endpoint);
     const second = await listenAt(endpoint);

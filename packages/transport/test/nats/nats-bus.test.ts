@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -248,14 +247,14 @@ describe('an unfriendly server or neighbour', () => {
     bus.subscribe('flood', () => received++);
     bus.onConnectionChange((connected) => states.push(connected));
     await settled(bus);
-    const worker = floodFromElsewhere(server.port, 400);
+    const flooded = new Int32Array(new SharedArrayBuffer(4));
+    const worker = floodFromElsewhere(server.port, 400, flooded);
     cleanups.push(() => worker.terminate());
-    const flooded = once(worker, 'message');
-    // The event loop stands still, as in a long garbage collection.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
+    // Block the event loop, as a long garbage collection would. The flood must be over before the
+    // bus reconnects, or the server would cut it off again.
+    expect(Atomics.wait(flooded, 0, 0, 60_000)).not.toBe('timed-out');
     await eventually(() => states.length === 2);
     expect(states).toEqual([false, true]);
-    await flooded;
     await settled(bus);
     expect(received).toBeLessThan(400);
     const before = received;
@@ -391,13 +390,19 @@ test('what was published leaves with flush, not when the turn ends', async () =>
   expect(Atomics.wait(arrived, 0, 0, 10_000)).not.toBe('timed-out');
 });
 
-/** Publishes from another thread while this one stands still. */
-function floodFromElsewhere(port: number, count: number): Worker {
+/** Publishes from another thread, and sets `done` once the server has processed every message. */
+function floodFromElsewhere(port: number, count: number, done: Int32Array): Worker {
   return rawWorker(
     port,
     `const payload = 'x'.repeat(100000);
      for (let n = 0; n < ${count}; n++) socket.write('PUB flood 100000\\r\\n' + payload + '\\r\\n');
-     socket.write('PING\\r\\n');`,
+     socket.write('PING\\r\\n');
+     socket.on('data', (chunk) => {
+       if (!String(chunk).includes('PONG')) return;
+       Atomics.store(workerData, 0, 1);
+       Atomics.notify(workerData, 0);
+     });`,
+    done,
   );
 }
 
