@@ -12,12 +12,14 @@ import { join } from 'node:path';
 import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cairn/platform/files';
 import { prepareDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
-import { StoreError } from './errors.ts';
+import { isDamage, StoreError } from './errors.ts';
+import { isIndexDamage } from './id-index/pages.ts';
 import { changeData, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
+import { salvageRecords } from './salvage.ts';
 import { readStoreRecord, renumberedStore, Store, todaysView } from './store.ts';
 import { removeUnfinished } from './unfinished.ts';
-import { attempt } from './verify.ts';
+import { attempt, verifyStore } from './verify.ts';
 
 export interface RestoreOptions {
   /** The backup directory. It is not modified. */
@@ -26,13 +28,13 @@ export interface RestoreOptions {
   readonly number: number;
   /** The name under which an existing data file is kept. If null, existing data is an error. */
   readonly replacedName: string | null;
-  /** Reports progress as a fraction from 0 to 1. Checking and copying count as one half each. */
+  /** Reports progress as a fraction from 0 to 1. The last tenth is the check of the id indexes. */
   readonly onProgress?: (fraction: number) => void;
 }
 
 /**
  * Returns the names of the channels whose id index is damaged and will be rebuilt. Rejects with a
- * `StoreError` if the data file is damaged, or if the target is locked or has data.
+ * `StoreError` if the data file has other damage, or if the target is locked or has data.
  */
 export async function restoreData({
   from,
@@ -53,9 +55,14 @@ export async function restoreData({
       throw new StoreError('DATA_FILE_EXISTS', message, { path: to });
     }
     prepareDirectory(unfinished, false);
-    await copyChecked(from, join(unfinished, DATA_FILE), onProgress);
+    const onCopyProgress = (fraction: number): void => onProgress(0.9 * fraction);
+    await copyChecked(from, join(unfinished, DATA_FILE), onCopyProgress).catch(async (error) => {
+      if (!isDamage(error) || !(await salvageAllButIndexes(from, unfinished))) throw error;
+    });
     await renumber(unfinished, number);
-    const damaged = await checkIndexes(unfinished, number);
+    const damaged = await checkIndexes(unfinished, number, (fraction) =>
+      onProgress(0.9 + fraction / 10),
+    );
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
     movePath(join(unfinished, DATA_FILE), target);
     return damaged;
@@ -69,14 +76,15 @@ export async function restoreData({
  */
 export const renumberData = renumber;
 
+function fatal(error: StoreError): never {
+  throw error;
+}
+
 async function copyChecked(
   directory: string,
   target: string,
   onProgress: (fraction: number) => void,
 ): Promise<void> {
-  const fatal = (error: StoreError): never => {
-    throw error;
-  };
   const onCheckProgress = (done: number, total: number): void => onProgress(done / total / 2);
   const disk = await openLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress });
   try {
@@ -91,19 +99,43 @@ async function copyChecked(
   }
 }
 
+/** Copies the intact records of a damaged file. Returns false if any but an index's are lost. */
+async function salvageAllButIndexes(from: string, directory: string): Promise<boolean> {
+  if (!(await salvageRecords(join(from, DATA_FILE), { directory, fatal }))) return false;
+  const disk = await openLmdbDisk({ directory, fatal, readOnly: true });
+  try {
+    for (const finding of verifyStore(disk)) {
+      if (finding.type === 'damage' && !isIndexDamage(finding.error)) return false;
+    }
+    return true;
+  } finally {
+    await disk.close();
+  }
+}
+
 /** Verifies every id index, and starts the rebuild of a damaged one for the orderer to continue. */
-async function checkIndexes(directory: string, number: number): Promise<string[]> {
+async function checkIndexes(
+  directory: string,
+  number: number,
+  onProgress: (fraction: number) => void,
+): Promise<string[]> {
   let failure = null as StoreError | null;
   const disk = await openLmdbDisk({ directory, fatal: (error) => (failure = error) });
   const damaged: string[] = [];
   try {
     const store = Store.open(disk, { directory: () => number, filterCacheBytes: 0 });
-    for (const { name, channelId } of store.channels()) {
+    const places = store.channels();
+    for (const [at, { name, channelId }] of places.entries()) {
       // The orderer reports a channel that cannot be opened, and still serves the others.
       const channel = attempt(() => store.channel(channelId));
       if (channel instanceof StoreError) continue;
       const { index } = channel;
-      for (const [, read] of index.scrub()) attempt(read);
+      const { bytes } = index.statistics;
+      let readBytes = 0;
+      for (const [, read] of index.scrub()) {
+        attempt(() => (readBytes += read()));
+        onProgress((at + readBytes / Math.max(1, bytes, readBytes)) / places.length);
+      }
       if (!index.needsRebuild) continue;
       damaged.push(name);
       if (index.manifest.rebuild === null) channel.rebuildIndex(null, () => {});
