@@ -3,6 +3,7 @@ import { catchUpScenarios } from './catch-up-scenarios.ts';
 import { certificateScenarios } from './certificate-scenarios.ts';
 import { durabilityScenarios } from './durability-scenarios.ts';
 import { electionScenarios } from './election-scenarios.ts';
+import { indexScenarios } from './index-scenarios.ts';
 import { membershipScenarios } from './membership-scenarios.ts';
 import { refusalScenarios } from './refusal-scenarios.ts';
 import { releaseScenarios } from './release-scenarios.ts';
@@ -13,6 +14,7 @@ import { writerScenarios } from './writer-scenarios.ts';
 
 export const scenarios: readonly Scenario[] = [
   ...durabilityScenarios,
+  ...indexScenarios,
   ...electionScenarios,
   ...replicationScenarios,
   ...membershipScenarios,
