@@ -41,7 +41,9 @@ test('one variable lets the orderer, the CLI and the doctor use handshake_first'
     exitCode: 0,
   });
   await cluster.waitForLeader();
-  expect(await cairn('submit', '-c', 'mychannel', 'hello', '--user', 'client')).toMatchObject({ stderr: '' });
+  expect(await cairn('submit', '-c', 'mychannel', 'hello', '--user', 'client')).toMatchObject({
+    stderr: '',
+  });
   const { stdout, stderr } = await cairn('doctor', '--config', cluster.place('orderer1').config);
   expect(stdout + stderr).toContain('NATS accepts its login.');
   expect(stdout + stderr).toMatch(/Version \S+, messages up to/);

@@ -11,9 +11,9 @@
  *
  * The version is pinned, so that the compiler and the tests catch any change in an upgrade.
  */
-import type { Deferred } from 'nats/lib/nats-base-client/util.js';
 import type { Parser } from 'nats/lib/nats-base-client/parser.js';
 import type { ProtocolHandler } from 'nats/lib/nats-base-client/protocol.js';
+import type { Deferred } from 'nats/lib/nats-base-client/util.js';
 import type { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 /** Members that the library declares as private, or types only as a generic transport. */
