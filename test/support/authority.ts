@@ -14,7 +14,7 @@ export interface CertificateFiles {
 
 export interface Authority {
   readonly caFile: string;
-  /** `names`: such as `DNS:localhost,IP:127.0.0.1`. */
+  /** `names` lists the subject alternative names, such as `DNS:localhost,IP:127.0.0.1`. */
   certify(name: string, names: string, days?: number): CertificateFiles;
 }
 

@@ -1,12 +1,13 @@
 /**
- * Who imports whom: the import law, and what can be reached from where something is started.
+ * Defines which packages may import which, and finds unreachable files.
  *
- * A reference is an import, or any string that is the path of a file beside it: children are started by their path.
+ * Any string that is a relative path to a source file counts as a reference, because child
+ * processes are started by path.
  */
 import { posix } from 'node:path';
 import { allFiles, type SourceFile, sources, textOf, visit } from './sources.ts';
 
-/** Direct imports a room may have of other rooms. Arrows never point back. */
+/** The packages that each package may import directly. The graph has no cycles. */
 export const importLaw: Readonly<Record<string, readonly string[]>> = {
   ledger: [],
   raft: [],
@@ -45,7 +46,7 @@ export const importLaw: Readonly<Record<string, readonly string[]>> = {
 
 const strings = new Map<string, readonly string[]>();
 
-/** All string literals of a file, import specifiers among them. */
+/** Returns all string literals in a file, including import specifiers. */
 export function stringsIn(source: SourceFile): readonly string[] {
   const known = strings.get(source.path);
   if (known !== undefined) return known;
@@ -59,7 +60,7 @@ export function stringsIn(source: SourceFile): readonly string[] {
 
 const specifiers = new Map<string, readonly string[]>();
 
-/** What a file imports or re-exports, by specifier. */
+/** Returns the specifiers that a file imports or re-exports. */
 export function specifiersIn(source: SourceFile): readonly string[] {
   const known = specifiers.get(source.path);
   if (known !== undefined) return known;
@@ -73,13 +74,13 @@ export function specifiersIn(source: SourceFile): readonly string[] {
   return found;
 }
 
-/** `ledger` for `@cairn/ledger` and anything below it. */
+/** Returns `ledger` for `@cairn/ledger` and its subpaths. */
 export const roomOf = (specifier: string): string | null =>
   /^@cairn\/([a-z]+)/.exec(specifier)?.[1] ?? null;
 
 const known = new Set(allFiles);
 
-/** The source behind a path as written: built files stand for what they are built from. */
+/** Resolves a reference to a source file, mapping built files back to their sources. */
 function resolveIn(from: string, reference: string): string | null {
   const path = posix.normalize(posix.join(posix.dirname(from), reference));
   const source = path.replace(/\/dist\//, from.startsWith('test/') ? '/' : '/src/');
@@ -101,7 +102,7 @@ function entriesOf(room: string): string[] {
   );
 }
 
-/** Where something starts: package entries, commands, tests, and scripts that people or npm start. */
+/** Entry points are package exports, binaries, tests and scripts. */
 function isStart(path: string, entries: ReadonlySet<string>): boolean {
   return (
     entries.has(path) ||
@@ -112,7 +113,7 @@ function isStart(path: string, entries: ReadonlySet<string>): boolean {
   );
 }
 
-/** Sources that nothing leads to. `scripts` are starts that only people know of. */
+/** Returns the sources that no entry point reaches. `scripts` lists additional entry points. */
 export function unreachable(scripts: readonly string[]): string[] {
   const entries = new Set([...Object.keys(importLaw).flatMap(entriesOf), ...scripts]);
   const byPath = new Map(sources.map((source) => [source.path, source]));
@@ -130,7 +131,7 @@ export function unreachable(scripts: readonly string[]): string[] {
   return [...byPath.keys()].filter((path) => !reached.has(path));
 }
 
-/** Files of one package that import one another in a circle, each circle as one line. */
+/** Returns one line for each import cycle within a package. */
 export function circles(): string[] {
   const targets = importsWithin();
   const state = new Map<string, 'open' | 'done'>();
@@ -149,7 +150,7 @@ export function circles(): string[] {
   return found;
 }
 
-/** By file of a package, the files of the same package that it imports. */
+/** Maps each package source to the files that it imports from the same package. */
 function importsWithin(): ReadonlyMap<string, readonly string[]> {
   const ofPackages = sources.filter(({ path }) => /^packages\/[a-z]+\/src\//.test(path));
   return new Map(
@@ -161,8 +162,8 @@ function importsWithin(): ReadonlyMap<string, readonly string[]> {
 }
 
 /**
- * The parts of packages, from what is started or called down to what everything uses. A file imports its own part and those
- * after it: whoever reads from top to bottom meets nothing unknown twice.
+ * The layers within each package, from the entry points down to the shared code. A file may import
+ * only from its own layer and from later ones.
  */
 const partsOf: Readonly<Record<string, readonly RegExp[]>> = {
   orderer: [
@@ -208,7 +209,7 @@ const partsOf: Readonly<Record<string, readonly RegExp[]>> = {
   transport: [/^index\.ts$/, /^(nats|memory)\//, /^bus\//, /^protocol\//, /^[a-z-]+\.ts$/],
 };
 
-/** Imports that lead back up. */
+/** Returns the imports from a lower layer to a higher one. */
 export function importsThatRunBack(): string[] {
   return Object.entries(partsOf).flatMap(([room, parts]) => {
     const folder = `packages/${room}/src/`;

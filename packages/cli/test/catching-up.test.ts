@@ -1,4 +1,4 @@
-/** What `cairn status` says of members that receive old blocks, and of disks. */
+/** How `cairn status` reports catch-up progress and disk space. */
 import { type ClusterStatus, channelStatus } from '@cairn/client';
 import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
@@ -42,7 +42,7 @@ function statusWith(height: number, ofThird: number): ClusterStatus {
   };
 }
 
-describe('a member that catches up', () => {
+describe('a member that is catching up', () => {
   const viewAfter = (
     looks: readonly (readonly [atMs: number, height: number, third: number])[],
   ) => {
@@ -55,7 +55,7 @@ describe('a member that catches up', () => {
     return withoutColor(statusView(statuses.at(-1)!, catchingUp));
   };
 
-  test('has a bar with its speed and the time that is left, within 80 columns', () => {
+  test('has a progress bar with rate and ETA, within 80 columns', () => {
     const view = viewAfter([
       [0, 1_200_000, 400_000],
       [2_000, 1_200_200, 404_200],
@@ -73,7 +73,7 @@ describe('a member that catches up', () => {
     ).toBeLessThan(81);
   });
 
-  test('is judged by the last seconds alone', () => {
+  test('has its rate computed from the last few seconds only', () => {
     const view = viewAfter([
       [0, 10_000, 0],
       [60_000, 10_000, 6_000],
@@ -82,7 +82,7 @@ describe('a member that catches up', () => {
     expect(view).toContain('100 blocks/s  39 s left');
   });
 
-  test('and falls behind further has no time left to tell', () => {
+  test('has no ETA if it is falling further behind', () => {
     const view = viewAfter([
       [0, 10_000, 5_000],
       [1_000, 12_000, 5_100],
@@ -90,7 +90,7 @@ describe('a member that catches up', () => {
     expect(view).toContain('100 blocks/s  not getting closer');
   });
 
-  test('and has received nothing yet is waiting', () => {
+  test('is shown as waiting until it receives a block', () => {
     const view = viewAfter([
       [0, 10_000, 1],
       [1_000, 10_000, 1],
@@ -103,7 +103,7 @@ describe('a member that catches up', () => {
   });
 });
 
-describe('the disks', () => {
+describe('disk space', () => {
   const viewWith = (...days: (number | null)[]): string => {
     const disks = days.map((daysLeft) => ({
       roomBytes: 1,
@@ -114,7 +114,7 @@ describe('the disks', () => {
     return withoutColor(statusView({ ...statusWith(5, 5), orderers }));
   };
 
-  test('have one line, about the one that is full first', () => {
+  test('is one line, for the disk that fills up first', () => {
     expect(viewWith(140, 90, null)).toContain('\nDisk space will last 90 days at 1.5 GiB a day.\n');
     expect(viewWith(900)).toContain('\nDisk space will last over a year at 1.5 GiB a day.\n');
     expect(viewWith(90, 13)).toContain(
@@ -122,7 +122,7 @@ describe('the disks', () => {
     );
   });
 
-  test('are not mentioned while nothing is known', () => {
+  test('is not shown without an estimate', () => {
     expect(viewWith(null)).not.toMatch(/disk/i);
   });
 });

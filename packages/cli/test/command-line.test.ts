@@ -9,7 +9,7 @@ import { commands, topics } from '../src/commands/index.ts';
 import { run } from '../src/index.ts';
 
 describe('the command line', () => {
-  test('lists its commands on one screen, and each of them is somewhere in its help', async () => {
+  test('lists its commands on one screen, and every command appears in the help', async () => {
     const { exitCode, out } = await cairn(['--help']);
     expect(exitCode).toBe(0);
     expect(out.split('\n').length).toBeLessThanOrEqual(50);
@@ -22,7 +22,7 @@ describe('the command line', () => {
     expect(out).toContain('0 success, 1 rejected, 2 usage');
   });
 
-  test('shows the most used commands if none is named, and has not done anything', async () => {
+  test('shows the most common commands if none is given, and does nothing else', async () => {
     const { exitCode, out, notes } = await cairn([]);
     expect(exitCode).toBe(2);
     expect(out).toBe((await cairn(['cheat'])).out);
@@ -36,7 +36,7 @@ describe('the command line', () => {
     ['--dir there restart orderer3', 'orderer restart'],
     ['orderer rotate-key orderer3', 'orderer'],
     ['orderer --config stop', 'orderer'],
-  ])('%s is understood', (text, name) => {
+  ])('parses %s', (text, name) => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     expect(parseCommandLine(line, text.split(' '))).toMatchObject({ command: { name } });
@@ -53,14 +53,14 @@ describe('the command line', () => {
     },
   );
 
-  test('shows what holds if an option is not given', async () => {
+  test('shows the default values of options', async () => {
     const { out } = await cairn(['submit', '--help']);
     expect(out).toMatch(/Cluster directory; default: \.cairn/);
     expect(out).toMatch(/Timeout in milliseconds; default 10000/);
     expect((await cairn(['follow', '--help'])).out).toMatch(/a number; default next/);
   });
 
-  test('understands each command of the cheat sheet', async () => {
+  test('parses every command in the cheat sheet', async () => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     for (const [text] of Object.values(cheatSheet).flat()) {
@@ -73,7 +73,7 @@ describe('the command line', () => {
     'channel create -f audit.yaml',
     'channel config sign -f change.yaml',
     'member transfer-leader orderer2 -c mychannel',
-  ])('refuses --dry-run where it would not be heeded: %s', async (text) => {
+  ])('rejects --dry-run where it is not supported: %s', async (text) => {
     const { exitCode, notes } = await cairn([...text.split(' '), '--dry-run']);
     expect({ exitCode, notes }).toEqual({
       exitCode: 2,
@@ -81,7 +81,7 @@ describe('the command line', () => {
     });
   });
 
-  test('refuses two files to verify, because one would only seem to be verified', () => {
+  test('rejects two files to verify, because only one would be verified', () => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     const words = 'verify --proof a --proof b --genesis g'.split(' ');
@@ -93,7 +93,7 @@ describe('the command line', () => {
     ['-c status submit pay', 'submit', { channel: 'status', payload: 'pay' }],
     ['--json -s up fetch 3', 'fetch', { json: true, server: 'up', block: '3' }],
     ['submit --json -- true', 'submit', { json: true, payload: 'true' }],
-  ])('takes no value for a command or a flag: %s', (text, name, values) => {
+  ])('does not mistake a value for a command or a flag: %s', (text, name, values) => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     const parsed = parseCommandLine(line, text.split(' '));
@@ -101,7 +101,7 @@ describe('the command line', () => {
   });
 
   test.each(['user add Bad_Name', 'user add Bad_Name --http', 'orderer rotate-key'])(
-    'refuses a missing or wrong name before it looks for a cluster: %s',
+    'rejects a missing or invalid name before looking for a cluster: %s',
     async (text) => {
       const dir = join(temporaryFolder(), 'none');
       expect((await cairn([...text.split(' '), '--dir', dir])).exitCode).toBe(2);
@@ -109,18 +109,18 @@ describe('the command line', () => {
     },
   );
 
-  test('names all that can be done to an orderer if the action is misspelt', async () => {
+  test('lists the orderer actions if the action is misspelled', async () => {
     const { exitCode, notes } = await cairn(['orderer', 'strat', 'orderer1']);
     expect(exitCode).toBe(2);
     const actions = commands.flatMap(({ name }) => /^orderer (.+)/.exec(name)?.[1] ?? []);
     expect(notes.split(/[ ,.]+/)).toEqual(expect.arrayContaining([...actions, 'rotate-key']));
   });
 
-  test('prints the script for completion also if help for it is wanted', async () => {
+  test('prints the completion script for "help completion" too', async () => {
     expect((await cairn(['help', 'completion'])).out).toContain('complete -o default');
   });
 
-  test('takes the last value of other options, as from a script that begins with its own', async () => {
+  test("uses the last value of other repeated options, so that a script's defaults can be overridden", async () => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     const words = 'fetch 3 -c other --dir there --json --json --dir here -c one'.split(' ');
@@ -128,7 +128,7 @@ describe('the command line', () => {
     expect(parseCommandLine(line, words)).toMatchObject({ kind: 'run', values });
   });
 
-  test('has no colours with --no-color, wherever it stands', async () => {
+  test('prints no colors with --no-color, in any position', async () => {
     const output = async (words: readonly string[]) => {
       const { terminal, out } = recordingTerminal({ TERM: 'xterm' }, true);
       await run(words, { terminal, signal: new AbortController().signal });
@@ -146,13 +146,13 @@ describe('the command line', () => {
     ['--dir there submit -c one --no-json x', { payload: 'x', json: false, dir: 'there' }],
     ['logs -fn5', { follow: true, lines: 5 }],
     ['status -c help', { channel: 'help' }],
-  ])('reads %j as releases before did', (text, values) => {
+  ])('parses %j as earlier releases did', (text, values) => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     expect(parseCommandLine(line, text.split(' '))).toMatchObject({ kind: 'run', values });
   });
 
-  test('prints its version alone', async () => {
+  test('prints only its version', async () => {
     const { exitCode, out } = await cairn(['--version']);
     expect(exitCode).toBe(0);
     expect(out).toMatch(/^\d+\.\d+\.\d+$/);
@@ -174,7 +174,7 @@ describe('the command line', () => {
     [['cairn', 'version', '--'], '--json'],
     [['cairn', 'channel', 'config', 'e'], 'edit'],
     [['cairn', 'channel', 'create', 'e'], ''],
-    // The shell offers files.
+    // The shell falls back to file names.
     [['cairn', 'submit', '--lines', ''], ''],
     [['cairn', 'restore', ''], ''],
     [['cairn', '--json', 'member', 're'], 'remove\nreplace'],
@@ -227,7 +227,7 @@ describe('the command line', () => {
       /<action> must be print; for the settings of a channel, use "cairn channel config"/,
     ],
     [['follow', '-c', 'mychannel', '--from', 'yesterday'], /--from must be next/],
-  ])('answers %j with one sentence and exit code 2', async (words, sentence) => {
+  ])('rejects %j with one sentence and exit code 2', async (words, sentence) => {
     const { exitCode, out, notes } = await cairn(words);
     expect(exitCode).toBe(2);
     expect(out).toBe('');
@@ -236,7 +236,7 @@ describe('the command line', () => {
     expect(notes).not.toContain('\n');
   });
 
-  test('takes options from variables, and what is typed over them', async () => {
+  test('reads options from environment variables, and flags override them', async () => {
     const fromVariable = await cairn(['up'], { CAIRN_ORDERERS: 'many' });
     expect(fromVariable.notes).toMatch(/--orderers must be a whole number/);
     const typed = await cairn(['up', '--orderers', '0'], { CAIRN_ORDERERS: 'many' });
@@ -244,7 +244,7 @@ describe('the command line', () => {
   });
 });
 
-test('a command that stops something is never suggested', async () => {
+test('a destructive command is never suggested', async () => {
   const ending = commands.filter(({ summary }) => /^(Stop|Kill|End|Remove|Delete)/.test(summary));
   expect(ending.map(({ name }) => name)).toEqual(
     expect.arrayContaining(['down', 'orderer stop', 'orderer kill']),
@@ -262,7 +262,7 @@ test('a command that stops something is never suggested', async () => {
   }
 });
 
-test('a switch takes the words for on and off', async () => {
+test('a boolean flag accepts words for on and off', async () => {
   expect((await cairn(['version', '--json=no'])).out).toMatch(/^cairn /);
   expect(JSON.parse((await cairn(['version', '--json=yes'])).out)).toHaveProperty('cairn');
 });
@@ -272,14 +272,14 @@ test.each([
   [['verify', '--genesis', '/nowhere', '--json'], 3, 'FILE_UNREADABLE'],
   [['fetch', '1.5', '-c', 'mychannel', '--json'], 2, 'USAGE'],
   [['stop', '--json'], 2, 'USAGE'],
-])('with --json the failure of %j is one JSON object, too', async (words, exitCode, code) => {
+])('with --json, the failure of %j is also one JSON object', async (words, exitCode, code) => {
   const failed = await cairn(words);
   expect(failed.exitCode).toBe(exitCode);
   expect(JSON.parse(failed.out)).toEqual({ error: { code, message: expect.any(String) } });
   expect(failed.notes).toMatch(/^cairn: /);
 });
 
-test('behind "--" everything is a value, also what begins with a dash', async () => {
+test('everything after "--" is a value, even if it starts with a dash', async () => {
   const { exitCode, notes } = await cairn(['explain', '--', '--nope']);
   expect(exitCode).toBe(3);
   expect(notes).toContain('Unknown error code --NOPE');
@@ -289,7 +289,7 @@ test('a lone "-" is a value', async () => {
   expect((await cairn(['explain', '-'])).notes).toContain('Unknown error code -.');
 });
 
-test('"help" is a payload behind submit, and a command before another one', async () => {
+test('"help" is a payload after submit, and a command before another command', async () => {
   const submitted = await cairn(['submit', 'help']);
   expect([submitted.exitCode, submitted.notes]).toEqual([
     2,
@@ -299,25 +299,25 @@ test('"help" is a payload behind submit, and a command before another one', asyn
 });
 
 describe('explain', () => {
-  test('says what a code means and what to do, whatever its case', async () => {
+  test('explains a code and its remedy, ignoring case', async () => {
     const { exitCode, out } = await cairn(['explain', 'no_leader']);
     expect(exitCode).toBe(0);
     expect(out).toMatch(/^NO_LEADER \(status 503/);
   });
 
-  test('lists every code, as one JSON object a line on request', async () => {
+  test('lists every code, as JSON lines with --json', async () => {
     const { out } = await cairn(['explain', '--json']);
     const codes = out.split('\n').map((line) => JSON.parse(line).code);
     expect(codes).toContain('OVERLOADED');
     expect(new Set(codes).size).toBe(codes.length);
   });
 
-  test('does not know a code that is none: exit code 3', async () => {
+  test('exits with 3 for an unknown code', async () => {
     expect((await cairn(['explain', 'NOPE'])).exitCode).toBe(3);
   });
 });
 
-test('version names Node.js too', async () => {
+test('version includes the Node.js version', async () => {
   const { out } = await cairn(['version', '--json']);
   expect(JSON.parse(out)).toMatchObject({ cairn: expect.any(String), node: process.versions.node });
 });

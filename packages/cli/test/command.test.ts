@@ -33,7 +33,7 @@ describe('the options of a command', () => {
     expect(server?.variables).toEqual(['FIRST', 'SECOND']);
   });
 
-  test('are read from variables in their order, empty ones left out', () => {
+  test('are read from variables in order, skipping empty ones', () => {
     expect(valuesOf(command.options, {}, { FIRST: '', SECOND: 'b' })).toEqual({ server: 'b' });
     expect(valuesOf(command.options, {}, { FIRST: 'a', SECOND: 'b' })).toEqual({ server: 'a' });
     expect(valuesOf(command.options, { server: 'typed' }, { FIRST: 'a' })).toEqual({
@@ -41,14 +41,14 @@ describe('the options of a command', () => {
     });
   });
 
-  test('turn into defaults, numbers and booleans', async () => {
+  test('are converted to numbers and booleans, with defaults', async () => {
     const values = valuesOf(command.options, { thing: '7' }, { CAIRN_LOUD: 'yes' });
     expect(await command.execute(values, session)).toEqual({
       json: { thing: '7', queueBytesMax: 7, loud: true },
     });
   });
 
-  test('name the flag in the sentence of a refusal', () => {
+  test('name the flag in the error message', () => {
     expect(() => command.execute({ queueBytesMax: 0 }, session)).toThrow(
       '<thing> is missing; --queue-bytes-max must be at least 1. See "cairn sample --help".',
     );

@@ -30,8 +30,8 @@ function target(input: Partial<ConnectionInput>, environment: Record<string, str
   return targetOf({ ...defaults, ...input }, { terminal, signal });
 }
 
-describe('the server a command talks to', () => {
-  test('is the local cluster, as its own client, if nothing is said', () => {
+describe('the server a command connects to', () => {
+  test('defaults to the local cluster, with its client login', () => {
     expect(target({ dir: home() })).toMatchObject({
       servers: ['nats://127.0.0.1:4333'],
       credentials: { kind: 'nkeySeed', nkeySeed: SEED },
@@ -40,7 +40,7 @@ describe('the server a command talks to', () => {
     });
   });
 
-  test('is what is given, and then the local credentials are kept back', () => {
+  test('is the given one, which does not get the local credentials', () => {
     expect(target({ dir: home(), server: 'nats://a:1, nats://b:2' })).toMatchObject({
       servers: ['nats://a:1', 'nats://b:2'],
       credentials: { kind: 'none' },
@@ -61,7 +61,7 @@ describe('the server a command talks to', () => {
   });
 
   test.each(['127.0.0.1', 'localhost:43330', '127.0.0.2:4333', 'localhost:4333, elsewhere:4333'])(
-    'is another one at %s',
+    'is not the local cluster at %s',
     (server) => {
       expect(target({ dir: home(), server })).toMatchObject({
         credentials: { kind: 'none' },
@@ -70,14 +70,14 @@ describe('the server a command talks to', () => {
     },
   );
 
-  test('gets the login in its address, also where that is the local cluster', () => {
+  test('uses the login in its URL, even for the local cluster', () => {
     const server = 'nats://alice:secret@localhost:4333';
     const found = target({ dir: home(), server });
     expect(found).toMatchObject({ servers: [server], credentials: { kind: 'none' } });
     expect(found.inboxPrefix).toBeUndefined();
   });
 
-  test('is named with where its address came from when it cannot be used', async () => {
+  test('is reported with the source of its address if it is unreachable', async () => {
     const closed = '127.0.0.1:1';
     const words = ['status', '--dir', temporaryFolder(), '--timeout-ms', '1'];
     const fromVariable = await cairn(words, { NATS_URL: closed });
@@ -89,13 +89,13 @@ describe('the server a command talks to', () => {
     expect(fromFlag.notes).toMatch(/The address is from --server\.$/);
   });
 
-  test('is never another one than that of the directory that was named', () => {
+  test('never falls back to another one if a directory was given', () => {
     expect(() => target({})).toThrow(/^There is no cluster in /);
   });
 });
 
 describe('credentials', () => {
-  test('are read from the files that are named', () => {
+  test('are read from the given files', () => {
     const dir = home();
     writeFileSync(join(dir, 'user.creds'), CREDS, { mode: 0o600 });
     expect(target({ creds: join(dir, 'user.creds') }).credentials).toEqual({
@@ -105,7 +105,7 @@ describe('credentials', () => {
     expect(target({ nkey: join(dir, 'client.nk') }).credentials.kind).toBe('nkeySeed');
   });
 
-  test('that are none are refused with exit code 2', async () => {
+  test('are rejected with exit code 2 if invalid', async () => {
     const dir = home();
     writeFileSync(join(dir, 'wrong.nk'), 'x', { mode: 0o600 });
     expect(() => target({ nkey: join(dir, 'wrong.nk') })).toThrow(/contains neither the seed/);
@@ -117,7 +117,7 @@ describe('credentials', () => {
     expect(() => target({ nkey: join(dir, 'mistyped.nk') })).toThrow(/contains neither the seed/);
   });
 
-  test('that expire soon are named by a command that runs until it is stopped', async () => {
+  test('that expire soon cause a warning in long-running commands', async () => {
     const server = await startNatsServer();
     onTestFinished(() => server.stop());
     const notesOf = async (days: number, ...words: readonly string[]): Promise<string> => {
@@ -139,7 +139,7 @@ describe('credentials', () => {
     expect(await notesOf(3, 'fetch', '0')).not.toMatch(warning);
   });
 
-  test('that other users can read are refused, as those of an orderer are', () => {
+  test("that other users can read are rejected, like an orderer's", () => {
     const dir = home();
     writeFileSync(join(dir, 'user.creds'), CREDS, { mode: 0o644 });
     expect(() => target({ creds: join(dir, 'user.creds') })).toThrow(/chmod 600/);
@@ -148,19 +148,16 @@ describe('credentials', () => {
     expect(() => target({ dir })).toThrow(/chmod 600/);
   });
 
-  test.runIf(process.getuid?.() === 0)(
-    'are not looked for in a directory of another user',
-    async () => {
-      const dir = home();
-      chownSync(dir, 65_534, 65_534);
-      expect(() => target({ dir })).toThrow(/belongs to another user/);
-      const init = await cairn(['init', '--dir', dir]);
-      expect([init.exitCode, init.notes]).toEqual([1, expect.stringMatching(/another user/)]);
-    },
-  );
+  test.runIf(process.getuid?.() === 0)("are not read from another user's directory", async () => {
+    const dir = home();
+    chownSync(dir, 65_534, 65_534);
+    expect(() => target({ dir })).toThrow(/belongs to another user/);
+    const init = await cairn(['init', '--dir', dir]);
+    expect([init.exitCode, init.notes]).toEqual([1, expect.stringMatching(/another user/)]);
+  });
 });
 
-describe('a context of the nats tool', () => {
+describe('a NATS CLI context', () => {
   function withContext(content: object): Record<string, string> {
     const configuration = temporaryFolder();
     mkdirSync(join(configuration, 'nats', 'context'), { recursive: true });
@@ -169,7 +166,7 @@ describe('a context of the nats tool', () => {
     return { XDG_CONFIG_HOME: configuration };
   }
 
-  test('gives server, login and inbox', () => {
+  test('provides server, login and inbox prefix', () => {
     const environment = withContext({
       url: 'nats://prod:4222',
       user: 'me',
@@ -185,14 +182,14 @@ describe('a context of the nats tool', () => {
     });
   });
 
-  test('gives way to flags', () => {
+  test('is overridden by flags', () => {
     const environment = withContext({ url: 'nats://prod:4222', token: 'abc' });
     const found = target({ context: 'prod', server: 'nats://x:1' }, environment);
     expect(found.servers).toEqual(['nats://x:1']);
     expect(found.credentials).toEqual({ kind: 'token', token: 'abc' });
   });
 
-  test('that does not exist is named with its path', () => {
+  test('is reported with its path if it does not exist', () => {
     expect(() => target({ context: 'nope' }, withContext({}))).toThrow(/nope\.json/);
   });
 });

@@ -1,4 +1,4 @@
-/** What people read who start the command, or load the library, with a release that is too old. */
+/** The message shown when the command or the library is run with an unsupported Node.js version. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 const pathOf = (path: string): string =>
   fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 
-/** Runs a module in a process that says it is Node.js 18. */
+/** Runs a module in a process that pretends to be Node.js 18. */
 function runAs18(path: string): { readonly status: number | null; readonly stderr: string } {
   const pretend = `Object.defineProperty(process, 'versions', { value: { node: '18.20.8' } })`;
   const words = ['--import', `data:text/javascript,${encodeURIComponent(pretend)}`, pathOf(path)];
@@ -18,7 +18,7 @@ const engines = JSON.parse(readFileSync(pathOf('packages/client/package.json'), 
 const sentence = `needs Node.js ${engines.node.replace('>=', '')} or newer; this is 18.20.8.`;
 
 test.each(['packages/cli/bin/cairn.js', 'deploy/local/start.js', 'deploy/local/build.js'])(
-  '%s says which release it needs',
+  '%s reports the required Node.js version',
   (path) => {
     expect(runAs18(path)).toMatchObject({ status: 1, stderr: `cairn: ${sentence}\n` });
   },

@@ -1,6 +1,6 @@
 /**
- * Every reader of the command beside a web server that answers something else than the file. None of them says that the
- * server is silent, that the data is damaged, or that Cairn has a bug.
+ * Every HTTP reader in the CLI, against a web server that returns something other than the file.
+ * None may report a timeout, corrupt data or an internal error.
  */
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -19,7 +19,10 @@ import { cairn } from '../../../test/support/session.ts';
 
 const PAGE = '\n<!DOCTYPE html>\n<title>Sign in</title>\n';
 
-/** `missingBytes`: the server promises so many more, and then closes the connection. */
+/**
+ * `missingBytes`: the server announces this many more bytes than it sends, then closes the
+ * connection.
+ */
 async function serverOf(status: number, body: string, missingBytes = 0): Promise<string> {
   const server = createServer((_, response) => {
     const length = body.length + missingBytes;
@@ -71,16 +74,16 @@ describe.each(Object.entries(readers))('%s', (_, read) => {
       'old',
       100,
     ],
-  ])('names %s', async (_, said, status, body, missingBytes) => {
+  ])('reports %s', async (_, said, status, body, missingBytes) => {
     expect(await read(await serverOf(status, body, missingBytes))).toMatch(said);
   });
 
-  test('does not take a text that it cannot parse for a bug of its own', async () => {
+  test('does not report unparsable text as an internal error', async () => {
     expect(await read(await serverOf(200, 'OK'))).not.toMatch(/internal error/);
   });
 });
 
-test('a server may give the type of a web page to all its files', async () => {
+test('a server may serve all its files as text/html', async () => {
   const source = httpSource(await serverOf(200, 'the file'), new AbortController().signal);
   expect(String(await readSmallFile(source, 'checkpoint'))).toBe('the file');
 });

@@ -7,12 +7,12 @@ describe('a payload', () => {
     expect(payloadPreview(Buffer.from('rent\t\t9\nfuel\n'), 40)).toBe('rent⇥⇥9↵fuel');
   });
 
-  test('that is no text, or holds control characters, is shown in hex', () => {
+  test('that is binary or contains control characters is shown in hex', () => {
     expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('ff0010');
     expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('1b5b324a676f6e65');
   });
 
-  test('that is long is clipped', () => {
+  test('that is long is truncated', () => {
     expect(payloadPreview(Buffer.from('x'.repeat(1000)), 10)).toBe(`${'x'.repeat(10)} …`);
     expect(payloadPreview(Buffer.from('balance:196379'), 10)).toBe('balance: …');
   });
@@ -27,7 +27,7 @@ test('columns line up without borders', () => {
   ).toBe('a    bb\nccc  d');
 });
 
-test('numbers are grouped and nouns follow them', () => {
+test('numbers have separators and nouns are pluralized', () => {
   expect(formatNumber(1234567)).toBe('1,234,567');
   expect(formatCount(1, 'block')).toBe('1 block');
   expect(formatCount(2000, 'block')).toBe('2,000 blocks');

@@ -19,7 +19,7 @@ test.each([
       NO_PROXY: 'a.example,localhost,127.0.0.1,::1',
     },
   ],
-])('leaves out %s', (_, environment: NodeJS.ProcessEnv, expected) => {
+])('bypasses the proxy for %s', (_, environment: NodeJS.ProcessEnv, expected) => {
   bypassProxyForLoopback(environment);
   expect(environment).toEqual(expected);
 });

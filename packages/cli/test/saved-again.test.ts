@@ -1,6 +1,6 @@
 /**
- * Each file that the product reads, as somebody saves it again: it means what it meant. Where a form has lost its meaning,
- * the message names the file and the fault.
+ * Every file that the product reads must mean the same after another program has re-saved it. If it
+ * no longer can, the error names the file and the problem.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -82,7 +82,7 @@ const orders = [
 ];
 const pretty = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
-/** The place of a file that belongs to a folder of its own, with what stands beside it. */
+/** Writes the files that must be in the same folder as `path`. */
 function beside(path: string, files: Readonly<Record<string, string>>): void {
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(dirname(path), name)), { recursive: true });
@@ -100,7 +100,7 @@ async function verified(path: string, option: 'genesis' | 'proof' | 'state'): Pr
   return run.out;
 }
 
-/** As the user who adds the options that a refusal names. */
+/** Reads the file like a user who adds the options that each error suggests. */
 async function recordsOf(path: string): Promise<string[]> {
   const read = async (options: object): Promise<string[]> => {
     const rows: string[] = [];
@@ -121,7 +121,7 @@ interface Sample {
   readonly file: string;
   readonly kind: Parameters<typeof savedAgain>[1];
   readonly text: string;
-  /** What the product has understood. */
+  /** Returns what the product parsed. */
   readonly read: (path: string) => unknown;
 }
 
@@ -209,7 +209,7 @@ describe.each(samples)('$file', ({ file, kind, text, read }) => {
     writeFileSync(path, bytes, { mode: 0o600 });
     return path;
   };
-  /** Messages and settings name the folder. */
+  /** Messages and settings contain the folder's path. */
   const understood = async (bytes: string | Buffer): Promise<string> => {
     const path = save(bytes);
     return JSON.stringify(await read(path)).replaceAll(dirname(path), '');
@@ -223,7 +223,7 @@ describe.each(samples)('$file', ({ file, kind, text, read }) => {
   });
 });
 
-describe('a value that is gone or wrong is refused with its key and its line', () => {
+describe('a missing or invalid value is rejected with its key and line', () => {
   const userText = pretty({ tokensRequired: true, users: [user] });
 
   test.each([

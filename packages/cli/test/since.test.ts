@@ -9,12 +9,12 @@ describe('a time', () => {
     ['30m', 1_800_000],
     ['1h', 3_600_000],
     ['2d', 172_800_000],
-  ])('%s is so long ago', (text, agoMs) => {
+  ])('%s is relative to now', (text, agoMs) => {
     const ms = parseMs(text);
     expect(Math.abs(Date.now() - agoMs - ms)).toBeLessThan(60_000);
   });
 
-  test('may be a time', () => {
+  test('may be absolute', () => {
     expect(parseMs('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
   });
 
@@ -46,7 +46,7 @@ describe('a time', () => {
     '24.12.2026',
     '2026-13-40',
     '2026-02-30',
-  ])('is refused as %j', (text) => {
+  ])('is rejected: %j', (text) => {
     expect(timeSchema.safeParse(text).success).toBe(false);
   });
 });

@@ -21,13 +21,13 @@ function terminal(environment: Record<string, string> = {}) {
   };
 }
 
-test('paints what the command paints', () => {
+test("keeps the command's own colors", () => {
   const { written, print } = terminal();
   print(`${paint('green', '✓')} done`);
   expect(written.out).toBe('\u001b[32m✓\u001b[39m done\n');
 });
 
-test('control characters from elsewhere are written as text', () => {
+test('escapes control characters from other sources', () => {
   const { written, print, note } = terminal();
   const hostile = '\u001b[2J\u001b[31mno\u001b]0;title\u0007\r\b\u009b1A';
   const shown = '\\u001b[2J\\u001b[31mno\\u001b]0;title\\u0007\\u000d\\u0008\\u009b1A';
@@ -46,7 +46,7 @@ test('JSON keeps its meaning when it is printed', () => {
   expect(JSON.parse(written.out)).toEqual(value);
 });
 
-test('no text whatever brings a control character to the terminal', () => {
+test('no text can send a control character to the terminal', () => {
   const units = fc.constantFrom('\u001b', '[', ';', 'm', '1', '31', '\u009b', '\u0007', 'x', '\n');
   const text = fc.oneof(
     fc.string({ unit: 'binary' }),
@@ -61,7 +61,7 @@ test('no text whatever brings a control character to the terminal', () => {
   );
 });
 
-test('painted cells do not shift the columns of a table', () => {
+test('colored cells do not shift table columns', () => {
   const { written, print } = terminal();
   print(
     columns([

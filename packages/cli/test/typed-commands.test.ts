@@ -15,7 +15,7 @@ function folderWith(link: string, target: string): string {
 
 const cliPackage = join(cairnExecutable, '..', '..');
 
-test('a command begins as it can be started where the message is read', () => {
+test('a suggested command starts in a form that the user can run', () => {
   const elsewhere = realpathSync(temporaryFolder());
   const withCommand = folderWith('cairn', cairnExecutable);
   const withAnother = folderWith('cairn', process.execPath);
@@ -26,7 +26,7 @@ test('a command begins as it can be started where the message is read', () => {
   expect(startOf({ PATH: '/none' }, project)).toBe(`node ${shellWord(cairnExecutable)}`);
 });
 
-test('what npm adds to the PATH is not on that of the reader', () => {
+test("entries that npm adds to PATH do not count as the user's PATH", () => {
   const elsewhere = realpathSync(temporaryFolder());
   const project = folderWith('node_modules/.bin/cairn', cairnExecutable);
   const PATH = join(project, 'node_modules', '.bin');
@@ -36,7 +36,7 @@ test('what npm adds to the PATH is not on that of the reader', () => {
   expect(startOf({ PATH }, elsewhere)).toBe('cairn');
 });
 
-test('only quoted commands change in a message', () => {
+test('only quoted commands are rewritten in a message', () => {
   const terminal = { environment: { PATH: '/none' } };
   const text = (start: string) =>
     `Run "${start} up" or \`${start} --help\`. cairn is down. line 3: cairn status\n  cairn/mychannel`;

@@ -14,7 +14,7 @@ const seed = clusterDir.signingSeed('shop');
 mkdirSync(dirname(seed), { recursive: true });
 writeFileSync(seed, '');
 
-test('who logs in as a user and does not sign is told how that user signs', () => {
+test('a logged-in user who does not sign is told how to sign', () => {
   const refused = cairnError('NOT_SIGNED', { channel: 'payments', id: 'order-17' });
   const named = withAuthorHint(refused, { user: 'shop' }, clusterDir);
   const { code, exitCode, message } = describeFailure(named);
@@ -23,7 +23,7 @@ test('who logs in as a user and does not sign is told how that user signs', () =
   expect(named).toMatchObject({ refusal: { channel: 'payments', id: 'order-17' } });
 });
 
-test('other refusals stay as they are', () => {
+test('other refusals are unchanged', () => {
   const unsigned = cairnError('NOT_SIGNED');
   expect(withAuthorHint(unsigned, { user: 'shop', author: 'till' }, clusterDir)).toBe(unsigned);
   expect(withAuthorHint(unsigned, { user: 'stranger' }, clusterDir)).toBe(unsigned);

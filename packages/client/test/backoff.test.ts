@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { backoffMs } from '../src/backoff.ts';
 import { seededRandom } from './support/virtual-time.ts';
 
-test('without a wish of the service a pause lies between 50 and 500 ms', () => {
+test('without retryAfterMs, a delay is between 50 and 500 ms', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 1_000 }),
@@ -17,7 +17,7 @@ test('without a wish of the service a pause lies between 50 and 500 ms', () => {
   );
 });
 
-test('the wish of the service is never shortened, and stretched by at most a quarter', () => {
+test('retryAfterMs is never shortened, and is extended by at most a quarter', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 60_000 }),

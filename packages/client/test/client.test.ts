@@ -29,18 +29,18 @@ function codeThrown(action: () => unknown): string | null {
 }
 
 describe('connecting', () => {
-  test('to a place where no server listens rejects with NO_NATS', async () => {
+  test('to an address without a server rejects with NO_NATS', async () => {
     const attempt = connect({ servers: 'nats://127.0.0.1:1', connectTimeoutMs: 100 });
     await expect(attempt).rejects.toMatchObject({ code: 'NO_NATS' });
   });
 
-  test('with a prefix that is no subject token is refused before anything is tried', async () => {
+  test('with a prefix that is not a subject token is rejected before connecting', async () => {
     await expect(connect({ prefix: 'a.b' })).rejects.toMatchObject({ code: 'MALFORMED_REQUEST' });
   });
 });
 
-describe('what types cannot rule out', () => {
-  /** As a program in JavaScript would call it. */
+describe('invalid arguments from untyped code', () => {
+  /** As a JavaScript program would call it. */
   type Loose = Record<string, (...values: unknown[]) => Promise<unknown>>;
 
   async function fault(call: () => unknown): Promise<string> {
@@ -62,7 +62,7 @@ describe('what types cannot rule out', () => {
     [{ tls: { ca: 'x.pem' } }, /tls of connect must be .*: caFile, certFile, keyFile/],
     [{ connectTimeoutMs: '5s' }, /connectTimeoutMs of connect must be a number of milliseconds/],
     ['nats://127.0.0.1:1', /takes its options as an object, not a string/],
-  ])('connect(%j) says at once what is wrong', async (options, sentence) => {
+  ])('connect(%j) fails immediately with the reason', async (options, sentence) => {
     const loose = connect as (options: unknown) => Promise<unknown>;
     const told = await fault(() => loose(options));
     expect(told).toMatch(/^MALFORMED_REQUEST: /);
@@ -84,13 +84,13 @@ describe('what types cannot rule out', () => {
     ['blocks', [{ to: 'next' }], /to of blocks must be a block number or one of newest/],
     ['transaction', [17], /^BAD_ID: An id must be a string/],
     ['info', [{ signal: 'stop' }], /signal of info must be an AbortSignal/],
-  ])('%s(...%j) says at once what is wrong', async (method, values, sentence) => {
+  ])('%s(...%j) fails immediately with the reason', async (method, values, sentence) => {
     const channel = stage().client.channel(CHANNEL) as unknown as Loose;
     expect(await fault(() => channel[method]!(...values))).toMatch(sentence);
   });
 });
 
-describe('an option that a call does not have', () => {
+describe('an unknown option', () => {
   const warned: string[] = [];
   const listen = (warning: Error) => warned.push(`${warning.name}: ${warning.message}`);
   beforeAll(() => void process.on('warning', listen));
@@ -121,7 +121,7 @@ describe('an option that a call does not have', () => {
       /has no option "patience"\. Valid options are timeoutMs, signal\.$/,
       ({ client }) => client.channel(CHANNEL).info({ patience: 1 } as object),
     ],
-  ])('of %s is warned of once and ignored', async (call, sentence, run) => {
+  ])('of %s causes one warning and is ignored', async (call, sentence, run) => {
     const world = stage();
     serveOthers(world);
     for (let i = 0; i < 2; i++) {
@@ -133,8 +133,8 @@ describe('an option that a call does not have', () => {
   });
 });
 
-describe('choosing a channel', () => {
-  test('twice the same gives the same, so that submissions share frames', () => {
+describe('selecting a channel', () => {
+  test('twice returns the same object, so that submissions share frames', () => {
     const { client } = stage();
     expect(client.channel(CHANNEL)).toBe(client.channel(CHANNEL));
     expect(client.channel(CHANNEL)).not.toBe(client.channel(CHANNEL, { verify: false }));
@@ -143,7 +143,7 @@ describe('choosing a channel', () => {
     );
   });
 
-  test('with a name, an id or a genesis block that cannot be is refused', () => {
+  test('with an invalid name, id or genesis block is rejected', () => {
     const { client } = stage();
     const { blocks, channelId } = sampleChannel();
     const genesis = blocks[0]!.bytes;
@@ -161,7 +161,7 @@ describe('choosing a channel', () => {
     expect(client.channel(CHANNEL, { genesis }).channelId).toBe(channelId);
   });
 
-  test('other prefixes are other subjects', async () => {
+  test('a different prefix uses different subjects', async () => {
     const world = stage();
     const { clientBus, ordererBus, time } = world;
     const client = createClient(clientBus, {
@@ -177,8 +177,8 @@ describe('choosing a channel', () => {
   });
 });
 
-describe('questions', () => {
-  test('info gives what an orderer says and pins the channel id', async () => {
+describe('queries', () => {
+  test("info returns an orderer's reply and pins the channel id", async () => {
     const world = stage();
     serveInfo(world);
     const client = world.client.channel(CHANNEL);
@@ -187,7 +187,7 @@ describe('questions', () => {
     expect(client.channelId).toBe(CHANNEL_ID);
   });
 
-  test('the info of one orderer is asked of that orderer', async () => {
+  test('info for one orderer is sent to that orderer', async () => {
     const world = stage();
     const { ordererBus, client } = world;
     ordererBus.subscribe(subjectsOf().infoFrom(CHANNEL, 'orderer2'), ({ reply }) => {
@@ -201,7 +201,7 @@ describe('questions', () => {
     });
   });
 
-  test('a transaction is asked for by its id', async () => {
+  test('a transaction is looked up by its id', async () => {
     const world = stage();
     const { ordererBus, client } = world;
     const reply = {
@@ -220,7 +220,7 @@ describe('questions', () => {
     expect(await settled(world, channel.transaction('b'))).toMatchObject({ code: 'BAD_REPLY' });
   });
 
-  test('before any orderer has started, an answer is waited for', async () => {
+  test('waits if no orderer has started yet', async () => {
     const world = stage();
     const channel = world.client.channel(CHANNEL);
     expect(await settled(world, channel.info({ timeoutMs: 500 }))).toMatchObject({
@@ -231,7 +231,7 @@ describe('questions', () => {
     expect(await settled(world, channel.info())).toMatchObject({ status: 200 });
   });
 
-  test('an orderer that names the channel and does not serve it yet is waited for', async () => {
+  test('waits for an orderer that lists the channel but does not serve it yet', async () => {
     const world = stage();
     serveOthers(world, CHANNEL);
     world.time.after(2_000, () => serveInfo(world));
@@ -240,7 +240,7 @@ describe('questions', () => {
     });
   });
 
-  test('nobody of a channel is 404, silence is tried again and then NO_ANSWER', async () => {
+  test('no responders is 404; a timeout is retried and then becomes NO_ANSWER', async () => {
     const world = stage();
     serveOthers(world);
     const channel = world.client.channel(CHANNEL);
@@ -255,7 +255,7 @@ describe('questions', () => {
     expect(asked).toBeGreaterThan(1);
   });
 
-  test('a lost connection is waited for until the time-out', async () => {
+  test('waits for a lost connection until the timeout', async () => {
     const world = stage();
     world.clientBus.disconnect();
     expect(await settled(world, world.client.channel(CHANNEL).info())).toMatchObject({
@@ -264,7 +264,7 @@ describe('questions', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('a reply of another form is not believed', async () => {
+  test('a malformed reply is rejected', async () => {
     const world = stage();
     const { ordererBus, client } = world;
     ordererBus.subscribe(subjectsOf().info(CHANNEL), ({ reply }) => {
@@ -275,7 +275,7 @@ describe('questions', () => {
   });
 });
 
-test('the real clock and chance do what their names say', async () => {
+test('the real clock and random source work', async () => {
   const before = realClock.monotonicMs();
   await new Promise<void>((resolve) => {
     realClock.after(5, resolve);

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 const sourceOf = (file: string): string =>
   readFileSync(new URL(`../src/${file}`, import.meta.url), 'utf8');
 
-/** Editors show the comment of a function where it is called. */
+/** Editors show a function's doc comment at the call site. */
 test.each([
   ['client.ts', ['connect', 'channel']],
   [
@@ -23,7 +23,7 @@ test.each([
 });
 
 test.each(['submit/frame-sender.ts', 'read/certified-height.ts'])(
-  'the table of states in %s names only functions that the file has',
+  'the state table in %s names only functions that exist in the file',
   (file) => {
     const source = sourceOf(file);
     const lastCells = Array.from(source.matchAll(/^ \*.*\| (#?\w+)$/gm), ([, name]) => name);

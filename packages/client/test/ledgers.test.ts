@@ -1,4 +1,4 @@
-/** Two ledgers of one name, one after the other: what a client is told that knew the first. */
+/** A channel is recreated under the same name: what a client that knew the old ledger sees. */
 import { utf8Decode } from '@cairn/ledger';
 import { type BusMessage, channelMismatch, headerNames, subjectsOf } from '@cairn/transport';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -21,7 +21,7 @@ import { submit } from './support/submitting.ts';
 
 const NEW_ID = 'f'.repeat(64);
 
-/** A leader that compares channel ids; `ordered` are the ids of the transactions in the ledger it has now. */
+/** A leader that checks channel ids. `ordered` holds the transaction ids in its current ledger. */
 function serveLedger(world: Stage) {
   const state = { channelId: CHANNEL_ID, ordered: [] as string[] };
   serveBatch(world, ({ ids, message }): Reply => {
@@ -34,7 +34,7 @@ function serveLedger(world: Stage) {
   return state;
 }
 
-describe('submitting after the channel was created anew', () => {
+describe('submitting after the channel was recreated', () => {
   test('is refused once, before anything is ordered, and then goes to the new channel', async () => {
     const world = stage();
     const ledger = serveLedger(world);
@@ -56,7 +56,7 @@ describe('submitting after the channel was created anew', () => {
     expect(world.client.channel(CHANNEL).channelId).toBe(NEW_ID);
   });
 
-  test('an id that was first submitted for the old one is never ordered in the new one without a word', async () => {
+  test('an id first submitted to the old one is never silently ordered in the new one', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     submit(world, { id: 'before' });
@@ -102,7 +102,7 @@ describe('submitting after the channel was created anew', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('stays refused if the application gave the channel id', async () => {
+  test('stays refused if the application pinned the channel id', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     ledger.channelId = NEW_ID;
@@ -115,7 +115,7 @@ describe('submitting after the channel was created anew', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('in bulk belongs to one ledger as a whole', async () => {
+  test('in bulk goes to one ledger only', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     const input = async function* () {
@@ -136,7 +136,7 @@ describe('submitting after the channel was created anew', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('to orderers that do not compare ids is never refused and ordered at once', async () => {
+  test('to orderers that do not check ids is never both refused and ordered', async () => {
     const world = stage();
     let channelId = CHANNEL_ID;
     serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { channelId })));
@@ -178,7 +178,7 @@ async function readAll(world: Stage, blocks: AsyncIterable<{ readonly number: nu
   return seen;
 }
 
-/** Answers `info` of the leader by name, as every orderer does. */
+/** Serves `info` on the leader's own subject, as every orderer does. */
 function serveLeaderInfo({ ordererBus }: Stage, channel: SampleChannel) {
   const subject = subjectsOf().infoFrom(CHANNEL, 'orderer1');
   ordererBus.subscribe(subject, ({ reply }) => {
@@ -187,8 +187,8 @@ function serveLeaderInfo({ ordererBus }: Stage, channel: SampleChannel) {
   return channel;
 }
 
-describe('reading on at a place of the old channel', () => {
-  test('a number that the new one does not have is not waited for', async () => {
+describe('resuming from a position in the old channel', () => {
+  test('does not wait for a block number that the new one does not have', async () => {
     const world = stage();
     serveReads(world, serveLeaderInfo(world, ledgerOf(3)));
     const channel = world.client.channel(CHANNEL);
@@ -200,7 +200,7 @@ describe('reading on at a place of the old channel', () => {
     expect(next).toEqual({ numbers: [] });
   });
 
-  test('the block itself shows whether it is in the channel', async () => {
+  test('checks that the block itself belongs to the channel', async () => {
     const world = stage();
     const channel = ledgerOf(6);
     const old = ledgerOf(9, 1_700_000_000_000);
@@ -222,7 +222,7 @@ describe('reading on at a place of the old channel', () => {
     expect(error?.message).toContain(channel.channelId);
   });
 
-  test('a stream that was interrupted ends when the name belongs to another ledger', async () => {
+  test('an interrupted stream ends if the name now belongs to another ledger', async () => {
     const world = stage();
     const channel = ledgerOf(5);
     serveInfo(world, channel);
@@ -260,7 +260,7 @@ test('following a removed channel ends when its orderers delete it', async () =>
   expect(error).toMatchObject({ code: 'CHANNEL_REMOVED', message: 'It was removed.' });
 });
 
-test('reading can leave out the config blocks', async () => {
+test('reading can skip config blocks', async () => {
   const world = stage();
   const channel = ledgerOf(2);
   channel.addConfig(70);
@@ -272,7 +272,7 @@ test('reading can leave out the config blocks', async () => {
   expect((await readAll(world, client.blocks({ kind: 'config' }))).numbers).toEqual([0, 2]);
 });
 
-test('a transaction is not unknown because the orderer that was asked lags behind', async () => {
+test('a transaction is not reported as unknown just because one orderer lags', async () => {
   const world = stage();
   const { ordererBus, client } = world;
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));
@@ -292,7 +292,7 @@ test('a transaction is not unknown because the orderer that was asked lags behin
   expect(await asked).toMatchObject({ state: 'committed', block: 7 });
 });
 
-test('the height in `info` is never below the own receipts', async () => {
+test("the height in `info` is never below the client's own receipts", async () => {
   const world = stage();
   const { ordererBus, client } = world;
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));
@@ -310,7 +310,7 @@ test('the height in `info` is never below the own receipts', async () => {
   expect(await asked).toMatchObject({ height: 8 });
 });
 
-test('a publish acknowledgement of JetStream answers no request and ends no stream', async () => {
+test('a JetStream publish acknowledgement is not taken as a reply and does not end a stream', async () => {
   const world = stage();
   const { ordererBus } = world;
   const archive = (subject: string) =>

@@ -8,7 +8,7 @@ test.each([
   [utf8('pay 5 to Zoë'), 'pay 5 to Zoë', undefined],
   [Uint8Array.of(0x7b, 0xff, 0x7d), undefined, undefined],
   [Uint8Array.of(0x0a, 0x24, 0x31), '\n$1', undefined],
-])('a payload is read as text and as JSON, or as neither', (payload, text, json) => {
+])('a payload is decoded as text and as JSON where possible', (payload, text, json) => {
   expect(textOf({ payload })).toBe(text);
   expect(jsonOf({ payload })).toEqual(json);
 });

@@ -1,6 +1,6 @@
 /**
- * Values of another realm, such as a vm context of jest, another frame or a second copy of a library: `instanceof` is
- * false for them, and they are as good as our own.
+ * Values from another realm, such as a jest vm context, another frame or a second copy of a
+ * library. `instanceof` is false for them, but they must be accepted.
  */
 import { runInNewContext } from 'node:vm';
 import { asBytes, concatBytes, decodeGenesis, nobleCrypto, toHex } from '@cairn/ledger';
@@ -11,17 +11,17 @@ import { verifyProof } from '../src/verification.ts';
 import { CHANNEL, sampleChannel, signerOf } from './support/sample-channel.ts';
 import { receiptOf, serveBatch, serveInfo, stage } from './support/scripted-orderer.ts';
 
-/** The same bytes, in an array of another realm. */
+/** The same bytes in an array from another realm. */
 const foreign = (bytes: Uint8Array): Uint8Array =>
   runInNewContext('Uint8Array.from(bytes)', { bytes: [...bytes] });
 
-/** As `Buffer` is for a program in a vm context. */
+/** What `Buffer` looks like to a program in a vm context. */
 const foreignBuffer = (bytes: Uint8Array): Uint8Array =>
   runInNewContext('new (class Buffer extends Uint8Array {})(bytes)', { bytes: [...bytes] });
 
 const realms = [foreign, foreignBuffer];
 
-test.each(realms)('bytes of another realm are bytes', (from) => {
+test.each(realms)('byte arrays from another realm are accepted', (from) => {
   const bytes = Uint8Array.of(1, 2, 255);
   const other = from(bytes);
   expect(other instanceof Uint8Array).toBe(false);
@@ -37,7 +37,7 @@ test.each(realms)('bytes of another realm are bytes', (from) => {
 });
 
 test.each(realms)(
-  'payload, key, signature, block 0 and signal may be of another realm',
+  'payload, key, signature, block 0 and signal may come from another realm',
   async (from) => {
     const sample = sampleChannel();
     const genesis = from(sample.blocks[0]!.bytes);
@@ -66,7 +66,7 @@ test.each(realms)(
     await world.time.pass(100);
     expect(await given).toMatchObject({ id: 'a' });
     expect(toHex(heard[0]!.message.payload)).toContain('070809');
-    // Block 0 is read, so that it is the proof that is refused.
+    // Block 0 is accepted, so the error is about the proof.
     expect(() => verifyProof('no proof', { genesis })).toThrow('The proof is not valid');
   },
 );

@@ -30,8 +30,8 @@ async function blockOf(world: Stage, channelId: string, number = 0) {
   return outcome;
 }
 
-describe('a reply to something else', () => {
-  test('is no answer to a read: another orderer is asked', async () => {
+describe('a reply to a different request', () => {
+  test('is ignored for a read, and another orderer is asked', async () => {
     const world = stage();
     const channel = sampleChannel();
     let count = 0;
@@ -51,7 +51,7 @@ describe('a reply to something else', () => {
     expect(asked).toHaveLength(3);
   });
 
-  test('is not believed as a refusal either', async () => {
+  test('is not accepted as a refusal either', async () => {
     const world = stage();
     world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), ({ reply }) => {
       const other = { ...refusalOf('BLOCK_NOT_FOUND'), channel: 'audit' };
@@ -60,7 +60,7 @@ describe('a reply to something else', () => {
     expect(await blockOf(world, CHANNEL_ID)).toEqual({ code: 'BAD_REPLY' });
   });
 
-  test('never says that a transaction was not ordered', async () => {
+  test('never implies that a transaction was not ordered', async () => {
     const world = stage();
     const script = [{ all: refusalOf('MALFORMED_REQUEST') }, [receiptOf('a')]];
     serveBatch(world, (_, index) => script[index]!);
@@ -70,7 +70,7 @@ describe('a reply to something else', () => {
   });
 });
 
-test('a traced submission has a request of its own, which names the trace', async () => {
+test('a traced submission gets its own request, which carries the trace', async () => {
   const world = stage();
   const heard = serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id)));
   const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
@@ -85,7 +85,7 @@ test('a traced submission has a request of its own, which names the trace', asyn
   expect(heard[1]!.message.header(headerNames.tracestate)).toBe('x=1');
 });
 
-test('a transaction that was signed elsewhere travels with its author', async () => {
+test('a transaction that was signed elsewhere is sent with its author', async () => {
   const world = stage();
   const heard = serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id)));
   const authorship = { author: new Uint8Array(32).fill(7), signature: new Uint8Array(64).fill(9) };
@@ -96,7 +96,7 @@ test('a transaction that was signed elsewhere travels with its author', async ()
   expect(sent.includes(Buffer.from(authorship.signature))).toBe(true);
 });
 
-test('a read goes on to another orderer soon after one that hangs', async () => {
+test('a read soon moves on from a hung orderer', async () => {
   const world = stage();
   let asked = 0;
   world.ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {

@@ -2,8 +2,8 @@ import { getEventListeners } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import { eitherSignal } from '../src/signals.ts';
 
-describe('a signal made of two', () => {
-  test('is aborted with the first of them, for its reason', () => {
+describe('a combination of two signals', () => {
+  test('is aborted by the first of them, with its reason', () => {
     for (const at of [0, 1]) {
       const sources = [new AbortController(), new AbortController()];
       const { signal } = eitherSignal(sources[0]!.signal, sources[1]!.signal);
@@ -17,7 +17,7 @@ describe('a signal made of two', () => {
     );
   });
 
-  test('leaves nothing with a signal that lives on', () => {
+  test('leaves no listener on a long-lived signal', () => {
     const long = new AbortController().signal;
     for (let i = 0; i < 100; i++) eitherSignal(long, new AbortController().signal).release();
     expect(getEventListeners(long, 'abort')).toEqual([]);

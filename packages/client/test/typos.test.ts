@@ -1,4 +1,4 @@
-/** Which unknown options are refused, and which are only warned of, as in earlier releases. */
+/** Which unknown options are rejected, and which only cause a warning, as in earlier releases. */
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { SubmitOptions } from '../src/index.ts';
@@ -9,7 +9,7 @@ import { receiptOf, serveBatch, stage } from './support/scripted-orderer.ts';
 const ofSubmit = ['id', 'timeoutMs', 'signal', 'author', 'authorship', 'certified', 'trace'];
 const ofMany = ['timeoutMs', 'concurrency', 'untilCommitted'];
 
-describe('a name that a call does not know', () => {
+describe('an unknown option name', () => {
   test.each([
     ['ID', 'id'],
     ['_id', 'id'],
@@ -24,18 +24,18 @@ describe('a name that a call does not know', () => {
     ['timoutMs', 'timeoutMs'],
     ['Certified', 'certified'],
     ['certifed', 'certified'],
-  ])('is a slip: %s means %s', (name, meant) => {
+  ])('is a typo: %s means %s', (name, meant) => {
     expect(findIntendedOption(name, ofSubmit)).toBe(meant);
   });
 
-  test.each(['until_committed', 'untilCommited'])('is one of submitMany: %s', (name) => {
+  test.each(['until_committed', 'untilCommited'])('is a typo for submitMany: %s', (name) => {
     expect(findIntendedOption(name, ofMany)).toBe('untilCommitted');
   });
 
   test.each([
     ...['userId', 'orderId', 'traceId', 'ip', 'comment', 'retries', 'auth', 'signed', 'meta'],
     ...['waitMs', 'connectTimeoutMs', 'stallTimeoutMs', 'untilCommitted', 'kid', 'idle'],
-  ])('may be the program’s own: %s', (name) => {
+  ])("may be the application's own: %s", (name) => {
     expect(findIntendedOption(name, ofSubmit)).toBeNull();
   });
 });
@@ -88,7 +88,7 @@ describe('submit', () => {
     expect(heard).toHaveLength(0);
   });
 
-  test('takes options from a class, from a prototype and with undefined', async () => {
+  test('accepts options from a class or a prototype, and undefined values', async () => {
     const { submit } = play();
     expect(await submit(new PaymentOptions())).toBe('order-17');
     expect(await submit(Object.create({ id: 'order-18' }))).toBe('order-18');
@@ -96,7 +96,7 @@ describe('submit', () => {
     expect(await submit(Object.assign(Object.create(null), { id: 'order-20' }))).toBe('order-20');
   });
 
-  test('takes another name beside the option itself, as for a wrapper', async () => {
+  test('accepts a similar name next to the real option, as a wrapper might pass', async () => {
     const { submit } = play();
     expect(await submit({ id: 'order-21', messageId: 'm-1', timeoutMs: 50, timeout: 50 })).toBe(
       'order-21',
@@ -104,7 +104,7 @@ describe('submit', () => {
   });
 });
 
-test('submitMany refuses an item whose id has another name, and takes other columns', async () => {
+test('submitMany rejects an item with a misnamed id, and accepts other fields', async () => {
   const world = stage();
   const heard = serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id)));
   const channel = world.client.channel(CHANNEL);

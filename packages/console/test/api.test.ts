@@ -1,4 +1,4 @@
-/** What the console says of a gateway that is slow, and of one that is not there. */
+/** How the console reports a slow gateway and an unreachable one. */
 import { afterEach, expect, test, vi } from 'vitest';
 
 afterEach(() => {
@@ -6,7 +6,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('a gateway that is slow is waited for longer each time, and not called dead', async () => {
+test('a slow gateway gets a longer timeout each time, and is not reported as down', async () => {
   vi.stubGlobal('document', { baseURI: 'http://console.example/' });
   vi.stubGlobal('location', { pathname: '/', hash: '' });
   const { request } = await import('../src/api.ts');

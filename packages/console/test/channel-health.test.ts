@@ -19,11 +19,11 @@ describe('the list of channels', () => {
     [healthOf(2, 'NO_LEADER', 'NO_QUORUM'), 'bad', '2 of 5 up, no leader, no majority'],
     [healthOf(5, 'CHANNEL_FORKED'), 'bad', '5 of 5 up, channel forked'],
     [healthOf(5, 'CLOCK_OFF', 'CLOCK_OFF'), 'warning', '5 of 5 up, clock off'],
-  ])('says how a channel is: %j', (health, tone, text) => {
+  ])("shows a channel's health: %j", (health, tone, text) => {
     expect(health).toEqual({ tone, text });
   });
 
-  test('is green only if every channel is well, and shows the others first', () => {
+  test('is green only if every channel is healthy, and lists unhealthy ones first', () => {
     const [well, weak, stopped] = [healthOf(5), healthOf(3, 'NO_SPARE'), healthOf(2, 'NO_QUORUM')];
     expect(summaryOf([well, well])).toEqual({ tone: 'good', text: 'All channels are healthy' });
     expect(summaryOf([well, weak])).toEqual({ tone: 'warning', text: '1 channel with a problem' });

@@ -8,7 +8,7 @@ const { chain } = JSON.parse(readFileSync(vectors, 'utf8')) as { chain: string[]
 const documentAt = (number: number) =>
   orThrow(documentOf(orThrow(decodeBlock(nobleCrypto, orThrow(fromHex(chain[number]!))))));
 
-test('a config block says which settings it changes, and who signed', () => {
+test('a config block shows which settings it changes, and who signed', () => {
   const [first, changed, joined, voting] = [0, 2, 3, 4].map(documentAt);
   const members = changesBetween(first!.config, changed!.config);
   expect(members.map(({ setting }) => setting)).toEqual([

@@ -1,4 +1,4 @@
-/** An election as the console tells it. */
+/** How the console replays an election. */
 import type { LiveStep } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { Replay } from '../src/election.ts';
@@ -17,7 +17,7 @@ const granted = (atMs: number, isPreVote: boolean): LiveStep => ({
   isPreVote,
 });
 
-/** The leader "old" has ended; "one" is elected by "two" and "three". */
+/** The leader "old" has exited, and "two" and "three" elect "one". */
 function replayed(): Replay {
   const replay = new Replay();
   replay.add('two', [
@@ -37,7 +37,7 @@ function replayed(): Replay {
   return replay;
 }
 
-test('steps of several orderers become scenes in the order in which they happened', () => {
+test('steps from several orderers become scenes in chronological order', () => {
   const replay = replayed();
   const scenes = Array.from({ length: 6 }, () => replay.next(100)!);
   expect(scenes.map(({ text }) => text)).toEqual([
@@ -57,7 +57,7 @@ test('steps of several orderers become scenes in the order in which they happene
   expect(replay.isOver).toBe(true);
 });
 
-test('steps that others may still add to are not shown yet', () => {
+test('steps that other orderers may still add to are not shown yet', () => {
   const replay = replayed();
   expect(replay.next(0)).toBeNull();
   expect(replay.next(5)?.text).toBe('old is no longer the leader');

@@ -1,4 +1,4 @@
-/** Proof files as people save them, and files that are something else. */
+/** Proof files as users save them, and files that are not proofs. */
 import { LightClient } from '@cairn/client/verification';
 import {
   cosign,
@@ -46,7 +46,7 @@ test.each(Object.entries(savedAs))('a proof that was saved %s is valid', (_, byt
   expect(judge(bytes)).toMatchObject({ kind: 'valid', proof: { id: 'tx-2-b', block: 2 } });
 });
 
-test('a proof of another channel names it', () => {
+test('a proof from another channel names that channel', () => {
   const { channelId } = other;
   const verdict = judge(Buffer.from(proofIn(other)));
   expect(verdict).toEqual({
@@ -61,17 +61,17 @@ test.each([
   ['%PDF-1.7\n%\u00e2\u00e3', 'no proof'],
   [proof.slice(0, proof.length / 2), 'damaged'],
   [proof.replace('extra A', 'extra B'), 'damaged'],
-])('%j is called what it is', (text, kind) => {
+])('%j is identified correctly', (text, kind) => {
   expect(judge(Buffer.from(text)).kind).toBe(kind);
 });
 
-test('the proof of a whole block is about no transaction', () => {
+test('the proof of a whole block names no transaction', () => {
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
   const text = proveHeader(source, channel.blocks[2]!);
   expect(judge(Buffer.from(text))).toMatchObject({ kind: 'no proof' });
 });
 
-test('a proof that one voter signed proves nothing', () => {
+test('a proof signed by only one voter is rejected', () => {
   const [voter] = channel.config.nodes;
   const checkpoint = channel.checkpoint({ by: [voter!] });
   const text = proveTransaction(

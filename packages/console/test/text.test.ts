@@ -1,4 +1,4 @@
-/** Payloads, settings and addresses as the console writes them. */
+/** How the console formats payloads, settings and URLs. */
 import { utf8 } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import {
@@ -16,15 +16,15 @@ test.each([
   ['{"a":', ['text', 'hex']],
   ['pay 5 to alice\n', ['text', 'hex']],
   ['a\u0000b', ['hex']],
-])('a payload %j is shown in the forms that suit it', (payload, forms) => {
+])('the payload %j is shown in suitable formats', (payload, forms) => {
   expect(payloadTexts(utf8(payload)).map(({ form }) => form)).toEqual(forms);
 });
 
-test('bytes that are no text are hexadecimal', () => {
+test('binary data is shown in hex', () => {
   expect(payloadTexts(Uint8Array.of(255, 0, 16))).toEqual([{ form: 'hex', text: 'ff 00 10 ' }]);
 });
 
-test('JSON keeps its numbers and names, and hidden characters are seen', () => {
+test('JSON keeps its numbers and names, and invisible characters are shown', () => {
   const [json] = payloadTexts(
     utf8('{"a": 12345678901234567890,"a":1.0, "b":[], "c":["\\"{", {}]}'),
   );
@@ -56,7 +56,7 @@ test.each([
   [['a', 'b', 'c'], 'a, b and c'],
 ])('%j are %j', (names, text) => expect(namesText(names)).toBe(text));
 
-describe('an address', () => {
+describe('a URL path', () => {
   test.each([
     ['/', { page: 'home' }],
     ['/channels/', { page: 'channels' }],

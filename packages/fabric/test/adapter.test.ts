@@ -121,7 +121,7 @@ function connect({ port }: RunningAdapter): orderer.AtomicBroadcastClient {
 
 const parse = (bytes: Buffer): common.Envelope => common.Envelope.deserializeBinary(bytes);
 
-/** The statuses that a Broadcast stream answers with. */
+/** Returns the statuses that a Broadcast stream replies with. */
 async function broadcast(
   adapter: RunningAdapter,
   ...envelopes: readonly Buffer[]
@@ -182,7 +182,7 @@ const update = (signers: readonly Member[], next = limited(1)(root)): Buffer =>
   makeUpdate({ channelId: 'trial', ...setsBetween(root, next) }, signers);
 
 describe('an adapter', () => {
-  test('orders what members send, and peers get it in blocks', async () => {
+  test("orders members' transactions and delivers them to peers in blocks", async () => {
     const adapter = await startJoined();
     const transactions = [1, 2, 3].map(() => makeTransaction(client, 'trial'));
     expect(await broadcast(adapter, ...transactions)).toEqual([200, 200, 200]);
@@ -192,7 +192,7 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, transactions[0]!), 'again').toEqual([200]);
   });
 
-  test('says once when it has caught up with a channel', async () => {
+  test('logs once when it has caught up with a channel', async () => {
     await broadcast(await startJoined(), makeTransaction(client, 'trial'));
     expect(lines.filter((line) => line.startsWith('Serving the channel'))).toHaveLength(1);
   });
@@ -205,7 +205,7 @@ describe('an adapter', () => {
     expect(log.ids.filter((id) => ids.includes(id))).toEqual(ids);
   });
 
-  test('answers a transaction that comes twice at once twice, and orders it once', async () => {
+  test('answers both of two concurrent copies of a transaction, and orders it once', async () => {
     const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     expect(await broadcast(adapter, bytes, bytes)).toEqual([200, 200]);
@@ -213,7 +213,7 @@ describe('an adapter', () => {
     expect(blocks[0]?.data?.dataList).toHaveLength(1);
   });
 
-  test('judges the bytes that were ordered under an id, not those that it was given', async () => {
+  test('validates the bytes that were ordered under an id, not those that it received', async () => {
     const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     const read = readEnvelope(bytes);
@@ -288,7 +288,7 @@ describe('an adapter', () => {
       () => signedEnvelope(peer, { type: 5n, channelId: 'other', data: Buffer.alloc(0) }),
       404,
     ],
-  ])('answers a request for blocks of %s as Fabric does', async (_, make, status) => {
+  ])('answers a deliver request of %s as Fabric does', async (_, make, status) => {
     expect(await deliver(await startJoined(), make())).toEqual({ blocks: [], status });
   });
 
@@ -308,7 +308,7 @@ describe('an adapter', () => {
     expect(delivered.status).toBe(status);
   });
 
-  test('reads a request for blocks whose signature comes first', async () => {
+  test('parses a deliver request whose signature comes first', async () => {
     const { port } = await startJoined();
     const { payload, signature } = envelope.read(seek(peer, 0n, 0n));
     const swapped = [envelope.write({ signature }), envelope.write({ payload })];
@@ -324,7 +324,7 @@ describe('an adapter', () => {
     session.close();
   });
 
-  test('trusts the machines of organizations that a new configuration brings', async () => {
+  test('trusts the TLS clients of organizations that a new configuration adds', async () => {
     const tls = { cert: server.pem, key: pemOf(server), clientAuthorities: [tlsRoot.pem] };
     const { port } = await startJoined('one', { tls });
     const newcomer = makeOrganization('NewMSP');
@@ -347,7 +347,7 @@ describe('an adapter', () => {
     await expect.poll(isTrusted).toBe(true);
   });
 
-  test('has the same chain as another that began later, and after a restart', async () => {
+  test('has the same chain as one that started later, and after a restart', async () => {
     const one = await startJoined();
     await broadcast(one, ...Array.from({ length: 25 }, () => makeTransaction(client, 'trial')));
     log.configure();
@@ -372,7 +372,7 @@ describe('an adapter', () => {
     expect(await headers(again)).toEqual(await headers(two));
   });
 
-  test('ends the streams of peers when it has lost Cairn', async () => {
+  test("ends peers' streams when it loses its connection to Cairn", async () => {
     const adapter = await startJoined();
     const waiting = deliver(adapter, seek(peer, 1n, 9n));
     log.lose();
@@ -389,7 +389,7 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, makeTransaction(client, 'trial', 3_000))).toEqual([400]);
   });
 
-  test('does not serve a Cairn channel that begins with anything else', async () => {
+  test('does not serve a Cairn channel that starts with anything else', async () => {
     await log.client().channel('trial').submit('anything', { id: 'first' });
     const adapter = await start();
     await adapter.adapter.join(genesis);
@@ -398,7 +398,7 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
   });
 
-  test('orders nothing in maintenance mode, which begins and ends alone', async () => {
+  test('orders nothing in maintenance mode, which must be entered and left without other changes', async () => {
     const adapter = await startJoined();
     const state = (group: ConfigGroup): ConfigGroup => {
       const consensus = consensusType.write({ type: 'etcdraft', state: 1 });
@@ -411,14 +411,14 @@ describe('an adapter', () => {
     expect(await deliver(adapter, seek(peer, 0n, 0n))).toEqual({ blocks: [], status: 403 });
   });
 
-  test('goes on in another Cairn channel with the blocks of an adapter that it copies', async () => {
+  test('continues in another Cairn channel with blocks copied from another adapter', async () => {
     const old = await startJoined();
     await broadcast(old, makeTransaction(client, 'trial'));
     await expect.poll(() => old.adapter.channels.get('trial')?.height).toBe(2);
     log = new OrderedLog();
     const adapter = await start('two');
     const tls = { ca: tlsRoot.pem, cert: server.pem, key: pemOf(server) };
-    // The certificate names only the host, as those of most orderers do.
+    // The certificate names only the host, like most orderer certificates.
     const source = `127.0.0.1:${old.port}`;
     const refusal = 'was issued for localhost. Specify the name with --from-name';
     await expect(adapter.adapter.copy('trial', { source, tls })).rejects.toThrow(refusal);
@@ -471,7 +471,7 @@ describe('an adapter', () => {
 
   const joining = (path: string, bytes: Buffer) => ({ join: [{ path, bytes }] });
 
-  test('starts again with the same options while no orderer answers', async () => {
+  test('restarts with the same options while no orderer responds', async () => {
     await startJoined();
     await running.pop()!.close();
     const info = () => Promise.reject(new Error('No orderer answers.'));
@@ -480,7 +480,7 @@ describe('an adapter', () => {
     expect(again.adapter.channels.has('trial')).toBe(true);
   });
 
-  test('goes on when a full disk has space again', async () => {
+  test('resumes when a full disk has space again', async () => {
     const adapter = await startJoined();
     const append = vi.spyOn(BlockStore.prototype, 'append');
     append.mockImplementation(() => {
@@ -540,7 +540,7 @@ describe('an adapter', () => {
     expect(readFileSync(join(directory, 'one/trial/blocks'))).toHaveLength(2 * genesis.length);
   });
 
-  test('names the file of a block that it cannot join', async () => {
+  test('names the block file that it cannot join with', async () => {
     const damaged = start('one', joining('cut.block', genesis.subarray(0, 500)));
     await expect(damaged).rejects.toThrow('Cannot join cut.block: ');
   });
@@ -558,7 +558,7 @@ describe('an adapter', () => {
     await expect.poll(() => lines.join('\n')).toMatch('TLS handshake failed');
   });
 
-  test('tells as Fabric does whether it is well', async () => {
+  test('reports its health as Fabric does', async () => {
     const adapter = await startJoined();
     const health = async () => {
       const answer = await fetch(`http://127.0.0.1:${adapter.operationsPort}/healthz?verbose`);
@@ -586,7 +586,7 @@ describe('an adapter', () => {
     expect(await statusOf('adapter.example:9443')).toBe(200);
   });
 
-  test('counts under the names of Fabric', async () => {
+  test("exports metrics under Fabric's names", async () => {
     const adapter = await startJoined();
     await broadcast(adapter, makeTransaction(client, 'trial'));
     const metrics = await (
@@ -776,7 +776,7 @@ describe('the capability V3_0', () => {
   });
 });
 
-test('buckets count what is as long or shorter', async () => {
+test('histogram buckets include their upper bound', async () => {
   const metrics = await Metrics.create();
   for (const seconds of [0.004, 0.25, 11]) metrics.add('broadcast_enqueue_duration', {}, seconds);
   const counts = [...(await metrics.text()).matchAll(/_bucket\{le="(.*)"\} (\d)/g)];
@@ -785,7 +785,7 @@ test('buckets count what is as long or shorter', async () => {
   );
 });
 
-test('types of headers are those of Fabric', () => {
+test("header types match Fabric's", () => {
   const { CONFIG, CONFIG_UPDATE, ENDORSER_TRANSACTION } = common.HeaderType;
   const { config, configUpdate, endorserTransaction } = headerTypes;
   const ours = [config, configUpdate, endorserTransaction].map(Number);

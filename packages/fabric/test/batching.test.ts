@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Batcher, blockEndMs } from '../src/adapter/batching.ts';
 
-describe('gathering', () => {
+describe('the batcher', () => {
   let gathering: Batcher;
-  /** The transactions that have left, by the time. */
+  /** The transactions that were sent, by time. */
   let left: Map<number, number[]>;
   let count: number;
 
@@ -20,7 +20,7 @@ describe('gathering', () => {
     });
   }
 
-  test('a client that waits for each answer never waits here', () => {
+  test('does not delay a client that waits for each reply', () => {
     for (let round = 0; round < 3; round++) {
       add(0);
       vi.advanceTimersByTime(3);
@@ -28,7 +28,7 @@ describe('gathering', () => {
     expect([...left.keys()]).toEqual([0, 3, 6]);
   });
 
-  test('under load, transactions leave ten times a second, in their order, when those of other adapters do', () => {
+  test('under load, sends ten times a second, in order and in step with other adapters', () => {
     vi.advanceTimersByTime(37);
     for (let round = 0; round < 500; round++) {
       add(30);
@@ -39,14 +39,14 @@ describe('gathering', () => {
     expect([...left.values()].flat()).toEqual(Array.from({ length: 500 }, (_, at) => at));
   });
 
-  test('a lone transaction leaves at once also after a load', () => {
+  test('sends a lone transaction immediately, even after a period of load', () => {
     add(400);
     vi.advanceTimersByTime(250);
     add(0);
     expect([...left.keys()]).toEqual([100, 250]);
   });
 
-  test('what fills a block of Cairn does not wait', () => {
+  test('does not delay transactions that fill a Cairn block', () => {
     add(50, 300_000);
     expect(left.size).toBe(0);
     add(51, 300_000);
@@ -55,7 +55,7 @@ describe('gathering', () => {
 });
 
 describe('the end of a block', () => {
-  /** Of transactions that come evenly from the end of the block before. */
+  /** Assumes that transactions arrive evenly from the end of the previous block. */
   function lengthMs(perSecond: number, batchTimeoutMs: number): number {
     const everyMs = 1_000 / perSecond;
     for (let transactions = 1; ; transactions++) {
@@ -66,7 +66,7 @@ describe('the end of a block', () => {
     }
   }
 
-  test('comes at once for a lone transaction', () => {
+  test('comes immediately for a lone transaction', () => {
     const block = { transactions: 1, previousAtMs: 0, firstAtMs: 400, lastAtMs: 400 };
     expect(blockEndMs(block, 2_000)).toBeLessThanOrEqual(400);
   });
@@ -80,7 +80,7 @@ describe('the end of a block', () => {
     expect(lengthMs(1_000, 300)).toBe(301);
   });
 
-  test('comes soon when all clients wait for it', () => {
+  test('comes early if all clients are waiting for it', () => {
     const block = { transactions: 400, previousAtMs: 0, firstAtMs: 50, lastAtMs: 100 };
     expect(blockEndMs(block, 2_000)).toBe(225);
   });

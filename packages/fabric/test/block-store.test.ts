@@ -29,7 +29,7 @@ function fill(): void {
   store.close();
 }
 
-test('blocks are there again after a restart, each with its place in Cairn', () => {
+test('blocks survive a restart, each with its position in Cairn', () => {
   fill();
   const store = new BlockStore(directory);
   expect([0, 1, 2].map((number) => store.read(number))).toEqual([0, 1, 2].map(blockAt));
@@ -39,7 +39,7 @@ test('blocks are there again after a restart, each with its place in Cairn', () 
 test.each([
   ['half a block', () => truncateSync(join(directory, 'blocks'), 18)],
   ['half an entry', () => appendFileSync(join(directory, 'index'), 'half')],
-])('after a crash that left %s, the store goes on with the last whole block', (_, crash) => {
+])('after a crash that left %s, the store continues from the last complete block', (_, crash) => {
   fill();
   crash();
   const store = new BlockStore(directory);

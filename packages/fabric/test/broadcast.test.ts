@@ -1,9 +1,9 @@
-/** A stream of transactions from a client that sends many and then is gone. */
+/** A Broadcast client that sends many transactions and then disconnects. */
 import { expect, test } from 'vitest';
 import { broadcast } from '../src/adapter/broadcast.ts';
 import { Metrics } from '../src/adapter/metrics.ts';
 
-test('a client that is gone while its first answer is sent does not end the process', async () => {
+test('a client that disconnects during its first reply does not crash the process', async () => {
   const unhandled: unknown[] = [];
   const note = (error: unknown): void => void unhandled.push(error);
   process.on('unhandledRejection', note);

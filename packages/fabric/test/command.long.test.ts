@@ -1,4 +1,4 @@
-/** `cairn fabric` as users run it, in adapter of a real cluster. */
+/** `cairn fabric` as users run it, in front of a real cluster. */
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
@@ -67,7 +67,7 @@ async function serve(parameters: readonly string[], tracer: readonly string[] = 
   return { serving, itsPort };
 }
 
-/** Starts it, or starts it again. */
+/** Starts or restarts the adapter. */
 async function startAdapter(): Promise<void> {
   ({ serving: adapter, itsPort: port } = await serve(words()));
 }
@@ -77,7 +77,7 @@ beforeAll(async () => {
   const root = channelGroup({ orderers: [orderers], applications: [organization] });
   writeFileSync(inside('trial.block'), genesisBlock('trial', root));
   write(inside('msp'), 'signcerts/cert.pem', 'keystore/key.pem', orderers.members.orderer);
-  // A renewal has left the old key, whose name comes first.
+  // A renewal left the old key behind, and its name sorts first.
   write(inside('old'), 'old.pem', '../msp/keystore/a_sk', certify({ name: 'old' }));
   write(inside('tls'), 'server.crt', 'server.key', certify({ name: 'localhost', issuer: tlsRoot }));
   await startAdapter();
@@ -124,7 +124,7 @@ test.skipIf(!canTrace)('syncs the blocks that it cannot derive before it serves'
   expect(written.toSorted()).toEqual(files.map((name) => `new/blocks/trial/${name}`));
 });
 
-test('a transaction of a Fabric application is in the Cairn channel under its own id', async () => {
+test('a Fabric transaction is stored in the Cairn channel under its own id', async () => {
   const bytes = makeTransaction(organization.members.client, 'trial');
   await expect.poll(() => submit(bytes)).toMatchObject(accepted);
   const reader = (await cluster.sdk()).channel('trial');
@@ -132,7 +132,7 @@ test('a transaction of a Fabric application is in the Cairn channel under its ow
   expect(state).toBe('committed');
 });
 
-test('whoever is no adapter cannot flood the Cairn channel', async () => {
+test('only adapters can write to the Cairn channel', async () => {
   const stranger = (await cluster.sdk()).channel('trial');
   const bytes = makeTransaction(organization.members.client, 'trial');
   const id = readEnvelope(bytes).transactionId;
@@ -140,7 +140,7 @@ test('whoever is no adapter cannot flood the Cairn channel', async () => {
   expect(await submit(bytes)).toMatchObject(accepted);
 });
 
-test('an adapter without an author says so', async () => {
+test('an adapter without an author reports it', async () => {
   const unsigned = words().filter((word) => word !== '--author' && word !== 'front1');
   const { serving, itsPort } = await serve([...unsigned, '--blocks-dir', inside('unsigned')]);
   const bytes = makeTransaction(organization.members.client, 'trial');
@@ -165,7 +165,7 @@ test('a second adapter cannot write the same blocks', async () => {
   });
 });
 
-test('adapters that start at once make one Cairn channel', async () => {
+test('adapters that start concurrently create one Cairn channel', async () => {
   const root = channelGroup({ orderers: [orderers], applications: [organization] });
   writeFileSync(inside('new.block'), genesisBlock('new', root));
   const started = [1, 2, 3].map((number) => {
@@ -177,7 +177,7 @@ test('adapters that start at once make one Cairn channel', async () => {
   for (const { serving } of await Promise.all(started)) serving.signal('SIGKILL');
 });
 
-test('a key that is not that of the certificate is refused', async () => {
+test('a key that does not match the certificate is rejected', async () => {
   const other = certify({ name: 'other' });
   write(inside('mixed'), 'other.crt', 'server.key', other);
   copyFileSync(inside('tls/server.crt'), inside('mixed/server.crt'));
@@ -189,7 +189,7 @@ test('a key that is not that of the certificate is refused', async () => {
   });
 });
 
-test('while the orderers of Cairn are upgraded one after the other, the channel goes on', async () => {
+test('the channel keeps working during a rolling upgrade of the Cairn orderers', async () => {
   for (const name of cluster.names) {
     await cluster.stop(name);
     expect(await pay()).toMatchObject(accepted);
@@ -254,7 +254,7 @@ test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 s
   await old.close();
 });
 
-test('a Cairn channel that was made again is not taken for the first one', async () => {
+test('a recreated Cairn channel is not mistaken for the original', async () => {
   adapter.signal('SIGKILL');
   await administer('channel', 'remove', '--yes');
   await administer('channel', 'create', '-f', inside('channels/trial.yaml'));

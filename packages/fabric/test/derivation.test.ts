@@ -4,7 +4,7 @@ import { begin } from '../src/derivation.ts';
 import { play } from './support/play.ts';
 import { type Event, scenarios } from './support/scenarios.ts';
 
-/** Bytes in base64. Chains with the same beginning share it. */
+/** Bytes are base64. Chains with the same first transaction share it. */
 interface Vectors {
   readonly beginnings: readonly string[];
   readonly chains: readonly {
@@ -42,7 +42,7 @@ describe('rule 1 derives', () => {
     expect(played.blocks.map(({ count }) => count)).toEqual(blocks);
   });
 
-  test.each(chains)('for ever: $name', ({ beginning, events, taken, blocks }) => {
+  test.each(chains)('permanently: $name', ({ beginning, events, taken, blocks }) => {
     const read = events.map(
       (event): Event =>
         'bytes' in event ? { id: event.id, bytes: Buffer.from(event.bytes, 'base64') } : event,
@@ -51,7 +51,7 @@ describe('rule 1 derives', () => {
   });
 });
 
-test('a second beginning is no transaction', () => {
+test('a second chain start is not a transaction', () => {
   const first = Buffer.from(beginnings[0]!, 'base64');
   expect(play(first, [{ id: 'second', bytes: first }])).toEqual({ taken: [false], blocks: [] });
 });
@@ -62,6 +62,6 @@ test.each([
     'does not contain a Fabric channel',
   ],
   ['anything', 'does not contain a Fabric channel'],
-])('a channel that begins with %j is refused', (first, sentence) => {
+])('a channel that starts with %j is rejected', (first, sentence) => {
   expect(() => begin(Buffer.from(first))).toThrow(sentence);
 });

@@ -1,4 +1,4 @@
-/** Connections as the peers of Fabric use them: a stream for each transaction, cancelled after its answer. */
+/** Connections as Fabric peers use them: one stream per transaction, cancelled after the reply. */
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import type { AddressInfo } from 'node:net';
@@ -11,7 +11,7 @@ const owner = certify({ name: 'localhost' });
 const stop = new AbortController();
 afterEach(() => stop.abort());
 
-/** Answers each message with itself. */
+/** Echoes each message. */
 async function serve(): Promise<number> {
   const onError = (error: unknown): never => {
     throw error;
@@ -31,7 +31,7 @@ async function serve(): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Goes on with a new connection when the server asks for it, and repeats what came too late, as gRPC does. */
+/** Like gRPC, reconnects when the server asks it to, and retries the streams that were refused. */
 class Peer {
   readonly #port: number;
   #session: ClientHttp2Session | null = null;

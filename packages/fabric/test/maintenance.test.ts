@@ -9,7 +9,10 @@ import { configUpdateEnvelope, envelope, payload } from '../src/messages.ts';
 import { channelGroup, makeOrganization, value } from './support/network.ts';
 import { edit, withValue } from './support/random-updates.ts';
 
-/** Given one after the other to a channel of three orderers of Fabric 2.5.5. The accepted ones changed it. */
+/**
+ * Updates that were applied in sequence to a channel of three Fabric 2.5.5 orderers. The accepted
+ * ones changed it.
+ */
 interface Vectors {
   readonly channel: string;
   readonly configuration: string;
@@ -35,18 +38,21 @@ afterAll(() => {
   vi.useRealTimers();
 });
 
-test.each(vectors.updates)('is judged as by a real orderer: $name', ({ update, isAccepted }) => {
-  const sent = envelope.read(Buffer.from(update, 'base64'));
-  const next = parseUpdatedConfiguration(current, applyUpdate(current, sent));
-  const { update: change } = configUpdateEnvelope.read(payload.read(sent.payload).data);
-  const judge = (): void => requireTransition(current, next, change);
-  if (isAccepted) {
-    judge();
-    current = next;
-  } else expect(judge).toThrow(Rejected);
-});
+test.each(vectors.updates)(
+  'is accepted or rejected as by a real orderer: $name',
+  ({ update, isAccepted }) => {
+    const sent = envelope.read(Buffer.from(update, 'base64'));
+    const next = parseUpdatedConfiguration(current, applyUpdate(current, sent));
+    const { update: change } = configUpdateEnvelope.read(payload.read(sent.payload).data);
+    const judge = (): void => requireTransition(current, next, change);
+    if (isAccepted) {
+      judge();
+      current = next;
+    } else expect(judge).toThrow(Rejected);
+  },
+);
 
-test('the consenters stay: the orderers of Fabric would take an update without them, and stop', () => {
+test('the consenters cannot be removed, because Fabric orderers would accept the update and then stop', () => {
   const root = channelGroup({ orderers: [makeOrganization('OrdererMSP')], applications: [] });
   const ordered = (metadata: Buffer): ChannelConfiguration => {
     const consensus = value(consensusType.write({ type: 'etcdraft', metadata }));

@@ -15,28 +15,28 @@ test.each([
   ['a number that is cut off', '08 80'],
   ['bytes that are cut off', '22 05 61'],
   ['text that is not UTF-8', '22 01 ff'],
-])('%s is refused', (_, bytes) => {
+])('%s is rejected', (_, bytes) => {
   expect(() => channelHeader.read(hex(bytes))).toThrow(
     expect.objectContaining({ name: 'MalformedMessage' }),
   );
 });
 
-test('a field that occurs twice is refused there, whatever follows', () => {
-  // Otherwise a megabyte of repeated fields holds up the process.
+test('a repeated field is rejected immediately, whatever follows', () => {
+  // Otherwise a megabyte of repeated fields would block the process.
   expect(() => channelHeader.read(hex('08 01 08 01 48 01'))).toThrow('A field occurs twice.');
 });
 
-test('written zeros and the largest number are read', () => {
+test('explicit zeros and the largest number are parsed', () => {
   const { type, epoch } = channelHeader.read(hex('08 00 30 ff ff ff ff ff ff ff ff ff 01'));
   expect([type, epoch]).toEqual([0n, 2n ** 64n - 1n]);
 });
 
-test('groups in groups end with a sentence, not with the stack', () => {
+test('deeply nested groups cause an error message, not a stack overflow', () => {
   let groups = group({});
   for (let depth = 0; depth < 100; depth++) groups = group({ groups: new Map([['a', groups]]) });
   expect(() => configGroup.read(configGroup.write(groups))).toThrow('nested too deeply');
 });
 
-test('an envelope that a library wrote with its signature first becomes as Go writes it', () => {
+test('an envelope with its signature first is reordered as Go would write it', () => {
   expect(inOrder(hex('12 01 02 0a 01 01'))).toEqual(hex('0a 01 01 12 01 02'));
 });

@@ -1,4 +1,6 @@
-/** The web server of `cairn archive --serve`: ranges of archived files, and nothing else of the machine. */
+/**
+ * The web server of `cairn archive --serve`. It serves ranges of archive files and nothing else.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +36,7 @@ async function get(path: string, init: RequestInit = {}) {
   return { status: response.status, text: await response.text() };
 }
 
-test('gives whole files and ranges of them', async () => {
+test('serves whole files and ranges', async () => {
   const file = `${channelId}/blocks/x001/234`;
   expect(await get(`${channelId}/checkpoint`)).toEqual({ status: 200, text: 'a checkpoint' });
   expect(await get(file)).toEqual({ status: 200, text: '0123456789' });
@@ -44,7 +46,7 @@ test('gives whole files and ranges of them', async () => {
   expect(await range('10-12')).toMatchObject({ status: 416 });
 });
 
-test('tells caches that ranges are known, that files change, and which question is answered', async () => {
+test('sends the headers that caches need for ranges and changing files', async () => {
   const head = async (path: string, init: RequestInit = {}) => {
     const { headers, body } = await fetch(`http://127.0.0.1:${server.port}/${path}`, init);
     await body?.cancel();
@@ -64,7 +66,7 @@ test('tells caches that ranges are known, that files change, and which question 
   expect((await head(`${channelId}/blocks/x001/999?x-cairn-question=0af3`))[3]).toBe('0af3');
 });
 
-test('lists nothing, leads nowhere else, and takes nothing', async () => {
+test('lists no directories, serves no other files, and accepts no uploads', async () => {
   const blocks = `${channelId}/blocks`;
   const hidden = ['', channelId, blocks, `${blocks}/x001/234.left.part`, 'notes', 'place'];
   const outside = ['../block0', '%2e%2e/block0', '..%2fblock0', `${blocks}/..%2f..%2f..%2fnotes`];

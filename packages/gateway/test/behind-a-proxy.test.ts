@@ -1,6 +1,6 @@
 /**
- * The gateway where people put it: behind proxies that serve it below a path, and load balancers
- * that check its health.
+ * The gateway behind reverse proxies that serve it under a path prefix, and behind load balancers
+ * with health checks.
  */
 import { createServer, request as httpRequest, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -28,7 +28,7 @@ afterEach(async () => {
   await served.close();
 });
 
-/** Serves the gateway at the returned address. `targetOf`: what the proxy makes of a target. */
+/** Proxies the gateway at the returned URL. `targetOf` rewrites the request target. */
 async function proxyWith(
   targetOf: (target: string) => string,
   added: Record<string, string> = {},
@@ -50,7 +50,7 @@ async function proxyWith(
 const withoutPath = (target: string) => target.replace(/^\/ledger/, '') || '/';
 const named = { 'X-Forwarded-Prefix': '/ledger' };
 
-describe('below a path', () => {
+describe('under a path prefix', () => {
   test.each([
     ['location /ledger/ { proxy_pass http://gateway/; }', withoutPath, {}],
     [
@@ -79,7 +79,7 @@ describe('below a path', () => {
     expect((await fetch(`${api}/v1/channels/${channel}`)).status).toBe(200);
   });
 
-  test('a page without a slash at its end finds its files if the proxy names the path', async () => {
+  test('a page without a trailing slash finds its files if the proxy sends the prefix', async () => {
     const origin = await proxyWith(withoutPath, named);
     const html = await (
       await fetch(`${origin}/ledger`, { headers: { accept: 'text/html' } })
@@ -101,7 +101,7 @@ describe('a health check', () => {
     expect(await ask(port(), lines)).toEqual({ status, body });
   });
 
-  test('says when the gateway cannot serve, without a token', async () => {
+  test('reports when the gateway is unavailable, without a token', async () => {
     served.broker.stop();
     const healthz = await fetch(new URL('/healthz', served.url));
     expect(healthz.status).toBe(503);
@@ -113,7 +113,7 @@ describe('a health check', () => {
   });
 });
 
-test('a transaction is found under any id, also behind a proxy that decodes the path', async () => {
+test('a transaction is found by any id, even behind a proxy that decodes the path', async () => {
   answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
   answerOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
     const id = Buffer.from(payload).toString();
@@ -161,8 +161,11 @@ test('every path answers HEAD as GET does, and OPTIONS with its methods', async 
   }
 });
 
-describe('an Idempotency-Key between quotes', () => {
-  /** Answers like a leader; returns the ids that it gets. `known`: an id that the channel has. */
+describe('a quoted Idempotency-Key', () => {
+  /**
+   * Replies like a leader, and returns the ids it receives. `known` is an id that is already in the
+   * channel.
+   */
   function leaderWith(known: string | null): string[] {
     const ids: string[] = [];
     const common = { status: 200, channel, channelId };
@@ -189,7 +192,7 @@ describe('an Idempotency-Key between quotes', () => {
     return { status: answer.status, json: await answer.json() };
   }
 
-  test('is the same id as without', async () => {
+  test('is the same id as the unquoted one', async () => {
     const ids = leaderWith(null);
     for (const key of ['payment-17', '"payment-17"', '"\\"payment-17\\""']) {
       expect(await submit(key)).toMatchObject({ status: 200 });
@@ -197,13 +200,13 @@ describe('an Idempotency-Key between quotes', () => {
     expect(ids).toEqual(['payment-17', 'payment-17', '"payment-17"']);
   });
 
-  test('repeats a transaction that was once ordered with the quotes in its id', async () => {
+  test('matches a transaction that was ordered earlier with the quotes in its id', async () => {
     const ids = leaderWith('"payment-17"');
     expect(await submit('"payment-17"')).toMatchObject({ status: 200, json: { duplicate: true } });
     expect(ids).toEqual(['"payment-17"']);
   });
 
-  test('is refused with a sentence if it has no end', async () => {
+  test('is rejected if the closing quote is missing', async () => {
     const ids = leaderWith(null);
     expect(await submit('"payment-17')).toMatchObject({
       status: 400,

@@ -11,6 +11,6 @@ test.each([
   ['"x", W/"y" , W/"ab12.json"', true],
   ['"ab12.json-gzip"', true],
   ['*', true],
-])('If-None-Match: %s names the tag: %s', (header, isNamed) => {
+])('If-None-Match: %s matches the tag: %s', (header, isNamed) => {
   expect(hasTag(header, tag)).toBe(isNamed);
 });

@@ -14,7 +14,10 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** `/wait` never answers, `/large` has 24 MiB, more than the kernel takes for a reader that does not read. */
+/**
+ * `/wait` never responds. `/large` returns 24 MiB, more than the kernel buffers for a client that
+ * does not read.
+ */
 async function start(callerLimits: Partial<CallerLimits>) {
   const app = new Hono<ServerEnvironment>();
   let waiting = 0;
@@ -39,7 +42,7 @@ async function start(callerLimits: Partial<CallerLimits>) {
     cleanups.push(() => socket.destroy());
     return socket;
   };
-  /** The status, and how many bytes came with it. */
+  /** Returns the status and the size of the body. */
   const get = async (path: string, from: string): Promise<[number, number]> => {
     const socket = open(
       from,
@@ -64,9 +67,9 @@ const hasSecondAddress = await new Promise<boolean>((resolve) => {
 const skipped = hasSecondAddress ? '' : ' (skipped: macOS needs "ifconfig lo0 alias 127.0.0.2")';
 
 describe.runIf(hasSecondAddress)(
-  `one address cannot keep another from an HTTP listener${skipped}`,
+  `one address cannot lock another out of an HTTP listener${skipped}`,
   () => {
-    test('with connections that say nothing', async () => {
+    test('with idle connections', async () => {
       const { open, get } = await start({ connections: 10 });
       const sockets = Array.from({ length: 20 }, () => open('127.0.0.1'));
       await until(async () => sockets.filter(isClosed).length === 15);
@@ -75,7 +78,7 @@ describe.runIf(hasSecondAddress)(
       await until(async () => (await get('/', '127.0.0.1'))[0] === 200);
     });
 
-    test('with requests that take long', async () => {
+    test('with slow requests', async () => {
       const { open, get, waiting } = await start({ requests: 10 });
       for (let at = 0; at < 8; at++) open('127.0.0.1', request('/wait'));
       await until(async () => waiting() === 5);
@@ -84,13 +87,13 @@ describe.runIf(hasSecondAddress)(
       expect(waiting()).toBe(5);
     });
 
-    test('with answers that it does not read', async () => {
+    test('with responses that it does not read', async () => {
       const { open, get } = await start({ memoryBytes: 60 * MEBIBYTE });
       const sockets = Array.from({ length: 8 }, () => open('127.0.0.1', request('/large')).pause());
       const [status, bytes] = await get('/large', '127.0.0.2');
       expect(status).toBe(200);
       expect(bytes).toBeGreaterThan(24 * MEBIBYTE);
-      // What the kernel had taken is still there to be read; some end before the whole answer.
+      // Data that the kernel had buffered can still be read. Some responses are truncated.
       const readBytes = await Promise.all(sockets.map((socket) => readUntilQuiet(socket)));
       expect(readBytes.filter((count) => count < 24 * MEBIBYTE).length).toBeGreaterThan(3);
     });
@@ -111,19 +114,19 @@ async function readUntilQuiet(socket: Socket): Promise<number> {
   return bytes;
 }
 
-test('a connection with too many unanswered requests is ended', async () => {
+test('a connection with too many pending requests is closed', async () => {
   const { open, waiting } = await start({});
   const socket = open('127.0.0.1', request('/wait').repeat(500));
   await until(async () => isClosed(socket));
   expect(waiting()).toBeLessThanOrEqual(32);
 });
 
-test('answers that were still to come when their connection closed are given back', async () => {
+test('requests that are pending when their connection closes are released', async () => {
   const { open, get, waiting } = await start({ requests: 40 });
   const socket = open('127.0.0.1', request('/wait').repeat(10));
   await until(async () => waiting() === 10);
   socket.destroy();
-  // One address may have half of what is free: with ten still counted, that is fewer than these.
+  // One address may use half of what is free. If ten were still counted, these would not fit.
   await until(async () => (await get('/', '127.0.0.1'))[0] === 200);
   open('127.0.0.1', request('/wait').repeat(19));
   await until(async () => waiting() === 29);
@@ -141,7 +144,7 @@ test.each([
   expect(callerName(address)).toBe(name);
 });
 
-test('a refusal is read after a body that it did not wait for', async () => {
+test('a refusal can be read although it was sent before the body arrived', async () => {
   const { open } = await start({});
   const bytes = 12 * MEBIBYTE;
   const head = `PUT / HTTP/1.1\r\nHost: elsewhere\r\nContent-Length: ${bytes}\r\n\r\n`;

@@ -20,7 +20,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** `/slow` answers when `release` is called. */
+/** `/slow` responds when `release` is called. */
 async function start(options: Partial<ServerOptions> = {}) {
   const app = new Hono<ServerEnvironment>();
   let release = (): void => {};
@@ -94,7 +94,7 @@ describe('a connection', () => {
     await until(async () => seen.isClosed);
   });
 
-  test('gets 100 Continue if its client waits for that', async () => {
+  test('gets 100 Continue if the client expects it', async () => {
     await start();
     const head = 'POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n';
     const { socket, seen } = await ask(`${head}Expect: 100-continue\r\n\r\n`);
@@ -103,7 +103,7 @@ describe('a connection', () => {
     await until(async () => seen.text.endsWith('hello'));
   });
 
-  test('of HTTP/1.0 is closed after the answer, unless its client asks to keep it', async () => {
+  test('using HTTP/1.0 is closed after the response, unless the client asks for keep-alive', async () => {
     await start();
     const closed = await ask('GET / HTTP/1.0\r\n\r\n');
     await until(async () => closed.seen.isClosed);
@@ -113,8 +113,8 @@ describe('a connection', () => {
   });
 });
 
-describe('a server that stops', () => {
-  test('loses no request: one in progress, one on its way, and one on a new connection', async () => {
+describe('a server that is stopping', () => {
+  test('loses no request that is in progress, in transit or on a new connection', async () => {
     const release = await start();
     const idle = await ask(GET);
     const busy = open();
@@ -135,7 +135,7 @@ describe('a server that stops', () => {
     expect(refused.seen.text).toBe('');
   });
 
-  test('tells its clients beforehand', async () => {
+  test('notifies its clients in advance', async () => {
     let isStopping = false;
     await start({ isStopping: () => isStopping });
     const { socket, seen } = await ask(GET);
@@ -146,7 +146,7 @@ describe('a server that stops', () => {
     expect(seen.text).toMatch(/Connection: close[\s\S]*here$/i);
   });
 
-  test('does not wait for connections without a request', async () => {
+  test('does not wait for idle connections', async () => {
     await start();
     open();
     await ask(GET);

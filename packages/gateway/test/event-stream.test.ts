@@ -22,7 +22,7 @@ async function openStream(url: string) {
 let served: ServedGateway;
 afterEach(() => served?.close());
 
-/** One event stream at a time, before orderers that only know the channel. */
+/** A gateway that allows one event stream, with orderers that only answer `info`. */
 async function serveOneStream(): Promise<string> {
   served = await serveGateway({ streamsMax: 1 });
   const info = infoOf('mychannel', 'ab'.repeat(32));
@@ -37,7 +37,7 @@ async function* eventsThat(...steps: readonly (string | number)[]) {
   }
 }
 
-test('blocks and elections that follow one another quickly leave together, in order', async () => {
+test('blocks and elections in quick succession are sent together, in order', async () => {
   let receive = (_: BusMessage): void => {};
   const bus = {
     subscribe: (_: string, handler: typeof receive) => {
@@ -65,7 +65,7 @@ test('blocks and elections that follow one another quickly leave together, in or
 });
 
 describe('event streams over HTTP', () => {
-  test('are bounded, and the place of a reader that has gone is free again', async () => {
+  test('are limited, and a disconnected reader frees its slot', async () => {
     const url = await serveOneStream();
     const first = await openStream(url);
     const second = await fetch(url);
@@ -79,14 +79,14 @@ describe('event streams over HTTP', () => {
     });
   });
 
-  test('are not begun by HEAD', async () => {
+  test('are not started by HEAD', async () => {
     const url = await serveOneStream();
     for (let time = 0; time < 3; time++) {
       expect((await fetch(url, { method: 'HEAD' })).status).toBe(200);
     }
   });
 
-  test('end cleanly when the gateway closes, so that readers come back to another one', async () => {
+  test('end cleanly when the gateway closes, so that readers reconnect to another one', async () => {
     const { response } = await openStream(await serveOneStream());
     served.gateway.close();
     expect(await response.text()).toBe('retry: 1000\n\n');

@@ -15,7 +15,7 @@ test.each([
   expect(forwardedPrefix(header)).toBe(prefix);
 });
 
-describe('the target of a request', () => {
+describe('the request target', () => {
   test.each([
     ['/v1/channels', '', '/v1/channels'],
     ['//v1/channels', '', '/v1/channels'],
@@ -25,7 +25,7 @@ describe('the target of a request', () => {
     ['/ledger?x', '/ledger', '/?x'],
     ['/ledgers', '/ledger', '/ledgers'],
     ['http://host/v1', '', 'http://host/v1'],
-  ])('%s below "%s" is %s', (target, prefix, own) => {
+  ])('%s under "%s" is %s', (target, prefix, own) => {
     expect(stripPrefix(target, prefix)).toBe(own);
   });
 });
@@ -36,6 +36,6 @@ test.each([
   ['/channels/a/blocks/1', '', '../../../'],
   ['/channels/', '', '../'],
   ['/channels/a', '/ledger', '/ledger/'],
-])('a page at %s below "%s" finds the root at "%s"', (path, prefix, root) => {
+])('a page at %s under "%s" finds the root at "%s"', (path, prefix, root) => {
   expect(rootFrom(path, prefix)).toBe(root);
 });

@@ -44,7 +44,7 @@ async function submit(timeoutMs: number, key: string | null = 'a') {
 }
 
 describe('a submission over HTTP', () => {
-  /** What the leader says to each attempt, in order; the last is repeated. */
+  /** The leader's reply to each attempt, in order. The last one repeats. */
   function leaderThat(...answers: (object | null)[]) {
     const attempts: (string | undefined)[] = [];
     answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
@@ -55,14 +55,14 @@ describe('a submission over HTTP', () => {
     return attempts;
   }
 
-  test('is tried again by the rules of the client library, until it has its receipt', async () => {
+  test('is retried like in the client library until it gets a receipt', async () => {
     const details = { channel, channelId, id: 'a' };
     const attempts = leaderThat(refusal('NOT_LEADER', details), null, receipt);
     expect(await submit(5_000)).toEqual({ status: 200, json: receipt });
     expect(attempts).toHaveLength(3);
   });
 
-  test('has the id in its address, where a lookup has it, unless the header has one', async () => {
+  test('takes its id from the URL, like a lookup, unless the header has one', async () => {
     leaderThat(refusal('NO_LEADER', { channel, channelId }));
     const idOf = async (headers: Record<string, string>) => {
       const response = await fetch(`${served.url}/${channel}/transactions?id=order%2F17`, {
@@ -76,7 +76,7 @@ describe('a submission over HTTP', () => {
     expect(await idOf({ 'Idempotency-Key': 'a' })).toMatchObject({ id: 'a' });
   });
 
-  test('ends as unknown when its deadline passes in doubt, and as refused when it does not', async () => {
+  test('ends as unknown if it is in doubt at its deadline, and as refused otherwise', async () => {
     leaderThat(refusal('NO_LEADER', { channel, channelId }));
     expect(await submit(200, null)).toMatchObject({
       status: 503,
@@ -96,8 +96,8 @@ describe('a submission over HTTP', () => {
   });
 });
 
-describe('the name of a channel', () => {
-  test('belongs to whichever ledger has it now', async () => {
+describe('a channel name', () => {
+  test('refers to whichever ledger has it now', async () => {
     let ledger = channelId;
     answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId });
@@ -105,7 +105,7 @@ describe('the name of a channel', () => {
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId: otherId });
   });
 
-  test('means one ledger if the request names its id', async () => {
+  test('refers to one ledger if the request includes its id', async () => {
     let ledger = channelId;
     answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
     expect((await get(`/${channel}?channelId=${channelId}`)).status).toBe(200);
@@ -120,7 +120,7 @@ describe('the name of a channel', () => {
     expect((await get(`/${channel}?channelId=7`)).status).toBe(400);
   });
 
-  test('in an open stream ends it, and the same place is refused afterwards', async () => {
+  test('that moves to another ledger ends open streams, and their position is refused afterwards', async () => {
     let ledger = channelId;
     const { orderers } = served;
     answerOn(orderers, subjects.info(channel), () => infoOf(channel, ledger));
@@ -138,7 +138,7 @@ describe('the name of a channel', () => {
     expect(again.status).toBe(409);
   });
 
-  test('of an old channel in the orderer of this process does not keep the new one away', async () => {
+  test("of an old channel in this process's orderer does not hide the new channel", async () => {
     await served.close();
     const orderer = {
       name: 'orderer1',
@@ -159,7 +159,7 @@ describe('the name of a channel', () => {
   });
 });
 
-test('without a connection to NATS every route answers 503 at once', async () => {
+test('without a NATS connection, every route responds with 503 immediately', async () => {
   served.broker.stop();
   for (const path of ['', `/${channel}`, `/${channel}/blocks/0`]) {
     expect(await get(path)).toMatchObject({

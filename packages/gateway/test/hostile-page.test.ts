@@ -1,6 +1,4 @@
-/**
- * A hostile web page in a real browser, against a listener on this machine.
- */
+/** A malicious web page in a real browser, against a listener on this machine. */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
@@ -17,7 +15,7 @@ const program = '/usr/bin/chromium';
 const hasChromium = existsSync(program);
 if (!hasChromium) process.stderr.write(`SKIPPED: hostile-page.test.ts needs ${program}\n`);
 
-/** What the page tries, with the status it gets to see; `null`: the browser shows it nothing. */
+/** The page's attempts, each with the status that it sees, or `null` if the browser hides it. */
 const pageOf = (target: string, reports: string): string => `<script>(async () => {
   const tried = {};
   const attempt = async (name, url, init) => {
@@ -40,8 +38,8 @@ async function listen(server: Server): Promise<number> {
 }
 
 /**
- * A server whose name the attacker resolves anew: it serves the page, and from then on the same name and port lead to the
- * listener on `targetPort`. `report`: what the page has found out.
+ * A DNS rebinding server. It serves the page, and then the same name and port lead to the listener
+ * on `targetPort`. `report` is what the page found out.
  */
 async function startRebinding(targetPort: number) {
   let tell: (report: unknown) => void;
@@ -78,7 +76,7 @@ async function startRebinding(targetPort: number) {
 }
 
 test.skipIf(!hasChromium)(
-  'a web page neither reads nor writes here, not even when its name resolves to this machine',
+  'a web page can neither read nor write, even if its host name resolves to this machine',
   async () => {
     const reached: string[] = [];
     const app = new Hono<ServerEnvironment>();

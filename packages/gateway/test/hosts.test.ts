@@ -4,7 +4,7 @@ import { AllowedHosts, hostNameOf, hostNamePattern } from '../src/hosts.ts';
 
 const hosts = new AllowedHosts(['cairn.example', 'Orderer1', '*.svc.cluster.local']);
 
-describe('the host names that HTTP listeners answer to', () => {
+describe('the allowed host names of HTTP listeners', () => {
   test.each([
     ...['localhost', 'localhost:8080', 'LocalHost.:1', '127.0.0.1:8080', '10.0.0.5', '127.1'],
     ...[
@@ -16,7 +16,7 @@ describe('the host names that HTTP listeners answer to', () => {
       'orderer1:9100',
     ],
     ...['cairn.default.svc.cluster.local', 'orderer-1.orderer.default.svc.cluster.local:9100'],
-  ])('%s is one of them', (header) => {
+  ])('%s is allowed', (header) => {
     expect(hosts.has(header)).toBe(true);
   });
 
@@ -33,11 +33,11 @@ describe('the host names that HTTP listeners answer to', () => {
     ],
     ...['evil.example@localhost', 'localhost\t', 'localhost%2e', '[::1', '::1', '[::1%25eth0]'],
     ...['*.svc.cluster.local', 'lоcalhost'],
-  ])('%j is none of them', (header) => {
+  ])('%j is not allowed', (header) => {
     expect(hosts.has(header)).toBe(false);
   });
 
-  test('whatever a header says, it is what a browser would have connected to, or nothing', () => {
+  test('a Host header is parsed as the host that a browser would have connected to, or not at all', () => {
     const piece = fc.constantFrom(
       ...[
         'localhost',
@@ -73,7 +73,7 @@ describe('the host names that HTTP listeners answer to', () => {
     );
   });
 
-  test('no name that is not listed gets through, however it is written', () => {
+  test('no unlisted name is allowed, however it is written', () => {
     fc.assert(
       fc.property(fc.domain(), fc.nat(65535), (domain, port) => {
         expect(new AllowedHosts([]).has(`${domain}:${port}`)).toBe(false);

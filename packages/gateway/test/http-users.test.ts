@@ -19,7 +19,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const tokenSha256 = createHash('sha256').update('secret').digest('hex');
 const web = { name: 'web', tokenSha256, maySubmit: true, channels: null };
 
-test('a wrong value in the file is named in a sentence', () => {
+test('an invalid value in the file is reported', () => {
   const path = join(folder, 'wrong.json');
   const reasons: string[] = [];
   const events = { changed: () => {}, unusable: (reason: string) => void reasons.push(reason) };
@@ -31,7 +31,7 @@ test('a wrong value in the file is named in a sentence', () => {
   ]);
 });
 
-test('a file that somebody has edited is read as it is meant', () => {
+test('a hand-edited file is read as intended', () => {
   const path = join(folder, 'edited.json');
   const reasons: string[] = [];
   const events = { changed: () => {}, unusable: (reason: string) => void reasons.push(reason) };
@@ -45,7 +45,7 @@ test('a file that somebody has edited is read as it is meant', () => {
   expect(reasons).toEqual([`${path} is not JSON: see line 3, column 3.`]);
 });
 
-test('a file that is missing, damaged or replaced counts from the next request on', () => {
+test('a missing, damaged or replaced file takes effect on the next request', () => {
   const path = join(folder, 'users.json');
   const reasons: string[] = [];
   const events = { changed: () => {}, unusable: (reason: string) => void reasons.push(reason) };
@@ -73,7 +73,7 @@ const usersWith = (...users: readonly object[]): string =>
   JSON.stringify({ tokensRequired: true, users });
 const events = { changed: () => {}, unusable: () => {} };
 
-test('a change counts that leaves the time and the size of the file as they were', () => {
+test("a change takes effect even if the file's time and size stay the same", () => {
   const path = join(folder, 'same.json');
   const other = { ...web, tokenSha256: createHash('sha256').update('other').digest('hex') };
   const now = new Date();
@@ -90,11 +90,11 @@ test('a change counts that leaves the time and the size of the file as they were
 });
 
 test.skipIf(process.platform !== 'linux')(
-  'a file that was replaced behind the mount of it alone lets nobody in',
+  'a file that was replaced behind a single-file bind mount denies all access',
   () => {
     const path = join(folder, 'mounted.json');
     writeFileSync(path, usersWith(web));
-    // Leads to the old file for ever, as such a mount does.
+    // Like such a mount, this descriptor keeps referring to the old file.
     const file = openSync(path, 'r');
     const reasons: string[] = [];
     const unusable = (reason: string) => void reasons.push(reason);

@@ -1,4 +1,4 @@
-/** The stream that the console watches, and the console itself. */
+/** The console and its live event stream. */
 import { utf8 } from '@cairn/ledger';
 import { afterEach, expect, test } from 'vitest';
 import {
@@ -22,7 +22,7 @@ const state = {
   steps: [{ atMs: 4, term: 2, what: 'asked', to: 'orderer2', isPreVote: false }],
 };
 
-test('viewers get what orderers show, and nothing that is malformed', async () => {
+test("viewers receive the orderers' events, except malformed ones", async () => {
   served = await serveGateway();
   const { orderers, url } = served;
   answerOn(orderers, subjects.info('mychannel'), () => infoOf('mychannel', 'ab'.repeat(32)));
@@ -47,7 +47,7 @@ test('viewers get what orderers show, and nothing that is malformed', async () =
   expect(text).toContain('event: role\ndata: {"orderer":"orderer1","atMs":5,"role":"leader"');
 });
 
-test('viewers who ask again and again get an answer that ends, with the newest states', async () => {
+test('polling viewers get a finite response with the newest states', async () => {
   served = await serveGateway();
   const { orderers, url } = served;
   answerOn(orderers, subjects.info('mychannel'), () => infoOf('mychannel', 'ab'.repeat(32)));
@@ -71,7 +71,7 @@ test('viewers who ask again and again get an answer that ends, with the newest s
   expect((await fetch(`${url}/mychannel/live?once=maybe`)).status).toBe(400);
 });
 
-test('the console is for browsers, and the routes are for everybody else', async () => {
+test('browsers get the console, and other clients get the list of routes', async () => {
   served = await serveGateway();
   const origin = new URL(served.url).origin;
   const get = (path: string, Accept: string) =>

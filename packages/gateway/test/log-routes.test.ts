@@ -1,4 +1,4 @@
-/** A channel as a transparency log over HTTP: addresses, types and caching. */
+/** A channel as a transparency log over HTTP: URLs, content types and caching. */
 import { utf8, utf8Decode } from '@cairn/ledger';
 import { headerNames, refusal } from '@cairn/transport';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -41,7 +41,7 @@ async function get(path: string, headers: Record<string, string> = {}) {
   return { status, type, caching, text: await response.text(), headers: response.headers };
 }
 
-test('checkpoints are text that is kept for a second, tiles are bytes that caches ask for with their tag', async () => {
+test('checkpoints are text that is cached for a second, and tiles are bytes that caches revalidate by ETag', async () => {
   expect(await get(`/log/${channelId}/checkpoint`)).toMatchObject({
     status: 200,
     type: 'text/plain; charset=utf-8',
@@ -68,7 +68,7 @@ test('checkpoints are text that is kept for a second, tiles are bytes that cache
   expect(new Set(asked.map((each) => each.slice(-2)))).toEqual(new Set(['ab']));
 });
 
-test('an address with the id of another ledger does not exist, and refusals are not kept', async () => {
+test("a URL with another ledger's id does not exist, and refusals are not cached", async () => {
   const other = await get(`/log/${'ef'.repeat(32)}/checkpoint`);
   expect([other.status, JSON.parse(other.text).error.code]).toEqual([404, 'CHANNEL_NOT_FOUND']);
   const bad = await get(`/log/${channelId}/tile/0/7`);
@@ -76,7 +76,7 @@ test('an address with the id of another ledger does not exist, and refusals are 
   expect((await get('/log/7/checkpoint')).status).toBe(400);
 });
 
-test('the proof of a transaction is a file, found by the id', async () => {
+test("a transaction's proof is a file, looked up by id", async () => {
   answerOn(served.orderers, subjects.transaction(channel), ({ payload }) => {
     const id = utf8Decode(payload)!;
     const known = { state: 'committed', block: 4, index: 2, blockHash: 'cd'.repeat(32) };

@@ -22,11 +22,11 @@ describe('a quoted id', () => {
     ['"a", "b"'],
     ['"órder"'],
     ['"payment-17" x'],
-  ])('is refused if it is no string: %s', (header) => {
+  ])('is rejected if it is not a valid string: %s', (header) => {
     expect(unquoted(header)).toBeNull();
   });
 
-  test('is one that begins like a string', () => {
+  test('is one that starts like a string', () => {
     expect(['payment-17', 'a"b"', "'a'", '"', '"\\'].some(isQuoted)).toBe(false);
   });
 });

@@ -5,7 +5,7 @@ import { AllowedHosts } from '../src/hosts.ts';
 import { type RunningServer, type ServerEnvironment, startServer } from '../src/server.ts';
 import { ask } from './support/raw-http.ts';
 
-// Says `reached` to everything that gets as far as a route.
+// Replies `reached` to every request that gets to a route.
 let server: RunningServer;
 let reached = 0;
 
@@ -67,14 +67,11 @@ test.each([
   '[64:ff9b::10.0.0.5]:80',
   '[2001:db8:0:0::1]',
   '[0:0:0:0:0:0:0:1]',
-])(
-  'a request by the address %s reaches its route, in whatever form it is written',
-  async (host) => {
-    await expectReached(['GET / HTTP/1.1', `Host: ${host}`]);
-  },
-);
+])('a request to the address %s reaches its route, however it is written', async (host) => {
+  await expectReached(['GET / HTTP/1.1', `Host: ${host}`]);
+});
 
-describe('a request that a web page makes', () => {
+describe('a request from a web page', () => {
   const post = (...headers: string[]) => [
     ...['POST /x HTTP/1.1', 'Host: 127.0.0.1:8080', 'Content-Type: text/plain'],
     ...['Content-Length: 1', ...headers],
@@ -87,11 +84,11 @@ describe('a request that a web page makes', () => {
     ['Sec-Fetch-Site: cross-site'],
     ['Sec-Fetch-Site: same-site', 'Origin: http://127.0.0.1:8080'],
     ['Sec-Fetch-Site: cross-site', 'Sec-Fetch-Dest: document'],
-  ])('does not write from another origin: %s', async (...headers) => {
+  ])('cannot write from another origin: %s', async (...headers) => {
     await expectRefused(post(...headers), 403, 'NOT_ALLOWED', 'x');
   });
 
-  test('does not read from another origin either, unless the page is left for the answer', async () => {
+  test('cannot read from another origin either, unless it is a navigation', async () => {
     const get = ['GET /x HTTP/1.1', 'Host: localhost', 'Sec-Fetch-Site: cross-site'];
     await expectRefused([...get, 'Sec-Fetch-Dest: image'], 403, 'NOT_ALLOWED');
     await expectReached([...get, 'Sec-Fetch-Dest: document']);
@@ -101,7 +98,7 @@ describe('a request that a web page makes', () => {
     ['Origin: http://127.0.0.1:8080'],
     ['Sec-Fetch-Site: same-origin', 'Origin: https://behind-a-proxy.example'],
     ['Sec-Fetch-Site: none'],
-  ])('writes from its own origin: %s', async (...headers) => {
+  ])('can write from the same origin: %s', async (...headers) => {
     await expectReached(post(...headers), 'x');
   });
 });
@@ -119,7 +116,7 @@ describe('a header that would change the meaning of the request', () => {
     await expectRefused(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', packed);
   });
 
-  test('is refused with 415: a coding of the transfer beside chunks', async () => {
+  test('is refused with 415: a transfer coding other than chunked', async () => {
     const lines = post('Transfer-Encoding: gzip, chunked');
     await expectRefused(lines, 415, 'UNSUPPORTED_MEDIA_TYPE', '1\r\nx\r\n0\r\n\r\n');
   });
@@ -133,7 +130,7 @@ describe('a header that would change the meaning of the request', () => {
     await expectRefused(post(header, 'Content-Length: 1'), 400, 'BAD_HEADER', 'x');
   });
 
-  test('is refused with 417: an expectation that is unknown', async () => {
+  test('is refused with 417: an unknown Expect value', async () => {
     const { status } = await ask(server.port, post('Expect: a-miracle', 'Content-Length: 1'), 'x');
     expect({ status, reached }).toEqual({ status: 417, reached: 0 });
   });
@@ -142,7 +139,7 @@ describe('a header that would change the meaning of the request', () => {
     ['Content-Encoding: identity'],
     ['Content-Type: application/x-www-form-urlencoded'],
     ['Accept-Encoding: br'],
-  ])('does not stand in the way where it changes nothing: %s', async (header) => {
+  ])('is accepted where it changes nothing: %s', async (header) => {
     await expectReached(post(header, 'Content-Length: 1'), 'x');
   });
 });

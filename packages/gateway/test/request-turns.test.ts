@@ -46,13 +46,13 @@ class Loop {
 const eventLoopTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('HTTP requests', () => {
-  test('are handled at once while the slice lasts', async () => {
+  test('are handled immediately while the time slice lasts', async () => {
     const loop = new Loop();
     for (let at = 0; at < 5; at++) await loop.ask('10.0.0.1');
     expect(loop.handled).toHaveLength(5);
   });
 
-  test('of many connections leave time for everything else, and are all handled', async () => {
+  test('from many connections leave time for other work, and are all handled', async () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
     expect(loop.nowMs).toBe(HTTP_SLICE_MS);
@@ -60,7 +60,7 @@ describe('HTTP requests', () => {
     expect(loop.handled).toHaveLength(100);
   });
 
-  test('of one address do not wait behind those of another', async () => {
+  test('from one address do not wait behind those from another', async () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
     await loop.ask('10.0.0.2');
@@ -87,7 +87,7 @@ test('one turn of the event loop does not serve every ready connection of a list
   const ask = (path: string) => {
     for (const socket of sockets) socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
   };
-  // The server accepts few connections in a turn; after a response each is known to be accepted.
+  // The server accepts only a few connections per turn. A response proves that one was accepted.
   const accepted = sockets.map((socket) => once(socket, 'data'));
   ask('/');
   await Promise.all(accepted);

@@ -1,4 +1,4 @@
-/** What a crash of the database may forget, and what not. */
+/** What a database crash may and may not lose. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
@@ -11,9 +11,9 @@ describe.skipIf(findPostgres() === null)('a database that crashes', () => {
   });
   afterAll(() => setting?.close());
 
-  test('has not forgotten what the ledger has ordered, though programs do not wait for its disk', async () => {
+  test('keeps the rows that the ledger has ordered, even with asynchronous commits', async () => {
     const { server, channel } = setting;
-    // Commits reach the disk only when somebody waits for one.
+    // Commits reach the disk only when a session waits for one.
     server.sql(`ALTER SYSTEM SET synchronous_commit = off; ALTER SYSTEM SET wal_writer_delay = '10s';
       ALTER SYSTEM SET wal_writer_flush_after = 0; SELECT pg_reload_conf()`);
     const keeper = await setting.working({ schema: 'cairn' });

@@ -1,4 +1,4 @@
-/** A database that cannot be used: the cause is named, and whoever has begun waits until it is over. */
+/** An unusable database: the cause is reported, and a running connector waits for it to recover. */
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -9,7 +9,7 @@ import { Database } from '../src/database.ts';
 import { explained, isTransient } from '../src/errors.ts';
 import { checkSchemaName } from '../src/schema.ts';
 
-/** Answers the first message, with which PostgreSQL's protocol asks for TLS. */
+/** Replies to the first message of the PostgreSQL protocol, which requests TLS. */
 async function serverThat(answer: (socket: Socket) => void): Promise<number> {
   const server: Server = createServer((socket) => {
     socket.on('error', () => {}).once('data', () => answer(socket));
@@ -55,7 +55,7 @@ test.each([
   });
 });
 
-test('a server that is down, at a name with two addresses', async () => {
+test('a server that is down, at a host name with two addresses', async () => {
   const free = await new Promise<number>((resolve) => {
     const other = createServer().listen(0, '127.0.0.1', () => {
       const { port: found } = other.address() as AddressInfo;
@@ -81,7 +81,7 @@ test('the error for a schema name states the rule that the name breaks', () => {
   expect(() => checkSchemaName('a'.repeat(64))).toThrow('up to 63');
 });
 
-test('a fault of this program is none of the database', () => {
+test('a bug in this program is not reported as a database error', () => {
   const error = new TypeError('undefined is not a function');
   expect([isTransient(error), explained(error)]).toEqual([false, error]);
 });

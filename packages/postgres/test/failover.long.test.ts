@@ -1,4 +1,7 @@
-/** A failover to a replica that lacks commits: the database goes back in time, and the ledger does not. */
+/**
+ * Failover to a replica that lacks commits: the database goes back in time, but the ledger does
+ * not.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
@@ -10,7 +13,7 @@ describe.skipIf(findPostgres() === null)('after a failover to a replica that lac
   let setting: Setting;
   const sql = (statements: string): string => setting.server.sql(statements);
 
-  /** What a program does in one transaction. */
+  /** What an application does in one transaction. */
   const pay = async (id: string): Promise<string> => {
     const program = await setting.connect();
     try {
@@ -45,7 +48,7 @@ describe.skipIf(findPostgres() === null)('after a failover to a replica that lac
     await copied('forgotten');
     await setting.server.failOver();
     expect(sql('SELECT id FROM paid')).toBe('kept');
-    // Nothing can be written yet, and the command waits.
+    // The replica is not writable yet, so the command waits.
     await until('the command has noticed it', () => keeper.problems.length > 0);
     sql('SELECT pg_promote()');
     await copied('forgotten');
@@ -58,7 +61,7 @@ describe.skipIf(findPostgres() === null)('after a failover to a replica that lac
     await keeper.stop();
   }, 300_000);
 
-  test('an old backup that is restored beneath the command leaves no gap', async () => {
+  test('restoring an old backup while the command runs leaves no gap', async () => {
     const keeper = await setting.working({ schema: 'cairn' });
     const restore = (from: number) =>
       sql(`BEGIN; DELETE FROM cairn.transactions WHERE block >= ${from};
@@ -66,7 +69,7 @@ describe.skipIf(findPostgres() === null)('after a failover to a replica that lac
     const numbers = () => sql('SELECT count(*), max(number) + 1 FROM cairn.blocks').split('|');
     const isWhole = () => numbers()[0] === numbers()[1];
     restore(1);
-    // Blocks that come before the command has looked must not hide what is missing.
+    // Blocks that arrive before the command has checked must not hide the missing ones.
     await pay('after-restore');
     await copied('after-restore');
     expect(isWhole()).toBe(true);

@@ -1,7 +1,8 @@
 /**
- * Commands, PostgreSQL, PgBouncer and orderers are killed while programs write: no row is lost, doubled or out of order.
+ * Connectors, PostgreSQL, PgBouncer and orderers are killed while applications write. No row may be
+ * lost, duplicated or reordered.
  *
- * `KILLS=100` kills for longer.
+ * `KILLS=100` runs longer.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
@@ -15,7 +16,9 @@ import { Setting } from './support/setting.ts';
 const kills = Number(process.env.KILLS ?? 10);
 const UNIQUE_VIOLATION = '23505';
 
-/** Repeats each transaction until it is committed, as a program does that cannot know whether it was. */
+/**
+ * Retries each transaction until it commits, like an application that cannot tell whether it did.
+ */
 async function write(address: string, writer: number, stop: AbortSignal): Promise<number> {
   let client: pg.Client | null = null;
   let number = 0;
@@ -37,7 +40,7 @@ async function write(address: string, writer: number, stop: AbortSignal): Promis
       await client.query('COMMIT');
       number++;
     } catch (error) {
-      // The connection had broken at the COMMIT before, which had reached the database.
+      // The previous COMMIT reached the database before the connection broke.
       if (Object(error).code === UNIQUE_VIOLATION) number++;
       await client?.end().catch(() => {});
       client = null;
@@ -61,7 +64,7 @@ describe.skipIf(findPostgres() === null || !hasPgBouncer())('under kills', () =>
     await setting?.close();
   });
 
-  /** As a supervisor does: a command that ends is started again. */
+  /** Restarts the command when it exits, like a supervisor. */
   async function startCommand(at: number): Promise<void> {
     const address = setting.server.address('postgres', { bouncer: at === 1 });
     commands[at] = await setting.startCommand(address, `postgres-${at}.log`);
@@ -91,7 +94,7 @@ describe.skipIf(findPostgres() === null || !hasPgBouncer())('under kills', () =>
     },
   ];
 
-  test(`no row is lost, doubled or out of order: ${kills} of them`, {
+  test(`no row is lost, duplicated or reordered in ${kills} kills`, {
     timeout: 60_000 + kills * 20_000,
   }, async () => {
     const { server } = setting;
@@ -114,14 +117,14 @@ describe.skipIf(findPostgres() === null || !hasPgBouncer())('under kills', () =>
       write(server.address('postgres', { bouncer: writer === 0 }), writer, stop.signal),
     );
     for (let kill = 0; kill < kills; kill++) {
-      // A kill shows something only while rows are ordered.
+      // A kill only tests something while rows are being ordered.
       const blocks = 'SELECT count(*) FROM cairn.blocks';
       const before = server.sql(blocks);
       await until('rows are ordered again', () => server.sql(blocks) !== before, 60_000);
       await delay(Math.random() * 1_000);
       const chosen = disturbances[Math.floor(Math.random() * disturbances.length)]!;
       const other = disturbances[Math.floor(Math.random() * disturbances.length)]!;
-      // Two at once now and then, but never the same one.
+      // Sometimes kill two at once, but never the same one.
       const both = kill % 3 === 2 && other !== chosen ? [chosen(), other()] : [chosen()];
       await Promise.all(both);
       kill += both.length - 1;

@@ -1,4 +1,7 @@
-/** Database transactions that stay open, or that insert very many rows at once: each row is ordered once, in its place. */
+/**
+ * Database transactions that stay open or insert very many rows. Each row is ordered once, in the
+ * right position.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
@@ -37,7 +40,7 @@ describe.skipIf(findPostgres() === null)('a long transaction', () => {
     await until('it is ordered, too', () => sql(found) === '1', 15_000);
   }, 300_000);
 
-  test(`with ${rows} rows is ordered in their order`, async () => {
+  test(`with ${rows} rows keeps their order`, async () => {
     await setting.working({ schema: 'many' });
     const program = await setting.connect();
     await program.query(`INSERT INTO many.outbox (id, payload)

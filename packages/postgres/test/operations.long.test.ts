@@ -1,4 +1,4 @@
-/** What `cairn postgres --operations-port` tells Prometheus and probes, whatever has failed. */
+/** What `cairn postgres --operations-port` reports to Prometheus and probes during failures. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -43,7 +43,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
   const untilTold = (expected: Record<string, number>): Promise<unknown> =>
     expect.poll(values, { timeout: 60_000 }).toEqual(expected);
 
-  test('tells how far the tables are, and is ready while they are kept', async () => {
+  test("reports the tables' progress, and is ready while they are being updated", async () => {
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
     expect(await asked('/readyz')).toEqual([
       200,
@@ -54,7 +54,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     expect((await fetch(`${url}/metrics`, { method: 'POST' })).status).toBe(405);
   });
 
-  test('without the orderers, it tells how many rows wait', async () => {
+  test('without the orderers, reports how many rows are waiting', async () => {
     const { cluster, server } = setting;
     await cluster.kill('orderer1');
     server.sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('waits', 'x'), ('too', 'y')`);
@@ -64,7 +64,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
   });
 
-  test('without the database, it says that nothing works, and why', async () => {
+  test('without the database, reports that it is not working, and why', async () => {
     await setting.server.kill();
     await untilTold({ working: 0 });
     const [status, text] = await asked('/readyz');

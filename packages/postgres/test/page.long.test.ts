@@ -1,4 +1,7 @@
-/** The page docs/guides/postgres.md, as its readers follow it: from an empty database to a proved row, and after a recovery. */
+/**
+ * Follows docs/guides/postgres.md like a reader: from an empty database to a proved row, and
+ * through a recovery.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +27,7 @@ const can = (command: string, words: readonly string[]): boolean =>
 const hasPython = can('/usr/bin/python3', ['-c', 'import psycopg2']);
 const hasPhp = can('php', ['-r', 'exit(extension_loaded("pdo_pgsql") ? 0 : 1);']);
 
-describe.skipIf(findPostgres() === null)('the page', () => {
+describe.skipIf(findPostgres() === null)('the guide', () => {
   let setting: Setting;
   let command: GuardedProcess;
   const sql = (statements: string): string => setting.server.sql(statements, 'shop');
@@ -66,7 +69,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
 
   beforeAll(async () => {
     setting = await Setting.start({ orderers: 3 });
-    // The test's user has the name of the schema, which would put the page's tables there.
+    // The test user has the same name as the schema, which would put the guide's tables there.
     setting.server.sql('CREATE DATABASE shop; ALTER DATABASE shop SET search_path = public');
     await startCommand();
     await until(
@@ -80,7 +83,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     await setting?.close();
   });
 
-  test('leads from an empty database to a row that is proved', async () => {
+  test('leads from an empty database to a proved row', async () => {
     sql(first);
     await isOrdered('payment-18');
     expect(balance()).toBe(9_500);
@@ -113,7 +116,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     ['php', 'php', 'payment-20', hasPhp],
   ] as const;
   test.each(programs)(
-    'has a shop in %s, which pays once however often it tries',
+    'has a shop in %s, which pays once however often it retries',
     async (language, program, id, isThere) => {
       if (!isThere) return expect(isThere).toBe(false);
       const [text = ''] = blocksOf(language);
@@ -136,7 +139,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     },
   );
 
-  test('names the rights that programs need', () => {
+  test('lists the privileges that applications need', () => {
     sql(`CREATE ROLE shop LOGIN; CREATE ROLE reports LOGIN; ${rights}`);
     const as = (user: string, statement: string): string =>
       setting.server.run('psql', [
@@ -149,8 +152,8 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     expect(as('reports', 'SELECT count(*) > 0 FROM cairn.transactions').trim()).toBe('t');
   });
 
-  test('the rows stay proved after voters were exchanged', async () => {
-    // The one that is left is no majority of the voters of block 0.
+  test('rows stay proved after the voters change', async () => {
+    // The remaining voter is not a majority of the voters in block 0.
     await here('member', 'remove', 'orderer2,orderer3', '-c', 'mychannel');
     sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('after-exchange', 'x')`);
     await isOrdered('after-exchange');
@@ -159,7 +162,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     await here('member', 'add', 'orderer2,orderer3', '-c', 'mychannel');
   }, 300_000);
 
-  test('brings rows back that a recovery has lost', async () => {
+  test('restores rows that a recovery lost', async () => {
     const { cluster } = setting;
     await cluster.stop('orderer1');
     sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('lost-1', 'x'), ('lost-2', 'x')`);

@@ -1,4 +1,4 @@
-/** The rules of the tables, each on a real PostgreSQL and a real channel. */
+/** The tables' guarantees, each tested with a real PostgreSQL server and a real channel. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
@@ -15,7 +15,9 @@ const CHECK_VIOLATION = '23514';
 describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   let setting: Setting;
   const sql = (statements: string): string => setting.server.sql(statements);
-  /** What waits for a lock that this process has, must not stop this process, as `sql` does. */
+  /**
+   * Asynchronous, because `sql` would block this process while waiting for a lock that it holds.
+   */
   const change = async (statements: string): Promise<void> =>
     void (await (await setting.connect()).query(statements));
   const untilFound = (what: string, rows: string): Promise<boolean> =>
@@ -31,7 +33,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   });
   afterAll(() => setting?.close());
 
-  test('a row leaves with its COMMIT, and never after a rollback', async () => {
+  test('a row is submitted on COMMIT, and never after a rollback', async () => {
     await setting.working({ schema: 'plain' });
     const program = await setting.connect();
     await program.query('BEGIN');
@@ -49,7 +51,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     );
   });
 
-  test('a transaction is in one of the two tables at any time, and in the order of the commits', async () => {
+  test('a transaction is always in one of the two tables, in commit order', async () => {
     await setting.working({ schema: 'moving' });
     const program = await setting.connect();
     const watcher = await setting.connect();
@@ -68,7 +70,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(order.split('\n').map(Number)).toEqual(Array.from({ length: 100 }, (_, at) => at + 1));
   });
 
-  test('a row whose id was ordered earlier leaves, too', async () => {
+  test('a row whose id was already ordered also leaves the outbox', async () => {
     await setting.channel.submit('same', { id: 'earlier' });
     await setting.working({ schema: 'earlier' });
     await untilFound('it is copied', `SELECT id FROM earlier.transactions WHERE id = 'earlier'`);
@@ -102,7 +104,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(sql('SELECT count(*) FROM refusing.outbox')).toBe('0');
   });
 
-  test('INSERT refuses an id that moves from the outbox to the table just then', async () => {
+  test('INSERT refuses an id that is concurrently moving from the outbox to the table', async () => {
     await (await setting.working({ schema: 'racing' })).stop();
     const [program, command] = [await setting.connect(), await setting.connect()];
     await program.query(`INSERT INTO racing.outbox (id, payload) VALUES ('moves', 'x')`);
@@ -121,7 +123,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(await second).toBe(UNIQUE_VIOLATION);
   });
 
-  test('a new payment never has an old id, also when a restore has set the numbers back', async () => {
+  test('a new payment never reuses an id, even after a restore has reset the sequences', async () => {
     for (let run = 0; run < 2; run++) {
       const keeper = await setting.working({ schema: 'restored' });
       await change(
@@ -178,7 +180,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(order.split('\n').map(Number)).toEqual(Array.from({ length: 5000 }, (_, at) => at + 1));
   });
 
-  test('only what is wrong with the transaction marks a row; refusals of the channel make it wait', async () => {
+  test('only a refusal of the transaction itself marks a row; channel-wide refusals make it wait', async () => {
     const words = ['writer', 'add', 'billing', '-c', 'signed', '--dir', setting.cluster.directory];
     expect((await cairn(words)).exitCode).toBe(0);
     const client = await setting.cluster.sdk();
@@ -202,21 +204,24 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(sql('SELECT id, refused FROM signed.outbox')).toBe('taken|ID_CONFLICT');
   });
 
-  test.skipIf(!hasPgBouncer())('of two commands, one works, also behind PgBouncer', async () => {
-    await setting.server.startBouncer();
-    const first = await setting.working({ schema: 'shared', bouncer: true });
-    const second = setting.keep({ schema: 'shared', bouncer: true });
-    await until('the second one waits', () => second.height() === null);
-    sql(`INSERT INTO shared.outbox (payload) SELECT 'x' FROM generate_series(1, 3000)`);
-    await setting.ordered('shared');
-    await first.stop();
-    await until('the second one works', () => typeof second.height() === 'number');
-    // On a busy machine an answer may be late; the rows are sent again.
-    const lasting = (code: string) => code !== 'OUTCOME_UNKNOWN';
-    expect([...first.problems, ...second.problems].filter(lasting)).toEqual([]);
-  });
+  test.skipIf(!hasPgBouncer())(
+    'only one of two commands is active, also behind PgBouncer',
+    async () => {
+      await setting.server.startBouncer();
+      const first = await setting.working({ schema: 'shared', bouncer: true });
+      const second = setting.keep({ schema: 'shared', bouncer: true });
+      await until('the second one waits', () => second.height() === null);
+      sql(`INSERT INTO shared.outbox (payload) SELECT 'x' FROM generate_series(1, 3000)`);
+      await setting.ordered('shared');
+      await first.stop();
+      await until('the second one works', () => typeof second.height() === 'number');
+      // On a busy machine a reply may be late, and the rows are resent.
+      const lasting = (code: string) => code !== 'OUTCOME_UNKNOWN';
+      expect([...first.problems, ...second.problems].filter(lasting)).toEqual([]);
+    },
+  );
 
-  test('nothing belongs to a session, and nobody waits for a notification', () => {
+  test('no session state and no notifications are used', () => {
     const folder = new URL('../src/', import.meta.url);
     const statements = readdirSync(folder).flatMap((name) =>
       [...readFileSync(new URL(name, folder), 'utf8').matchAll(/`[^`]*`|'[^'\n]*'/g)].map(String),
@@ -225,7 +230,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(statements.filter((text) => ofSession.test(text))).toEqual([]);
   });
 
-  test('data has every JSON payload that is not absurd, on any stack size', async () => {
+  test('data holds every reasonable JSON payload, with any stack size', async () => {
     await setting.working({ schema: 'json' });
     const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
     /** Each payload, and the value of its data column. */
@@ -269,7 +274,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(withoutData).toBeGreaterThanOrEqual(7);
   });
 
-  test('a schema of another ledger or of a later release is left alone', async () => {
+  test('a schema of another ledger or a later release is not modified', async () => {
     await (await setting.working({ schema: 'later' })).stop();
     const other = (await setting.cluster.sdk()).channel('signed');
     await expect(setting.keep({ schema: 'later', channel: other }).ended).rejects.toMatchObject({
@@ -281,7 +286,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     });
   });
 
-  test('a table of the shop with a name of ours is named, and nothing is made beside it', async () => {
+  test('an application table with a conflicting name is reported, and nothing is created', async () => {
     sql('CREATE SCHEMA own; CREATE TABLE own.transactions (amount numeric)');
     await expect(setting.keep({ schema: 'own' }).ended).rejects.toThrow(
       /"transactions" already exists\. Choose another schema with --schema/,
@@ -289,26 +294,26 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(sql(`SELECT tablename FROM pg_tables WHERE schemaname = 'own'`)).toBe('transactions');
   });
 
-  test('two commands that begin at the same time make the tables once', async () => {
+  test('two commands that start concurrently create the tables once', async () => {
     const both = [setting.keep({ schema: 'twins' }), setting.keep({ schema: 'twins' })];
     await until('both have begun', () => both.every(({ height }) => height() !== undefined));
     expect(sql('SELECT count(*) FROM twins.ledger')).toBe('1');
   });
 
-  test('a row that a program has put into transactions ends the command, which says what to do', async () => {
+  test('a row that an application inserted into transactions stops the command, with a remedy', async () => {
     const keeper = await setting.working({ schema: 'stray' });
     await change(`INSERT INTO stray.transactions (block, index, time, id, payload)
       VALUES (1000000, 0, now(), 'stray', 'x')`);
     await setting.channel.submit('x', { id: 'stray' });
     await expect(keeper.ended).rejects.toThrow('Applications must insert into outbox');
-    // Without the lease, the next command need not wait for ten seconds.
+    // Deleting the lease saves the next command a ten-second wait.
     sql(`DELETE FROM stray.transactions WHERE block = 1000000;
       UPDATE stray.ledger SET lease_until = '-infinity'`);
     await setting.working({ schema: 'stray' });
     await untilFound('it is copied', `SELECT 1 FROM stray.transactions WHERE id = 'stray'`);
   });
 
-  test('a schema without the tables is told what makes them', async () => {
+  test('the error for a schema without the tables says how to create them', async () => {
     const words = ['status', '--postgres', setting.server.address(), '--schema', 'absent'];
     const { stderr } = await cairn([...words, '--dir', setting.cluster.directory]);
     expect(stderr).toMatch(
@@ -316,7 +321,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     );
   });
 
-  test('a connection that ends between two statements ends only their transaction', async () => {
+  test('a connection lost between two statements fails only their transaction', async () => {
     const database = new Database(setting.server.address(), 'cairn');
     const work = database.transaction(async (queries) => {
       const [row] = await queries.query('SELECT pg_backend_pid() AS pid');
@@ -329,13 +334,13 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     await database.close();
   });
 
-  test('the name of a schema is no statement', () => {
+  test('a schema name cannot inject SQL', () => {
     for (const name of ['', 'A', 'a"; DROP TABLE x', 'pg_shop', 'a'.repeat(64)]) {
       expect(() => checkSchemaName(name)).toThrow('not a valid schema name');
     }
   });
 
-  test('a program needs no more than the right to insert', async () => {
+  test('an application needs only the INSERT privilege', async () => {
     await setting.working({ schema: 'rights' });
     sql(
       `CREATE ROLE shop LOGIN; GRANT USAGE ON SCHEMA rights TO shop; GRANT INSERT (id, payload) ON rights.outbox TO shop`,

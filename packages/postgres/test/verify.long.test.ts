@@ -1,4 +1,4 @@
-/** What `cairn verify --postgres` finds, on tables that a superuser has changed. */
+/** What `cairn verify --postgres` finds in tables that a superuser has altered. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
@@ -6,7 +6,7 @@ import { Setting } from './support/setting.ts';
 
 describe.skipIf(findPostgres() === null)('the rows', () => {
   let setting: Setting;
-  /** Changes are made in databases of their own, which are copies of this one. */
+  /** Each change is made in its own copy of this database. */
   const original = 'postgres';
 
   const audit = (database: string) => setting.verify(database);
@@ -42,7 +42,10 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     expect(heights.size).toBeGreaterThan(1);
   });
 
-  /** Block 1 to 10 have one transaction or more; `block` and `index` of the first ones are the same in each run. */
+  /**
+   * Blocks 1 to 10 have at least one transaction each. `block` and `index` of the first ones are
+   * the same in every run.
+   */
   const changes: readonly (readonly [string, string, RegExp])[] = [
     [
       'a payload',
@@ -171,7 +174,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
   ];
 
   let copies = 0;
-  test.each(changes)('show which place was changed: %s', async (_, change, expected) => {
+  test.each(changes)('reveal which position was altered: %s', async (_, change, expected) => {
     // Each case gets its own database, because the previous case's session may still be closing.
     const copy = `changed${++copies}`;
     setting.server.sql(`CREATE DATABASE ${copy} TEMPLATE ${original}`);

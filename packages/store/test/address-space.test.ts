@@ -9,10 +9,10 @@ const GIBIBYTE = 1024 ** 3;
 const TEBIBYTE = 1024 ** 4;
 
 test.runIf(process.platform === 'linux')(
-  'a store is opened and written where the process may have little address space',
+  'a store can be opened and written with a limited address space',
   async () => {
     const child = await bundleChild('writer', directory);
-    // The child asks for a map of 16 GiB.
+    // The child requests a 16 GiB map.
     const command = `ulimit -v ${(16 * GIBIBYTE) / 1024}; exec "$@"`;
     const words = [process.execPath, child, join(directory, 'data'), '20', '4'];
     const { output, errors } = await startChild(['bash', '-c', command, 'limited', ...words]).ended;
@@ -21,7 +21,7 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test('the map is as large as wanted, or half of what is left', () => {
+test('the map has the requested size, or half of the remaining address space', () => {
   expect(fittingMapBytes(TEBIBYTE, 0, 100 * TEBIBYTE)).toBe(TEBIBYTE);
   expect(fittingMapBytes(TEBIBYTE, 0, Number.POSITIVE_INFINITY)).toBe(TEBIBYTE);
   expect(fittingMapBytes(TEBIBYTE, 0, 240 * GIBIBYTE)).toBe(120 * GIBIBYTE);
@@ -31,7 +31,7 @@ test('the map is as large as wanted, or half of what is left', () => {
   );
 });
 
-test('what is left is known from the limit of the process, and from its mappings', () => {
+test("the remaining address space is derived from the process's limit and mappings", () => {
   const status = 'VmPeak:\t 9 kB\nVmSize:\t 1048576 kB\n';
   const maps = [
     '00400000-00500000 r-xp 00000000 08:01 1 /usr/bin/node',

@@ -3,11 +3,11 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CHECKED } from '../src/records.ts';
 
-test('the checksum is the CRC-32 everybody knows', () => {
+test('the checksum is the standard CRC-32', () => {
   expect(crc32(Buffer.from('123456789'))).toBe(0xcbf43926);
 });
 
-test('anything followed by its checksum has the one checksum of sound records', () => {
+test('any data followed by its checksum has the same constant checksum', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(), (bytes, bit) => {
       const record = Buffer.alloc(bytes.length + 4);

@@ -1,5 +1,6 @@
 /**
- * A real process is killed while it writes: what it has reported durable is there, and nothing is torn.
+ * Kills a real process while it writes. Everything it reported as durable must survive, and no
+ * write may be torn.
  */
 
 import { afterAll, expect, test } from 'vitest';
@@ -8,7 +9,7 @@ import { bundleChild, startChild, temporaryDirectory } from './support/children.
 import { firstWrong, openStore } from './support/fixture.ts';
 
 const KILLS = 30;
-/** Blocks looked at after each kill but the last, after which all are. */
+/** The number of blocks checked after each kill. After the last kill, all are checked. */
 const TAIL = 20;
 
 test('thirty kills lose no acknowledged write and tear nothing', async () => {
@@ -39,7 +40,7 @@ test('thirty kills lose no acknowledged write and tear nothing', async () => {
   expect(acknowledgedByKilled).toBeGreaterThan(KILLS * 3);
 }, 120_000);
 
-/** The newest block, once everything from `from` up to it was found right. */
+/** Checks all blocks from `from` on, and returns the newest number. */
 async function checkedNewest(directory: string, from: number): Promise<number> {
   const fatal = (error: Error): void => {
     throw error;

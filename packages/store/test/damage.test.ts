@@ -1,5 +1,6 @@
 /**
- * Damage to the real data file: never wrong bytes, never "not there", never a dead process for a cut file.
+ * Damage to a real data file must never yield wrong bytes or a false "not found", and truncation
+ * must not crash the process.
  */
 
 import { copyFileSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
@@ -49,7 +50,7 @@ function emptyDirectory(): string {
   return path;
 }
 
-/** The same "random" places in every run. */
+/** Pseudo-random offsets, the same in every run. */
 function places(total: number, below: number): number[] {
   return Array.from({ length: total }, (_, at) =>
     Math.floor((((at + 1) * 0.618_033_988_7) % 1) * below),
@@ -57,16 +58,17 @@ function places(total: number, below: number): number[] {
 }
 
 describe('a damaged data file', () => {
-  test('is read as it was when nothing was damaged', async () => {
+  test('reads back unchanged if nothing was damaged', async () => {
     expect(await run([{}])).toEqual([{ job: 0, result: 'same' }]);
   });
 
-  test('never gives wrong bytes after a bit flip anywhere in its pages', async () => {
+  test('never returns wrong bytes after a bit flip anywhere in its pages', async () => {
     const jobs = places(300, liveBytes).map((offset, at) => ({ flip: { offset, bit: at % 8 } }));
     const outcomes = await run(jobs);
     expect(outcomes.filter(({ result }) => result === 'wrong' || result === 'error')).toEqual([]);
     expect(count(outcomes, 'refused')).toBeGreaterThan(150);
-    // A length that points beyond the file is a bus error inside LMDB: nothing wrong is returned either.
+    // A length that points beyond the file causes a bus error in LMDB, which returns no wrong data
+    // either.
     expect(count(outcomes, 'died')).toBeLessThan(5);
   }, 60_000);
 
@@ -81,7 +83,7 @@ describe('a damaged data file', () => {
     }
   }, 30_000);
 
-  test('never gives wrong bytes after a bit flip in its headers', async () => {
+  test('never returns wrong bytes after a bit flip in its headers', async () => {
     const offsets = [0, PAGE_BYTES].flatMap((page) => places(60, 168).map((at) => page + at));
     const jobs = offsets.map((offset, at) => ({ flip: { offset, bit: at % 8 } }));
     const outcomes = await run(jobs);
@@ -89,14 +91,14 @@ describe('a damaged data file', () => {
   }, 60_000);
 });
 
-describe('a file of another application', () => {
+describe("another application's file", () => {
   const foreign = {
     text: Buffer.from('root:x:0:0\n'.repeat(2_000)),
     zeros: Buffer.alloc(3 * PAGE_BYTES),
     'a database of another format': otherFormat(),
     'a database of another page order': Buffer.from(header(0xbeefc0de)).reverse(),
   };
-  test.each(Object.entries(foreign))('is refused with a sentence: %s', async (_, bytes) => {
+  test.each(Object.entries(foreign))('is rejected with a message: %s', async (_, bytes) => {
     const place = emptyDirectory();
     writeFileSync(`${place}/data.mdb`, bytes);
     const opened = openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
@@ -106,7 +108,7 @@ describe('a file of another application', () => {
     expect(Buffer.compare(readFileSync(`${place}/data.mdb`), bytes)).toBe(0);
   });
 
-  test('of another database library is refused by the store, which finds no record of its own', async () => {
+  test("from another database is rejected, because the store's own record is missing", async () => {
     const place = emptyDirectory();
     const disk = await openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
     const put = { type: 'put', key: Buffer.from('theirs'), value: Buffer.from('x') } as const;

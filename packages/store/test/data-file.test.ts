@@ -1,6 +1,4 @@
-/**
- * The check before opening must never refuse what LMDB itself has written.
- */
+/** The pre-open check must never reject a file that LMDB itself wrote. */
 
 import {
   closeSync,
@@ -31,20 +29,20 @@ const put = (key: string, length: number): DiskOperation => ({
 });
 const remove = (key: string): DiskOperation => ({ type: 'remove', key: Buffer.from(key) });
 
-/** What the header says is needed, and what there is. */
+/** The length that the header requires, and the actual length. */
 function lengths(file: string): { needed: number; bytes: number } {
   const header = readFileSync(file).subarray(0, 8192);
   const lastPages = [0, 4096].map((page) => Number(header.readBigUInt64LE(page + 144)));
   return { needed: (Math.max(...lastPages) + 1) * 4096, bytes: statSync(file).size };
 }
 
-describe('opening for reading only', () => {
+describe('opening read-only', () => {
   test.each([
     ['is not there', 'nowhere', /nowhere cannot be used: it does not exist/],
     ['has no data file', '.', /cannot be used: there is no data\.mdb in it/],
     ['has an empty data file', 'hollow', /hollow cannot be used: its data\.mdb is empty/],
     ['is a file', 'hollow/data.mdb', /data\.mdb cannot be used: it is not a directory/],
-  ])('refuses a directory that %s with a sentence', async (_what, name, sentence) => {
+  ])('rejects a directory that %s, with a message', async (_what, name, sentence) => {
     mkdirSync(`${directory}/hollow`, { recursive: true });
     writeFileSync(`${directory}/hollow/data.mdb`, '');
     const opened = openLmdbDisk({
@@ -57,7 +55,7 @@ describe('opening for reading only', () => {
   });
 });
 
-describe('the check of the data file', () => {
+describe('the data file check', () => {
   test('passes a file that is missing, empty, or new', async () => {
     checkDataFile(`${directory}/nowhere.mdb`);
     writeFileSync(`${directory}/empty.mdb`, '');
@@ -68,7 +66,7 @@ describe('the check of the data file', () => {
     await (await open('new')).close();
   });
 
-  test('passes after every commit of a long and varied life', async () => {
+  test('passes after every commit of a long and varied workload', async () => {
     const disk = await open('life');
     let seed = 1;
     const random = (below: number): number => {
@@ -92,7 +90,7 @@ describe('the check of the data file', () => {
     await (await open('life')).close();
   });
 
-  test('passes when pages at the end were taken and given back in one transaction', async () => {
+  test('passes if pages at the end were allocated and freed in one transaction', async () => {
     const disk = await open('giving-back');
     for (let round = 0; round < 4; round += 1) await committed(disk, [put('small', 9_000)]);
     await committed(disk, [put('small', 9_000), put('large', 40_000_000), remove('large')]);
@@ -108,7 +106,7 @@ describe('the check of the data file', () => {
     await again.close();
   });
 
-  test('names the lengths when the file is too short', async () => {
+  test('reports the lengths if the file is too short', async () => {
     const disk = await open('short');
     await committed(disk, [put('large', 1_000_000)]);
     await disk.close();

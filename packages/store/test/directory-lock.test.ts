@@ -23,7 +23,7 @@ const open = (data: string, readOnly = false) =>
   openLmdbDisk({ directory: data, mapBytes: 2 ** 32, fatal, readOnly });
 
 describe('a data directory', () => {
-  test('is opened once in a process, and again after closing', async () => {
+  test('can be opened once per process, and again after closing', async () => {
     const data = `${directory}/once`;
     const disk = await open(data);
     await expect(open(data)).rejects.toMatchObject({
@@ -37,7 +37,7 @@ describe('a data directory', () => {
     await (await open(data)).close();
   });
 
-  test('of another process is refused with its pid, and free once that is killed', async () => {
+  test('held by another process is refused with its pid, and is free once that is killed', async () => {
     const data = `${directory}/other`;
     const writer = await bundleChild('writer', directory);
     let begun = () => {};
@@ -88,7 +88,7 @@ describe('a data directory', () => {
       for (const name of readdirSync(`${data}/lock`)) {
         expect(statSync(`${data}/lock/${name}`).mode & 0o077).toBe(0);
       }
-      // A name that every user of the machine can take was the lock of earlier versions.
+      // Earlier versions locked a name that any user of the machine could take.
       const place = statSync(data, { bigint: true });
       const name = `cairn-data-${place.dev.toString(16)}-${place.ino.toString(16)}`;
       const squatter = createServer().listen({ path: `\0${name}`, exclusive: true });
@@ -98,7 +98,7 @@ describe('a data directory', () => {
     },
   );
 
-  test('is inspected without a byte of it changing', async () => {
+  test('is inspected without changing a byte', async () => {
     const data = `${directory}/inspected`;
     const disk = await open(data);
     const channel = await openStore(disk);
@@ -133,7 +133,7 @@ describe('a data directory', () => {
     await (await open(to)).close();
   });
 
-  test('that is not there is created for writing and refused for inspection', async () => {
+  test('that does not exist is created for writing, but not for inspection', async () => {
     await expect(open(`${directory}/nowhere`, true)).rejects.toMatchObject({
       code: 'DATA_FILE_UNUSABLE',
     });

@@ -1,6 +1,4 @@
-/**
- * One suite, two disks: what the store may expect of the disk port.
- */
+/** The contract of the disk port, tested against both implementations. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -47,7 +45,7 @@ describe.each([
   ['MemoryDisk', withMemory],
   ['LMDB', withLmdb],
 ])('a disk: %s', (_, withDisk) => {
-  test('gives back what was put, and nothing for an unknown key', () =>
+  test('returns what was put, and nothing for an unknown key', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('a', 'one'), put('b', '')]);
       expect(text(disk.get(key('a')))).toBe('one');
@@ -55,7 +53,7 @@ describe.each([
       expect(disk.get(key('c'))).toBeUndefined();
     }));
 
-  test('shows what done has reported, even when it was read before in the same turn', () =>
+  test('shows a commit once done is called, even if the key was read earlier in the same turn', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('a', 'one')]);
       for (let round = 0; round < 20; round += 1) {
@@ -82,7 +80,7 @@ describe.each([
       }
     }));
 
-  test('ranges are half open, ordered by bytes, both ways and limited', () =>
+  test('ranges are half-open, in byte order, reversible and limited', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('b', '2'), put('a', '1'), put('c', '3'), put('cc', '4')]);
       const names = (from: string, to: string, limit: number, reverse: boolean) =>
@@ -96,7 +94,7 @@ describe.each([
       expect(names('0', 'a', 2, true)).toEqual([]);
     }));
 
-  test('calls done in the order of the calls, with every earlier commit visible', () =>
+  test('calls done in commit order, with every earlier commit visible', () =>
     withDisk(async (disk) => {
       const order: number[] = [];
       await new Promise<void>((resolve) => {
@@ -112,7 +110,7 @@ describe.each([
       expect(text(disk.get(key('n')))).toBe('49');
     }));
 
-  test('reports an empty commit in its turn', () =>
+  test('reports an empty commit in order', () =>
     withDisk(async (disk) => {
       const order: string[] = [];
       await Promise.all([
@@ -124,7 +122,7 @@ describe.each([
       expect(order).toEqual(['first', 'empty', 'last']);
     }));
 
-  test('takes nothing more once it is closed', () =>
+  test('accepts nothing after it is closed', () =>
     withDisk(async (disk) => {
       let last = false;
       disk.commit([put('a', '1')], () => {
@@ -135,7 +133,7 @@ describe.each([
       expect(() => disk.commit([put('b', '1')], () => {})).toThrow(/nothing is committed after/);
     }));
 
-  test('removes keys, also those that are not there or that the same commit put', () =>
+  test('removes keys, including missing ones and those put by the same commit', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('a', '1'), put('b', '2'), put('c', '3')]);
       await committed(disk, [
@@ -147,7 +145,7 @@ describe.each([
       expect(everything(disk)).toEqual(['a=1', 'bc=later', 'c=3']);
     }));
 
-  test('takes nothing of a commit with an impossible key', () =>
+  test('applies nothing of a commit with an invalid key', () =>
     withDisk(async (disk) => {
       const bad: DiskOperation = { type: 'put', key: new Uint8Array(0), value: key('x') };
       expect(() => disk.commit([put('a', '1'), bad], () => {})).toThrow(/key has 1 to 511 bytes/);
@@ -155,7 +153,7 @@ describe.each([
       expect(everything(disk)).toEqual(['b=1']);
     }));
 
-  test('does what an ordered map does', () =>
+  test('behaves like an ordered map', () =>
     withDisk(async (disk) => {
       const name = fc.constantFrom('a', 'ab', 'b', 'ba', 'c', 'd', 'da');
       const step = fc.oneof(

@@ -1,6 +1,6 @@
 /**
- * What reaches the kernel, in which order, and what happens when the kernel says no. Needs strace; without it these
- * tests are skipped, loudly.
+ * Checks the order of system calls and the handling of their errors. Without strace, these tests
+ * are skipped with a warning.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -28,7 +28,7 @@ const traced = (data: string, parameters: readonly string[], strace: readonly st
   startChild(['strace', '-f', '-qq', ...strace, process.execPath, writer, data, ...parameters])
     .ended;
 
-describe.skipIf(!canTrace)('on the way to the disk', () => {
+describe.skipIf(!canTrace)('the order of system calls', () => {
   test('pages are synced, then the header is written synchronously, then done is called', async () => {
     const trace = `${directory}/trace`;
     const calls = 'trace=openat,pwrite64,pwritev,writev,write,fdatasync,fsync,ftruncate';
@@ -41,7 +41,7 @@ describe.skipIf(!canTrace)('on the way to the disk', () => {
     expect(orderOf(readFileSync(trace, 'utf8'))).toEqual({ reported: 12, problems: [] });
   });
 
-  test('the new file and every new directory above it are synced by name', async () => {
+  test('the directory entries of the new file and every new parent directory are synced', async () => {
     const trace = `${directory}/names`;
     const data = `${directory}/new/deeper`;
     await traced(data, ['1', '1'], ['-y', '-e', 'trace=fsync', '-o', trace]);
@@ -51,7 +51,7 @@ describe.skipIf(!canTrace)('on the way to the disk', () => {
   });
 });
 
-describe.skipIf(!canTrace)('a disk that fails', () => {
+describe.skipIf(!canTrace)('a failing disk', () => {
   test.each([
     ['a failed sync', 'fdatasync:error=EIO:when=4', 'fatal WRITE_FAILED', /Input\/output error/],
     ['a full disk', 'pwrite64:error=ENOSPC:when=9+', 'fatal WRITE_FAILED', /No space left/],
@@ -89,7 +89,10 @@ async function expectAcknowledged(data: string, { output }: ChildEnd): Promise<v
   await disk.close();
 }
 
-/** Follows the data file through a trace: a calls' end counts for syncs and headers, its beginning for pages. */
+/**
+ * Follows the data file through a trace. Syncs and header writes count when they end, page writes
+ * when they start.
+ */
 function orderOf(trace: string): { reported: number; problems: string[] } {
   const synchronous = new Set<string>();
   const problems: string[] = [];
@@ -113,7 +116,7 @@ function orderOf(trace: string): { reported: number; problems: string[] } {
   return { reported, problems };
 }
 
-/** Calls that other threads interrupted, put together where they ended. */
+/** Rejoins calls that other threads interrupted, at the line where they ended. */
 function joined(trace: string): string[] {
   const begun = new Map<string, string>();
   const lines: string[] = [];

@@ -1,4 +1,4 @@
-/** The first release locked its data directories in another way. */
+/** The first release locked data directories differently. */
 import { once } from 'node:events';
 import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -15,12 +15,12 @@ const fatal = (error: Error): never => {
 };
 const isLinux = process.platform === 'linux';
 
-test.runIf(isLinux)('data of a running orderer of the first release is not opened', async () => {
+test.runIf(isLinux)('the data of a running first-release orderer is not opened', async () => {
   const path = join(directory, 'data');
   mkdirSync(path);
   const options = { directory: path, mapBytes: 2 ** 30, fatal };
   await (await openLmdbDisk(options)).close();
-  // What that orderer does when it starts.
+  // Take the lock as that orderer does at startup.
   const { dev, ino } = statSync(path, { bigint: true });
   const lock = createServer();
   lock.listen(`\0cairn-data-${dev.toString(16)}-${ino.toString(16)}`);
@@ -51,7 +51,7 @@ test.runIf(isLinux)('data is not migrated if that orderer starts meanwhile', asy
   const options = {
     directory: path,
     fatal,
-    /** Read when the directory is locked, and before the data is. */
+    /** This option is read after the directory is locked and before the data is read. */
     get stallMs() {
       writeFileSync(join(path, 'orderer.pid'), '4711\n');
       return 30_000;

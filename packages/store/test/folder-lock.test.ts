@@ -19,8 +19,8 @@ async function taken(folder: string): Promise<FolderLock> {
   return lock;
 }
 
-describe('the lock of a folder', () => {
-  test('names its holder, and is free after a release', async () => {
+describe('a folder lock', () => {
+  test('names its holder, and is free after it is released', async () => {
     const folder = join(directory, 'named');
     const lock = await taken(folder);
     const holder = { pid: process.pid, host: hostname().slice(0, 30) };
@@ -46,7 +46,7 @@ describe('the lock of a folder', () => {
     await (await taken(lockIn)).release();
   });
 
-  test('works where the path is longer than the address of a socket may be', async () => {
+  test('works if the path is too long for a socket address', async () => {
     const folder = join(directory, 'long'.repeat(20), 'long'.repeat(20));
     const lock = await taken(folder);
     expect(await lockFolder(folder, 0)).toMatchObject({ pid: process.pid });
@@ -66,7 +66,7 @@ describe('the lock of a folder', () => {
     });
   });
 
-  test('lets one process in at a time', async () => {
+  test('admits one process at a time', async () => {
     const folder = join(directory, 'many');
     mkdirSync(folder);
     const program = await bundleChild('folder-user', directory);
@@ -77,8 +77,8 @@ describe('the lock of a folder', () => {
     }
   });
 
-  // LMDB's lock alone let two in, a few times in a thousand.
-  test('is part of the lock of a data directory', async () => {
+  // LMDB's lock alone admitted two processes a few times in a thousand.
+  test('is part of the data directory lock', async () => {
     const data = join(directory, 'data');
     mkdirSync(data);
     const lock = await lockDirectory(data);
@@ -99,7 +99,7 @@ describe('the lock of a folder', () => {
   });
 });
 
-describe('the lock of a folder on macOS', () => {
+describe('a folder lock on macOS', () => {
   /** Locks the folder, and checks that a second caller is refused and that nothing is left over. */
   async function expectExclusive(folder: string): Promise<void> {
     pretendPlatform('darwin');

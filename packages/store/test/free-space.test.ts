@@ -1,10 +1,10 @@
-/** Free space: the unit in which a file system counts its blocks. */
+/** Free space, and the unit in which a file system counts its blocks. */
 import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
 import { blockBytesOf, freeBytesAt } from '../src/free-space.ts';
 
-/** A folder that Docker Desktop shares with a container: a terabyte. */
+/** A one-terabyte folder that Docker Desktop shares with a container. */
 const shared = { bsize: 1_048_576, blocks: 244_199_454, bavail: 200_919_585 };
 const ofShared = `Filesystem     1024-blocks      Used Available Capacity Mounted on
 grpcfuse         976797816 157703540 803678340      17% /src
@@ -13,17 +13,17 @@ const never = (): never => {
   throw new Error('df is not needed');
 };
 
-test('blocks are counted in the unit of the file system, not in the preferred size of a write', () => {
+test("blocks are counted in the file system's unit, not in its preferred I/O size", () => {
   expect(blockBytesOf({ ...shared, frsize: 4_096 }, never)).toBe(4_096);
   expect(blockBytesOf(shared, () => ofShared)).toBe(4_096);
   expect(blockBytesOf({ ...shared, frsize: 0 }, () => ofShared)).toBe(4_096);
 });
 
-test('a disk whose writes are as large as its blocks needs no df', () => {
+test('df is not needed if the preferred I/O size equals the block size', () => {
   expect(blockBytesOf({ bsize: 4_096, blocks: 100, bavail: 10 }, never)).toBe(4_096);
 });
 
-test('without df, or if it does not know the size, the preferred size counts', () => {
+test('the preferred I/O size is used if df is missing or does not know the size', () => {
   const unknown = 'Filesystem 1024-blocks Used Available Capacity Mounted on\nx - - - - /src\n';
   for (const text of ['', unknown]) expect(blockBytesOf(shared, () => text)).toBe(shared.bsize);
 });

@@ -49,7 +49,7 @@ test('filters that exceed the memory budget are read from the disk', () => {
   new Ledger(randomId, 0).add(20, 300).expectIntact(3);
 });
 
-test('an id that a faulty leader has repeated keeps its first place', () => {
+test('an id that a faulty leader repeated keeps its first position', () => {
   const ledger = new Ledger().add(1, 3);
   for (let batch = 0; batch < 20; batch += 1) {
     ledger.issue([...ledger.places.keys()]);

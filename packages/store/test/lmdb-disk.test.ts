@@ -8,7 +8,7 @@ const directory = temporaryDirectory(afterAll);
 test.each([
   ['removed', false],
   ['removed and made again', true],
-])('a data directory that is %s ends the disk with one sentence', async (name, isMadeAgain) => {
+])('a data directory that is %s fails the disk with one message', async (name, isMadeAgain) => {
   const path = `${directory}/${name.replaceAll(' ', '-')}`;
   const failures: StoreError[] = [];
   const disk = await openLmdbDisk({
@@ -24,7 +24,7 @@ test.each([
   expect(failures[0]?.message).toContain(`The data directory ${path} is gone`);
 });
 
-test('removed records leave bytes that later ones use, and the file keeps its size', async () => {
+test('space from removed records is reused, and the file keeps its size', async () => {
   const disk = await openLmdbDisk({
     directory: `${directory}/reused`,
     mapBytes: 2 ** 30,
@@ -44,7 +44,7 @@ test('removed records leave bytes that later ones use, and the file keeps its si
   await commit(keys.map((key) => ({ type: 'remove', key })));
   expect(disk.diskBytes()).toBeGreaterThanOrEqual(before);
   expect(disk.reusableBytes()).toBeGreaterThan(99 * recordBytes);
-  // LMDB uses pages again two transactions after they were freed.
+  // LMDB reuses pages two transactions after they were freed.
   for (const key of [Uint8Array.of(2), Uint8Array.of(3)]) {
     await commit([{ type: 'put', key, value: key }]);
   }

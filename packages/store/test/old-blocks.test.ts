@@ -22,7 +22,7 @@ const STAY = [0, 99, 100, 255];
 const hashOf = (number: number): Uint8Array => new Uint8Array(32).fill(1 + (number % 251));
 const bytesOf = (number: number): Uint8Array => new Uint8Array(20).fill(number % 253);
 
-/** Runs every write immediately, and keeps what was written. */
+/** Runs every write immediately, and records it. */
 let actions: (() => void)[];
 let isWaiting: boolean;
 let written: (readonly DiskOperation[])[];
@@ -79,7 +79,7 @@ interface Written {
   readonly roots?: number;
 }
 
-/** Block 150 is the first of term 2, behind its no-op. */
+/** Block 150 is the first of term 2, after its no-op. */
 const indexOf = (number: number): Index => (number + (number < 150 ? 1 : 2)) as Index;
 const NOOP = { index: indexOf(149) + 1, term: 2, kind: 'noop', block: null } as EntryToWrite;
 
@@ -112,8 +112,8 @@ const withBytes = (to: number): number[] =>
   Array.from({ length: to }, (_, at) => at).filter(hasBytes);
 const elsewhere = expect.objectContaining({ code: 'BLOCK_ELSEWHERE' });
 
-describe('a cut', () => {
-  test('takes the bytes of 256 blocks, but for config blocks and the block before each', () => {
+describe('pruning', () => {
+  test('removes the bytes of 256 blocks, except config blocks and the block before each', () => {
     write();
     expect([channel.kept, channel.isElsewhere(1)]).toEqual([0, false]);
     cut();
@@ -126,7 +126,7 @@ describe('a cut', () => {
     expect(there).toEqual(withBytes(601));
   });
 
-  test('leaves everything else as it was', () => {
+  test('leaves everything else unchanged', () => {
     write();
     const told = () => ({
       hashes: channel.tree.hashes(0, 601),
@@ -145,7 +145,7 @@ describe('a cut', () => {
     expect(told()).toEqual(before);
   });
 
-  test('says of each block that has left that it is elsewhere, which is no damage', () => {
+  test('reports each pruned block as archived, not as damaged', () => {
     write();
     cut();
     expect(() => channel.block(7)).toThrow(elsewhere);
@@ -157,7 +157,7 @@ describe('a cut', () => {
     expect(channel.block(601)).toBeNull();
   });
 
-  test('entries end before a block that is elsewhere, and are refused if it is the first', () => {
+  test('ends a range of entries before a pruned block, and refuses one that starts with it', () => {
     write();
     cut();
     const numbers = (low: number, high: number): (number | null)[] =>
@@ -167,7 +167,7 @@ describe('a cut', () => {
     expect(numbers(257, 261)).toEqual([255, 256, 257, 258]);
   });
 
-  test('is followed by the next', () => {
+  test('can be repeated', () => {
     write({ blocks: 900 });
     cut();
     cut();
@@ -177,7 +177,7 @@ describe('a cut', () => {
 });
 
 describe('below `kept`', () => {
-  /** Numbers of the blocks that a scrub finds damaged. */
+  /** The numbers of the blocks that a scrub finds damaged. */
   const damaged = (): (number | undefined)[] =>
     [...channel.scrub()].flatMap(({ damage }) => (damage === null ? [] : [damage.details.number]));
   const damage = (record: number): void => {
@@ -193,13 +193,13 @@ describe('below `kept`', () => {
     cut();
   });
 
-  test('two records have the hashes of 256 blocks, and log entries have none', () => {
+  test('two records hold the hashes of 256 blocks, whose log entries are removed', () => {
     expect(count(TABLES.hashes)).toBe(2);
     expect(count(TABLES.log)).toBe(601 - 256 + 1 - 1);
     expect(count(TABLES.number)).toBe(601 - 256 + STAY.length);
   });
 
-  test('a damaged record of hashes is damage of its blocks, and each repair brings one back', () => {
+  test('a damaged hash record marks its blocks as damaged, and each repair restores one', () => {
     damage(1);
     expect(damaged()).toEqual(Array.from({ length: 255 }, (_, at) => at + 1));
     expect(channel.tree.hashes(0, 2)).toEqual([CHANNEL_ID, null]);
@@ -211,7 +211,7 @@ describe('below `kept`', () => {
     expect(withBytes(256)).toEqual(STAY);
   });
 
-  test('missing hashes are written with the tree, and nothing else of their blocks', () => {
+  test('missing hashes are written with the tree, without the rest of their blocks', () => {
     damage(1);
     const hashes = Array.from({ length: 299 }, (_, at) => ({
       number: at + 1,
@@ -222,7 +222,7 @@ describe('below `kept`', () => {
     expect(count(TABLES.number)).toBe(601 - 256 + STAY.length);
   });
 
-  test('a config block that is damaged gets its bytes back, another block does not', () => {
+  test('a damaged config block gets its bytes back, but other blocks do not', () => {
     disk.damage(numberedKey(channel.slot, TABLES.block, 100), () => null);
     expect(damaged()).toEqual([100]);
     for (const number of [100, 101]) repaired(number);
@@ -230,7 +230,7 @@ describe('below `kept`', () => {
     expect(channel.block(100)).toEqual(bytesOf(100));
   });
 
-  test('the walk over stopped data gives the hashes of the blocks that have left', () => {
+  test('offline verification yields the hashes of pruned blocks', () => {
     const findings = [...verifyStore(disk)];
     const numbersOf = (wanted: string): number[] =>
       findings.flatMap((each) => (each.type === wanted && 'number' in each ? each.number : []));
@@ -246,14 +246,14 @@ describe('below `kept`', () => {
     expect(damages).toHaveLength(255);
   });
 
-  test('a damaged record of `kept` changes nothing', () => {
+  test('a damaged `kept` record changes nothing', () => {
     disk.damage(soleKey(channel.slot, TABLES.kept), (value) => value.subarray(1));
     restart();
     expect([channel.kept, withBytes(256)]).toEqual([256, STAY]);
     expect(damaged()).toEqual([]);
   });
 
-  test('the entry of a block needs no repair', () => {
+  test("a block's log entry needs no repair", () => {
     let isDone = false;
     written = [];
     channel.repairEntry(indexOf(7), () => {
@@ -263,7 +263,7 @@ describe('below `kept`', () => {
   });
 });
 
-test('a doubted block is remembered until it is cleared', () => {
+test('a suspect block is remembered until it is cleared', () => {
   expect(channel.doubted).toBeNull();
   channel.markDoubted(7, () => {});
   restart();
@@ -274,8 +274,8 @@ test('a doubted block is remembered until it is cleared', () => {
   expect(channel.doubted).toBeNull();
 });
 
-describe('the order on disk', () => {
-  test('is first `kept`, then the bytes of 16 blocks a transaction', () => {
+describe('the write order', () => {
+  test('is `kept` first, then the bytes of 16 blocks per transaction', () => {
     write();
     isWaiting = true;
     written = [];
@@ -308,7 +308,7 @@ describe('the order on disk', () => {
     expect(withBytes(256)).toHaveLength(count === 0 ? 256 : STAY.length);
   });
 
-  test('nothing more is written for a channel that was left, or after the store was closed', () => {
+  test('nothing more is written after the channel was left or the store was closed', () => {
     write();
     isWaiting = true;
     cut();
@@ -327,7 +327,7 @@ describe('the order on disk', () => {
     );
   });
 
-  test('the format rises with the first cut, in the same transaction', () => {
+  test('the format version is raised in the same transaction as the first pruning', () => {
     const format = () => open(storeKey(), disk.get(storeKey()), u32);
     write();
     expect(format()).toBe(3);
@@ -343,14 +343,14 @@ describe('the order on disk', () => {
   });
 });
 
-describe('a cut is refused', () => {
+describe('pruning is refused', () => {
   const refused = (rule: RegExp): void => {
     written = [];
     expect(cut).toThrow(rule);
     expect([written, channel.kept]).toEqual([[], 0]);
   };
 
-  test('if it would take one of the newest 256 committed blocks', () => {
+  test('if it would remove one of the newest 256 committed blocks', () => {
     write({ blocks: 600, committed: 510 });
     refused(/newest 256 committed blocks stay/);
     const hard = hardState(2, 0, indexOf(511));
@@ -369,7 +369,7 @@ describe('a cut is refused', () => {
     refused(/tree has all their hashes/);
   });
 
-  test('with the damage of a block, which has to be repaired first', () => {
+  test('if a block is damaged and must be repaired first', () => {
     write();
     disk.damage(numberedKey(channel.slot, TABLES.number, 7), (value) => value.subarray(1));
     expect(cut).toThrow(expect.objectContaining({ code: 'RECORD_DAMAGED' }));
@@ -390,7 +390,7 @@ describe('a cut is refused', () => {
     expect(channel.kept).toBe(256);
   });
 
-  test('while another cut is not on disk', () => {
+  test('while an earlier pruning is not yet durable', () => {
     write({ blocks: 900 });
     isWaiting = true;
     cut();

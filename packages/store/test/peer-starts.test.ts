@@ -1,4 +1,4 @@
-/** The newest starts of other orderers, with the keys whose owners have sent them. */
+/** The newest known starts of other orderers, with the keys that authenticated them. */
 
 import { describe, expect, test } from 'vitest';
 import { MemoryDisk } from '../../../test/support/memory.ts';
@@ -13,7 +13,9 @@ const start = (directory: number, starts: number, of: Uint8Array | null): PeerSt
   key: of,
 });
 
-/** The known starts after these, also once the store was opened again. */
+/**
+ * Returns the known starts after recording these, and checks that they survive reopening the store.
+ */
 function knownAfter(...given: readonly PeerStart[]): readonly PeerStart[] {
   const content = new Map<string, Uint8Array>();
   const open = () => {
@@ -27,8 +29,8 @@ function knownAfter(...given: readonly PeerStart[]): readonly PeerStart[] {
   return known;
 }
 
-describe('of the starts of an orderer', () => {
-  test('the newest of each key and directory is known', () => {
+describe("an orderer's starts", () => {
+  test('the newest for each key and directory is kept', () => {
     const [one, other] = [key(1), key(2)];
     const known = knownAfter(
       start(5, 1, one),
@@ -39,7 +41,7 @@ describe('of the starts of an orderer', () => {
     expect(known).toEqual([start(6, 1, one), start(5, 9, one), start(5, 2, other)]);
   });
 
-  test('those without a code end with the first one with a code, even a lower one', () => {
+  test('those without a MAC are replaced by the first one with a MAC, even a lower one', () => {
     const known = knownAfter(start(4, 8, null), start(5, 2 ** 32 - 1, null), start(5, 3, key(1)));
     expect(known).toEqual([start(5, 3, key(1))]);
   });

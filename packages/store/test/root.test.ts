@@ -21,7 +21,7 @@ const fatal = (error: Error): void => {
 };
 
 test.skipIf(!isSuperuser)(
-  'a superuser who looks at the data of an orderer leaves it able to start',
+  'an orderer can still start after root has inspected its data',
   async () => {
     const data = join(directory, 'looked-at');
     const open = (readOnly: boolean) =>

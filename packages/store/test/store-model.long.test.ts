@@ -1,5 +1,6 @@
 /**
- * The store against a naive model: random lawful updates, issued ahead of the disk, with crashes and reopenings between.
+ * The store against a naive model: random valid updates, issued ahead of the disk, with crashes and
+ * reopening in between.
  */
 
 import fc from 'fast-check';
@@ -27,7 +28,7 @@ const action = fc.oneof(
   },
 );
 
-/** The store in memory, with the model of every state that was issued and not yet reported durable. */
+/** An in-memory store, with a model of every state that was issued but is not yet durable. */
 class Bench {
   readonly #actions: (() => void)[] = [];
   #disk = new MemoryDisk({ schedule: (one) => this.#actions.push(one) });

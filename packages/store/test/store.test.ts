@@ -28,7 +28,7 @@ const options = { directory: () => DIRECTORY };
 const channelId = (seed: number): Uint8Array => new Uint8Array(32).fill(seed);
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** A disk that works when told to, and a store with one channel on it. */
+/** A manually driven disk, and a store with one channel on it. */
 let actions: (() => void)[] = [];
 let disk: MemoryDisk;
 let store: Store;
@@ -91,7 +91,7 @@ describe('a store', () => {
     expect(again.directory).toBe(DIRECTORY);
   });
 
-  test('is not created without leave', () => {
+  test('is not created unless creation is allowed', () => {
     const empty = new MemoryDisk({ schedule: () => {} });
     expect(() => Store.open(empty, { directory: null })).toThrow(refused('STORE_MISSING'));
   });
@@ -109,7 +109,7 @@ describe('a store', () => {
     },
   );
 
-  test('lists its channels in the order of their creation, each once it is durable', () => {
+  test('lists its channels in creation order, each once it is durable', () => {
     let durable = false;
     const second = { name: 'second', channelId: channelId(2), genesis: bytes('g') };
     store.createChannel(second, () => {
@@ -126,7 +126,7 @@ describe('a store', () => {
     expect(Store.open(disk, options).channels()).toEqual(store.channels());
   });
 
-  test('forgets a channel that was left, and never uses its slot or its number again', () => {
+  test('forgets a channel that was left, and never reuses its slot or its number', () => {
     const other = created(store, 'other', 2);
     for (let number = 1; number <= 700; number += 1) {
       const entries = [entry(number + 1, 1, 'data', number)];
@@ -142,7 +142,7 @@ describe('a store', () => {
     const records = (slot: number) => disk.range({ ...slotRange(slot), limit: 10_000 }).length;
     const first = records(0);
     settle();
-    // In small steps, so that a kill leaves some for the next start.
+    // Records are deleted in small steps, so a kill leaves some for the next start.
     expect(records(0)).toBeLessThan(first);
     expect(records(0)).toBeGreaterThan(1_000);
     actions = [];
@@ -154,12 +154,12 @@ describe('a store', () => {
     expect(records(other.slot)).toBeGreaterThan(0);
     expect(again.channels().map(({ name }) => name)).toEqual(['other']);
     expect(again.left().map(({ name }) => name)).toEqual(['mychannel']);
-    // What it had promised is forgotten, so no configuration may take it for the same node.
+    // Its votes are forgotten, so no configuration may mistake it for the same node.
     expect(created(again, 'mychannel', 1)).toMatchObject({ slot: 2, directory: DIRECTORY + 1 });
     expect(created(again, 'third', 3)).toMatchObject({ slot: 3, directory: DIRECTORY });
   });
 
-  test('refuses a second channel of the same name or id, also while the first is not durable', () => {
+  test('refuses a second channel with the same name or id, even before the first is durable', () => {
     const second = { name: 'second', channelId: channelId(2), genesis: bytes('g') };
     store.createChannel(second, () => {});
     const sameName = { ...second, channelId: channelId(3) };
@@ -168,7 +168,7 @@ describe('a store', () => {
     expect(() => store.createChannel(sameId, () => {})).toThrow(refused('CHANNEL_EXISTS'));
   });
 
-  test('keeps the channels apart and writes a turn of several as one transaction', () => {
+  test('keeps channels separate and writes a turn for several as one transaction', () => {
     const second = created(store, 'second', 2);
     const update = (of: ChannelStore, block: number, id: string) => ({
       ...NOTHING,
@@ -198,7 +198,7 @@ describe('a store', () => {
 });
 
 describe('a channel', () => {
-  test('begins with block 0 at index 1, term 1, committed, and an empty log behind it', () => {
+  test('starts with block 0 committed at index 1, term 1, and an empty log after it', () => {
     expect(channel.load()).toEqual({
       hard: { term: 1, vote: 0, commit: 1 },
       terms: [{ first: 1, term: 1 }],
@@ -223,7 +223,7 @@ describe('a channel', () => {
     expect(channel.block(1)).toEqual(bytes('block 1 of term 1'));
   });
 
-  test('no longer shows what an issued truncation takes away, though it is not durable yet', () => {
+  test('hides truncated entries as soon as the truncation is issued, before it is durable', () => {
     writeSome();
     const replacing = { truncateFrom: 5 as Index, entries: [entry(5, 3, 'noop', null)] };
     store.commit([{ channel, ...NOTHING, hard: hardState(3, 0, 4), ...replacing }], () => {});
@@ -237,7 +237,7 @@ describe('a channel', () => {
     expect(channel.load().newestNumber).toBe(2);
   });
 
-  test('leaves nothing behind of what was truncated', () => {
+  test('leaves no records of truncated entries', () => {
     writeSome();
     write({
       hard: hardState(3, 0, 4),
@@ -254,7 +254,7 @@ describe('a channel', () => {
     expect(numbersIn('configBlock')).toEqual([0, 2]);
   });
 
-  test('gives at least one entry, then as many as fit', () => {
+  test('returns at least one entry, then as many as fit', () => {
     writeSome();
     const read = (bytesMax: number) =>
       channel.entries(2 as Index, 6 as Index, bytesMax).map(({ index }) => index);
@@ -266,7 +266,7 @@ describe('a channel', () => {
   });
 });
 
-describe('rules that stay on in production', () => {
+describe('assertions that stay on in production', () => {
   const broken: Record<string, [Partial<ChannelUpdate>, RegExp]> = {
     'the term never falls': [{ hard: hardState(1, 1, 4) }, /term never falls/],
     'a vote never changes within its term': [{ hard: hardState(2, 3, 4) }, /vote never changes/],
@@ -307,13 +307,13 @@ describe('rules that stay on in production', () => {
     expect(disk.outstanding).toBe(0);
   });
 
-  test('the mark never falls', () => {
+  test('the commit mark never decreases', () => {
     writeSome();
     write({ index: batch(2, ['a', 1]) });
     expect(() => write({ index: batch(1) })).toThrow(/mark never falls/);
   });
 
-  test('they hold against what was issued, not only against what is durable', () => {
+  test('they also apply to issued updates that are not yet durable', () => {
     writeSome();
     const commit = (update: Partial<ChannelUpdate>) =>
       store.commit([{ channel, ...NOTHING, ...update }], () => {});
@@ -326,7 +326,7 @@ describe('rules that stay on in production', () => {
     expect(channel.load()).toMatchObject({ last: 7, newestNumber: 4, indexMark: 3 });
   });
 
-  test('a channel is written once in a turn', () => {
+  test('a channel is written at most once per turn', () => {
     const update = { channel, ...NOTHING };
     expect(() => store.commit([update, update], () => {})).toThrow(/once in a turn/);
   });
@@ -355,17 +355,23 @@ describe('damaged records', () => {
   };
   const reopened = () => Store.open(disk, options).channel(channelId(1));
 
-  test.each(Object.entries(reads))('%s: a flipped bit is told, never used', (_, [key, read]) => {
-    disk.damage(key(), flipped);
-    expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
-  });
+  test.each(Object.entries(reads))(
+    '%s: a flipped bit is reported, never used',
+    (_, [key, read]) => {
+      disk.damage(key(), flipped);
+      expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
+    },
+  );
 
-  test.each(Object.entries(reads))('%s: missing is damaged, never the end', (_, [key, read]) => {
-    disk.damage(key(), () => null);
-    expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
-  });
+  test.each(Object.entries(reads))(
+    '%s: a missing record is damage, never the end of the log',
+    (_, [key, read]) => {
+      disk.damage(key(), () => null);
+      expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
+    },
+  );
 
-  test('a block in the place of another is reported, with channel and number', () => {
+  test("a block stored under another's number is reported, with channel and number", () => {
     const other = channel.block(1)!;
     disk.damage(numberedKey(0, TABLES.block, 2), () => other);
     const error = caught(() => channel.block(2));
@@ -373,7 +379,7 @@ describe('damaged records', () => {
     expect(error.message).toMatch(/channel mychannel is damaged: block 2 does not match/);
   });
 
-  test('one damaged channel leaves the others at work', () => {
+  test('one damaged channel does not affect the others', () => {
     created(store, 'second', 2);
     disk.damage(soleKey(0, TABLES.state), flipped);
     const again = Store.open(disk, options);

@@ -1,4 +1,4 @@
-/** Hashes of blocks, roots of subtrees and handovers on disk. */
+/** Block hashes, subtree roots and handovers on disk. */
 
 import type { Index, Term } from '@cairn/raft';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -33,7 +33,7 @@ function open(): void {
   }
 }
 
-/** Blocks 1 to `count`, committed; `isHashed` tells which have their hashes. */
+/** Writes and commits blocks 1 to `count`. `isHashed` selects those stored with a hash. */
 function write(count: number, isHashed: (number: number) => boolean = () => true): void {
   const entries = Array.from({ length: count }, (_, at) => {
     const number = at + 1;
@@ -55,8 +55,8 @@ function damage(key: Uint8Array): void {
   disk.commit([{ type: 'put', key, value: record }], () => {});
 }
 
-describe('the hash of a block', () => {
-  test('is kept with its number record; that of block 0 is the id of the channel', () => {
+describe('a block hash', () => {
+  test("is stored in the block's number record, and is the channel id for block 0", () => {
     write(3);
     open();
     expect(channel.tree.hashes(0, 4)).toEqual([CHANNEL_ID, hashOf(1), hashOf(2), hashOf(3)]);
@@ -64,7 +64,7 @@ describe('the hash of a block', () => {
     expect(channel.indexOfBlock(2)).toBe(3);
   });
 
-  test('is missing where an earlier release wrote the record, until it is added', () => {
+  test('is missing in a record from an earlier release, until it is added', () => {
     write(3, (number) => number === 2);
     expect(channel.tree.hashes(1, 4)).toEqual([null, hashOf(2), null]);
     const hashes = [1, 3].map((number) => ({ number, hash: hashOf(number) }));
@@ -74,7 +74,7 @@ describe('the hash of a block', () => {
     expect(channel.block(3)).toEqual(new Uint8Array(20).fill(3));
   });
 
-  test('is missing where the record is damaged, which only a repair of the block writes again', () => {
+  test('is missing in a damaged record, which only a block repair rewrites', () => {
     write(2);
     damage(numberedKey(channel.slot, TABLES.number, 1));
     expect(channel.tree.hashes(1, 3)).toEqual([null, hashOf(2)]);
@@ -86,14 +86,14 @@ describe('the hash of a block', () => {
   });
 });
 
-describe('the roots of subtrees', () => {
+describe('subtree roots', () => {
   const root = (level: number, at: number) => ({
     level,
     index: at,
     root: hashOf(level * 100 + at),
   });
 
-  test('are written with a batch of the id index, and record how far they reach', () => {
+  test('are written with an id index batch, and record how far they reach', () => {
     write(600);
     expect(channel.tree.covered).toBe(0);
     index({ mark: 300, sources: [], roots: [root(1, 0)] });
@@ -121,7 +121,7 @@ describe('the roots of subtrees', () => {
     expect(new Set(keys).size).toBe(keys.length);
   });
 
-  test('count as missing when they are damaged, and can be written again', () => {
+  test('count as missing if damaged, and can be rewritten', () => {
     write(300);
     index({ mark: 300, sources: [], roots: [root(1, 0)] });
     damage(subtreeKey(channel.slot, 1, 0));
@@ -131,7 +131,7 @@ describe('the roots of subtrees', () => {
   });
 });
 
-test('handovers are kept by the number of their config block', () => {
+test('handovers are stored by the number of their config block', () => {
   write(5);
   const text = new TextEncoder().encode('a handover');
   for (const number of [4, 2]) channel.tree.keepHandover(number, text, () => {});
@@ -142,7 +142,7 @@ test('handovers are kept by the number of their config block', () => {
   expect([channel.tree.handovers(), channel.tree.handover(4)]).toEqual([[2], null]);
 });
 
-test('a channel that is left leaves nothing of its tree', () => {
+test('leaving a channel deletes its whole tree', () => {
   write(300);
   index({ mark: 300, sources: [], roots: [{ level: 1, index: 0, root: hashOf(1) }] });
   channel.tree.keepHandover(4, new Uint8Array(3), () => {});

@@ -7,7 +7,7 @@ import { FORMS, put } from '../src/records.ts';
 import { blockBytes, nextWrite, openStore } from './support/fixture.ts';
 
 let disk: MemoryDisk;
-/** So many that their ids fill more than one page of the index. */
+/** Enough for their ids to fill more than one index page. */
 const BLOCKS = 40;
 
 beforeEach(async () => {
@@ -22,8 +22,8 @@ const findings = (): StoreFinding[] => [...verifyStore(disk)];
 const damage = (): string[] =>
   findings().flatMap((finding) => (finding.type === 'damage' ? [finding.error.message] : []));
 
-describe('the walk over a store', () => {
-  test('finds a sound store sound and hands out every block', () => {
+describe('verifying a store', () => {
+  test('passes an intact store and yields every block', () => {
     const all = findings();
     expect(all.map(({ type }) => type)).toEqual([
       'store',
@@ -49,7 +49,7 @@ describe('the walk over a store', () => {
     expect(findings().filter(({ type }) => type === 'block')).toHaveLength(BLOCKS);
   });
 
-  test('notices records that are missing, in the log and in the index', () => {
+  test('detects missing records in the log and in the index', () => {
     disk.damage(numberedKey(0, TABLES.log, 9), () => null);
     const { from, to } = tableRange(0, TABLES.indexPage);
     disk.damage(disk.range({ from, to, limit: 1 })[0]!.key, () => null);
@@ -60,7 +60,7 @@ describe('the walk over a store', () => {
     ]);
   });
 
-  test('names damaged records of the tree, and hands out the others', async () => {
+  test('reports damaged tree records, and yields the others', async () => {
     const [root, text] = [new Uint8Array(32).fill(1), Uint8Array.of(1, 2)];
     const subtrees = [subtreeKey(0, 1, 0), subtreeKey(0, 1, 1), subtreeKey(0, 2, 0)];
     const handovers = [5, 9].map((number) => numberedKey(0, TABLES.handover, number));
@@ -86,12 +86,12 @@ describe('the walk over a store', () => {
     ]);
   });
 
-  test('says so when a channel cannot be walked at all', () => {
+  test('reports a channel that cannot be read at all', () => {
     disk.damage(soleKey(0, TABLES.state), () => null);
     expect(damage()).toEqual([expect.stringMatching(/state is missing/)]);
   });
 
-  test('refuses a disk without a store', () => {
+  test('rejects a disk without a store', () => {
     expect(() => [...verifyStore(new MemoryDisk({ schedule: () => {} }))]).toThrow(/no store/);
   });
 });

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { startWriteTimeout } from '../src/write-errors.ts';
 
-/** A clock that jumps: timers that are due fire once, however late it is. */
+/** A clock that jumps. Overdue timers fire once, however late they are. */
 class JumpingClock {
   #nowMs = 0;
   #timer: { readonly atMs: number; readonly elapsed: () => void } | null = null;
@@ -44,7 +44,7 @@ test('a commit that reaches its timeout is reported once', () => {
   expect(stalls()).toBe(1);
 });
 
-test('a commit that ends in time is not', () => {
+test('a commit that finishes in time is not reported', () => {
   const { clock, stalls, callOff } = watched();
   for (let second = 0; second < 29; second += 1) clock.jump(1_000);
   callOff();
@@ -52,7 +52,7 @@ test('a commit that ends in time is not', () => {
   expect(stalls()).toBe(0);
 });
 
-test('a process that was suspended for an hour does not take itself for a stalled disk', () => {
+test('a process that was suspended for an hour does not report a stalled disk', () => {
   const { clock, stalls } = watched();
   clock.jump(3_600_000);
   expect(stalls()).toBe(0);

@@ -44,7 +44,7 @@ const onlyNumbers = (text: string): string => {
   throw mistake('size must be\na number.');
 };
 
-test('a mistake opens the editor again, with the edit and the reason', async () => {
+test('a mistake reopens the editor, with the edit and the error', async () => {
   const { result, shown, kept } = await edit(
     ['echo "size: ten" > "$1"', 'sed -i.old s/ten/10/ "$1" && rm "$1.old"'],
     onlyNumbers,
@@ -53,7 +53,7 @@ test('a mistake opens the editor again, with the edit and the reason', async () 
   expect([result, kept]).toEqual(['accepted', []]);
 });
 
-test('an edit that is given up is kept, and named', async () => {
+test('an abandoned edit is saved and its path is printed', async () => {
   const { result, kept, keptPath, notes } = await edit(['echo "size: ten" > "$1"'], onlyNumbers);
   expect(result).toBe('size must be\na number.');
   expect(kept).toEqual(['# Not accepted: size must be a number.\nsize: ten\n']);

@@ -22,7 +22,7 @@ function channelSettings() {
   );
 }
 
-test('changes the named numbers and nothing else', () => {
+test('changes only the given settings', () => {
   const settings = channelSettings();
   const changed = withNumericSettings(settings, 'batch.maxTransactions=500, raft.electionTicks=20');
   expect(changed).toEqual({
@@ -42,6 +42,6 @@ test.each([
   ],
   ['batch.maxTransactions=many', 'must be a whole number'],
   ['batch.maxTransactions=0', 'maxTransactions'],
-])('refuses %s, and names the way', (text, sentence) => {
+])('rejects %s with a hint', (text, sentence) => {
   expect(() => withNumericSettings(channelSettings(), text)).toThrow(sentence);
 });

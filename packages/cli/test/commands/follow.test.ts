@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { noteLostConnection } from '../../src/commands/follow.ts';
 
-test('who follows a channel is told when there is no connection, and when there is one again', () => {
+test('following a channel reports when the connection is lost and restored', () => {
   const notes: string[] = [];
   const timers = new Set<() => void>();
   const timePasses = () => {
@@ -23,7 +23,7 @@ test('who follows a channel is told when there is no connection, and when there 
       },
     },
   );
-  // A server that restarts is back before anybody is told.
+  // A quick server restart is not reported.
   change(false);
   change(true);
   timePasses();

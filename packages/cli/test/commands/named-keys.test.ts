@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
 
-test.each(['writer', 'admin'])('cairn %s add does not repeat a seed', async (command) => {
+test.each(['writer', 'admin'])('cairn %s add does not echo a seed', async (command) => {
   const seed = encodeSeed(new Uint8Array(32).fill(7));
   const words = [command, 'add', seed, '-c', 'mychannel', '--dir', temporaryFolder()];
   const { exitCode, out, notes } = await cairn(words);
@@ -14,7 +14,7 @@ test.each(['writer', 'admin'])('cairn %s add does not repeat a seed', async (com
   expect(out + notes).not.toContain(seed);
 });
 
-test('a seed that is given instead of a path is not repeated', async () => {
+test('a seed passed instead of a path is not echoed', async () => {
   const seed = encodeSeed(new Uint8Array(32).fill(7));
   const sentence = 'a seed was given instead of its path';
   expect(() => readFileOrFail(seed)).toThrow(sentence);

@@ -25,7 +25,7 @@ async function watch(times: number, words: readonly string[]) {
   return { exitCode, out };
 }
 
-test('status --watch writes one object after the other into a pipe, and Ctrl-C ends it', async () => {
+test('status --watch writes a stream of objects to a pipe until Ctrl-C', async () => {
   const { exitCode, out } = await watch(3, ['--json']);
   expect(exitCode).toBe(130);
   expect(out.map((line) => JSON.parse(line))).toEqual(
@@ -33,7 +33,7 @@ test('status --watch writes one object after the other into a pipe, and Ctrl-C e
   );
 });
 
-test('status --watch gives each picture its time when nobody sees the screen', async () => {
+test('status --watch timestamps each update if the output is not a terminal', async () => {
   const { out } = await watch(1, []);
   expect(out[0]).toMatch(/^\d{4}-\d\d-\d\dT[\d:.]+Z {2}NATS nats:/);
   expect(out[0]).toContain('No channels found, because no orderer responded');

@@ -1,4 +1,6 @@
-/** `cairn orderer stop` while another command changes the orderers, which may need the vote of this one. */
+/**
+ * `cairn orderer stop` while another command is changing the orderers and may need this one's vote.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -12,7 +14,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
 
-/** A home whose orderer1 is a process that only waits. */
+/** A cluster directory whose orderer1 is an idle process. */
 async function homeWithOrderer(): Promise<ClusterDirectory> {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const entry = { name: 'orderer1', pid: null, http: '', operations: '', data: '', log: '' };
@@ -58,12 +60,12 @@ test.each(['remove orderer1', 'replace orderer1 orderer2'])(
       const first = await Promise.race([changing, new Promise((done) => setTimeout(done, 1_000))]);
       expect(first).toBeUndefined();
     });
-    // Now it looks for the orderers, and there are none.
+    // It now looks for the orderers and finds none.
     expect((await changing!).notes).not.toContain('changing the orderers');
   },
 );
 
-test('who holds the orderers is said, and what else can be done', async () => {
+test('the message names the command that holds the lock, and the alternatives', async () => {
   const clusterDir = await homeWithOrderer();
   const again = () =>
     withProcessLock(clusterDir, async () => {}, { patienceMs: 0, otherwise: ', or add --force' });

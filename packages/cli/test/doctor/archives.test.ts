@@ -1,4 +1,4 @@
-/** What is wrong with archives, as `cairn status` and `cairn doctor` say it in the same words. */
+/** `cairn status` and `cairn doctor` report archive problems in the same words. */
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
@@ -20,33 +20,30 @@ test.each([
   [403, 'notAllowed'],
   [404, 'missing'],
   [500, 'failed'],
-] as const)(
-  'an archive that answers with %i is named with the cause in both',
-  async (status, cause) => {
-    const config = {
-      name: 'orderer1',
-      archive: [await archiveThatAnswers(status)],
-      keep: undefined,
-    };
-    const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
-    expect(ofStatus?.message).toContain(`${config.archive[0]} cannot be read: ${clauseOf(cause)}`);
-    expect(others).toEqual([]);
-    expect((await probeArchives(config)).findings).toEqual([ofStatus]);
-  },
-);
+] as const)('both report the cause if an archive responds with %i', async (status, cause) => {
+  const config = {
+    name: 'orderer1',
+    archive: [await archiveThatAnswers(status)],
+    keep: undefined,
+  };
+  const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
+  expect(ofStatus?.message).toContain(`${config.archive[0]} cannot be read: ${clauseOf(cause)}`);
+  expect(others).toEqual([]);
+  expect((await probeArchives(config)).findings).toEqual([ofStatus]);
+});
 
-test('an orderer that lets old blocks leave says itself why an archive cannot be read', async () => {
+test('a pruning orderer reports why it cannot read an archive', async () => {
   const config = { name: 'orderer1', archive: [await archiveThatAnswers(403)], keep: '30d' };
   expect(await unreportedArchiveFindings([config], [])).toEqual([]);
 });
 
-test('orderers without an archive have nothing to add', async () => {
+test('orderers without an archive report nothing', async () => {
   expect(
     await unreportedArchiveFindings([{ name: 'orderer1', archive: [], keep: undefined }], []),
   ).toEqual([]);
 });
 
-test('a certificate of an archive that ends soon is a warning in both, also where blocks leave', async () => {
+test('both warn about an archive certificate that expires soon, also with pruning', async () => {
   const files = makeAuthority(temporaryFolder()).certify('archive', 'IP:127.0.0.1', 5);
   const [cert, key] = [files.certFile, files.keyFile].map((path) => readFileSync(path));
   const server = createSecureServer({ cert, key }, (_, response) => void response.end());

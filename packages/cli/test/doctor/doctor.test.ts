@@ -47,7 +47,7 @@ afterEach(async () => {
   nats = null;
 });
 
-/** The server of this home; `change` for one that is not as it should be. */
+/** Starts this directory's server. `change` misconfigures it. */
 async function startNats(change: (configuration: string) => string = (text) => text) {
   const cluster = JSON.parse(readFileSync(clusterDir.clusterFile, 'utf8'));
   const configuration = change(readFileSync(clusterDir.natsConfiguration, 'utf8'));
@@ -73,7 +73,10 @@ async function diagnose(...words: string[]): Promise<Diagnosis> {
 
 const firstDirectoryOf = (name: string): number => Number(name.at(-1));
 
-/** Block 0 as a founding keeps it, with three members, and named in the configuration of the first. */
+/**
+ * Saves a three-member block 0 as channel creation does, and pins it in the first orderer's
+ * configuration.
+ */
 function pinGenesis(): void {
   const members = ['orderer1', 'orderer2', 'orderer3'].map((name) => ({
     name: parseOrdererName(name),
@@ -89,14 +92,14 @@ function pinGenesis(): void {
   appendFileSync(clusterDir.ordererFile('orderer1'), pin);
 }
 
-/** The one orderer whose configuration is looked at. */
+/** Checks the first orderer's configuration only. */
 const one = () => diagnose('--config', clusterDir.ordererFile('orderer1'));
 
 const found = ({ findings }: Diagnosis, check: string) =>
   findings.filter((finding) => finding.check === check);
 
-describe('the doctor', () => {
-  test('says for a directory without a cluster what to do', async () => {
+describe('cairn doctor', () => {
+  test('says what to do if the directory has no cluster', async () => {
     const { exitCode, out } = await cairn(['doctor', '--dir', join(clusterDir.directory, 'none')]);
     expect(exitCode).toBe(1);
     expect(out).toMatch(
@@ -105,7 +108,7 @@ describe('the doctor', () => {
     expect(out).toContain('1 problem, 0 warnings.');
   });
 
-  test('finds files, directories and ports well before the first start, and NATS missing', async () => {
+  test('before the first start, accepts files, directories and ports, and reports that NATS is down', async () => {
     const diagnosis = await diagnose();
     expect(diagnosis).toMatchObject({ exitCode: 1, ok: false });
     const problems = diagnosis.findings.filter(({ state }) => state !== 'ok');
@@ -123,7 +126,7 @@ function portOf(listener: 'http' | 'operations'): number {
   return Number(new RegExp(`${listener}:\\s+port: (\\d+)`).exec(text)?.[1]);
 }
 
-test('NATS that is down comes first, and what follows from it for 100 channels is one line', async () => {
+test('reports a NATS outage first, and its effect on 100 channels in one line', async () => {
   const problem = 'There is no connection to NATS.';
   const channels = Array.from({ length: 100 }, (_, at) => ({
     channel: `channel-${at}`,
@@ -146,7 +149,7 @@ test('NATS that is down comes first, and what follows from it for 100 channels i
   expect(others[0]?.message).toMatch(/^orderer1 is running without NATS, so no channel can order/);
 });
 
-test('an orderer of systemd is checked with the variables of its unit', async () => {
+test("checks a systemd orderer with its unit's environment variables", async () => {
   const unit = readFileSync(
     new URL('../../../../deploy/systemd/cairn@.service', import.meta.url),
     'utf8',
@@ -158,7 +161,7 @@ test('an orderer of systemd is checked with the variables of its unit', async ()
   const dropIn = `\n# override.conf\n[Service]\nEnvironment="CAIRN_HTTP_PORT=0" 'CAIRN_LOG_FILE=-'\n`;
   writeFileSync(join(folder, 'unit'), here(unit) + dropIn);
   writeFileSync(join(clusterDir.directory, 'cairn.env'), '# for all\nCAIRN_OPERATIONS_PORT="0"\n');
-  // What `systemctl cat` prints, for this unit alone.
+  // Mocks `systemctl cat` for this unit only.
   const script = `#!/bin/sh\n[ "$4" = cairn@orderer1.service ] && cat ${folder}/unit\n`;
   writeFileSync(join(folder, 'systemctl'), script, { mode: 0o755 });
   const environment = { PATH: `${folder}:${process.env.PATH}` };
@@ -176,15 +179,15 @@ test('an orderer of systemd is checked with the variables of its unit', async ()
   expect(found(await check('orderer2'), 'data')[0]?.message).toContain(clusterDir.data('orderer2'));
 });
 
-describe('the files of an orderer', () => {
-  test('with a key that others can read are a problem, named once', async () => {
+describe("an orderer's files", () => {
+  test('a key that others can read is a problem, reported once', async () => {
     chmodSync(clusterDir.signingSeed('orderer1'), 0o644);
     const [finding] = found(await one(), 'keys');
     expect(finding).toMatchObject({ state: 'problem' });
     expect(finding?.message).toContain('chmod 600');
   });
 
-  test('with the key of another name are a problem that names both keys', async () => {
+  test("another orderer's key is a problem that shows both keys", async () => {
     pinGenesis();
     copyFileSync(clusterDir.signingSeed('orderer2'), clusterDir.signingSeed('orderer1'));
     const [finding] = found(await one(), 'genesis');
@@ -194,19 +197,19 @@ describe('the files of an orderer', () => {
     );
   });
 
-  test('with one key for two purposes are worth a warning', async () => {
+  test('one key used for two purposes is a warning', async () => {
     copyFileSync(clusterDir.signingSeed('orderer1'), clusterDir.loginSeed('orderer1'));
     expect(found(await one(), 'keys')).toMatchObject([{ state: 'warning' }]);
   });
 
-  test('with a genesis file that is none, or of another channel, are a problem', async () => {
+  test('a genesis file that is invalid or for another channel is a problem', async () => {
     pinGenesis();
     writeFileSync(clusterDir.genesis('mychannel'), 'nonsense');
     expect(found(await one(), 'genesis')).toMatchObject([{ state: 'problem' }]);
     expect(found(await one(), 'genesis')[0]?.message).toContain('is not a valid genesis block');
   });
 
-  test('that cannot be read as a configuration are one problem', async () => {
+  test('an unparsable configuration is one problem', async () => {
     writeFileSync(clusterDir.ordererFile('orderer1'), 'nam: orderer1\n');
     const diagnosis = await one();
     expect(found(diagnosis, 'configuration')).toMatchObject([{ state: 'problem' }]);
@@ -236,13 +239,13 @@ describe('the data directory', () => {
     }
   }
 
-  test('in use is no fault: its orderer runs', async () => {
+  test('may be in use, because its orderer is running', async () => {
     const [finding] = await withStore(async () => found(await one(), 'data'));
     expect(finding).toMatchObject({ state: 'ok' });
     expect(finding?.message).toContain('in use by a running orderer');
   });
 
-  test('of a stopped orderer says what it holds', async () => {
+  test('of a stopped orderer is reported with its contents', async () => {
     await withStore(async () => {});
     const [finding] = found(await one(), 'data');
     expect(finding?.message).toMatch(/holds mychannel; no orderer is using it/);
@@ -254,7 +257,7 @@ describe('the data directory', () => {
     expect(found(await one(), 'data')).toMatchObject([{ state: 'problem' }]);
   });
 
-  test('that lacks a channel founded before is lost, and a problem', async () => {
+  test('that lacks a previously created channel is reported as lost', async () => {
     pinGenesis();
     const sentence = /does not hold mychannel: this orderer has lost its data/;
     expect(found(await one(), 'data')[0]?.message).toMatch(sentence);
@@ -270,7 +273,7 @@ describe('the data directory', () => {
     ]);
   });
 
-  test('that is empty waits for a founding', async () => {
+  test('that is empty is waiting for a channel to be created', async () => {
     mkdirSync(place(), { recursive: true });
     const [finding] = found(await one(), 'data');
     expect(finding?.message).toContain('holds no channel. Create one with "cairn channel create"');
@@ -278,7 +281,7 @@ describe('the data directory', () => {
   });
 });
 
-test('a port that somebody else has is a problem that names it', async () => {
+test('a port that is in use is reported as a problem', async () => {
   const port = portOf('http');
   const holder = createServer();
   await new Promise<void>((resolve) => holder.listen(port, '127.0.0.1', resolve));
@@ -289,7 +292,7 @@ test('a port that somebody else has is a problem that names it', async () => {
   expect(operations).toMatchObject({ state: 'ok' });
 });
 
-test('a prefix that differs from that of others in its capitals alone is worth a warning', async () => {
+test('a prefix that differs from the others only in case is a warning', async () => {
   const path = clusterDir.ordererFile('orderer1');
   writeFileSync(path, readFileSync(path, 'utf8').replace('prefix: cairn', 'prefix: CAIRN'));
   expect(found(await one(), 'configuration')).toMatchObject([
@@ -298,7 +301,7 @@ test('a prefix that differs from that of others in its capitals alone is worth a
 });
 
 describe('NATS', () => {
-  test('as init configures it is well, and nobody serves the channel', async () => {
+  test('passes as init configures it, and the channel is reported as not served', async () => {
     await startNats();
     const diagnosis = await one();
     for (const check of ['nats', 'login', 'permissions']) {
@@ -309,7 +312,7 @@ describe('NATS', () => {
     ]);
   });
 
-  test('that does not know the login says so, once', async () => {
+  test('that rejects the login is reported once', async () => {
     await startNats();
     copyFileSync(
       join(clusterDir.directory, 'keys', 'client.signing.nk'),
@@ -323,21 +326,21 @@ describe('NATS', () => {
     expect(more).toEqual([]);
   });
 
-  test('that forbids what an orderer needs is a problem with the subjects', async () => {
+  test('that denies subjects an orderer needs is a problem that lists them', async () => {
     await startNats((text) => text.replaceAll('"cairn.*.raft.orderer1.*", ', ''));
     const [finding] = found(await one(), 'permissions');
     expect(finding).toMatchObject({ state: 'problem' });
     expect(finding?.message).toContain('subscription to cairn.mychannel.raft.orderer1.*');
   });
 
-  test('that lets an orderer speak as another is worth a warning', async () => {
+  test('that lets an orderer impersonate another is a warning', async () => {
     await startNats((text) => text.replace('"cairn.heartbeat.*.orderer1"', '"cairn.heartbeat.>"'));
     expect(found(await one(), 'permissions')).toMatchObject([
       { state: 'warning', message: expect.stringContaining('under the names of other orderers') },
     ]);
   });
 
-  test('is not what answers with something else', async () => {
+  test('is not confused with another service on its port', async () => {
     const text = readFileSync(clusterDir.ordererFile('orderer1'), 'utf8');
     const port = Number(/nats:\/\/127\.0\.0\.1:(\d+)/.exec(text)?.[1]);
     const other = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
@@ -348,7 +351,7 @@ describe('NATS', () => {
   });
 });
 
-test('keys that an interrupted round has not replaced are named with the whole command', async () => {
+test('keys left over from an interrupted rotation are reported with the full command', async () => {
   const round = { first: 'orderer1', left: ['orderer2', 'orderer3'], savedAtMs: Date.now() };
   writeFileSync(join(clusterDir.keysDirectory, 'rotations.json'), JSON.stringify(round));
   writeFileSync(clusterDir.rotation('orderer2'), '');

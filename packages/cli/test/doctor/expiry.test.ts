@@ -17,7 +17,7 @@ test.each([
   ],
   [30, ['ok', 'It expires on 2026-02-09, in 30 days.']],
   [Number.POSITIVE_INFINITY, undefined],
-])('what expires in %s days', (days, expected) => {
+])('something that expires in %s days', (days, expected) => {
   const nowMs = Date.UTC(2026, 0, 10);
   const given = {
     subject: 'nats',
@@ -29,8 +29,10 @@ test.each([
   expect(finding && [finding.state, finding.message]).toEqual(expected);
 });
 
-/** `deploy/systemd/nats-server.service` gives the server copies of its certificates, which only a start makes. */
-test('a renewed certificate needs a restart of the NATS server, and no reload', async () => {
+/**
+ * `deploy/systemd/nats-server.service` copies the certificates for the server only when it starts.
+ */
+test('a renewed certificate needs a NATS server restart, not a reload', async () => {
   const { certFile, keyFile } = makeAuthority(temporaryFolder()).certify('nats', 'IP:127.0.0.1', 5);
   const files = { cert_file: certFile, key_file: keyFile };
   const server = await startNatsServer({ configuration: `tls: ${JSON.stringify(files)}` });

@@ -10,7 +10,7 @@ import { checkFreeSpace } from '../../src/doctor/orderer.ts';
 import { examineNatsProgram, isAtLeast } from '../../src/doctor/programs.ts';
 
 describe('a version', () => {
-  test('is compared by its numbers, part by part', () => {
+  test('is compared numerically, part by part', () => {
     expect(isAtLeast('20.19.0', '20.19')).toBe(true);
     expect(isAtLeast('22.1.0', '20.19')).toBe(true);
     expect(isAtLeast('20.9.0', '20.19')).toBe(false);
@@ -27,7 +27,7 @@ describe('findings about many channels', () => {
   });
   const channels = Array.from({ length: 100 }, (_, at) => `channel-${at}`);
 
-  test('are one line where only channel and numbers differ', () => {
+  test('are merged into one line if only the channel and numbers differ', () => {
     const leaderless = channels.map((name, at) => finding(name, `${name} lacks ${at} blocks.`));
     const other = finding('audit', 'audit has forked.');
     const lines = collapseSimilar([...leaderless, other]);
@@ -38,13 +38,13 @@ describe('findings about many channels', () => {
     expect(lines[0]?.others).toEqual(channels.slice(1));
   });
 
-  test('stay apart where they are few', () => {
+  test('stay separate if there are few', () => {
     const few = channels.slice(0, 3).map((name) => finding(name, 'It has no leader.'));
     expect(collapseSimilar(few).map(({ subject }) => subject)).toEqual(channels.slice(0, 3));
   });
 });
 
-test('a NATS_SERVER_BIN that is no program is a problem', () => {
+test('a NATS_SERVER_BIN that is not executable is a problem', () => {
   const found = examineNatsProgram(
     { NATS_SERVER_BIN: '/nowhere/nats-server' },
     clusterDirectoryAt('/nowhere'),
@@ -62,14 +62,14 @@ describe('a NATS server', () => {
   };
   const judged = (changes: object) => checkServerInfo('nats://a:4222', { ...greeting, ...changes });
 
-  test('that is new and takes blocks is well', () => {
+  test('passes if it is recent and accepts whole blocks', () => {
     expect(judged({})).toMatchObject({
       state: 'ok',
       message: 'Version 2.10.4, messages up to 1.0 MiB.',
     });
   });
 
-  test('whose messages are smaller than a block is a problem, an old one is worth a warning', () => {
+  test('is a problem if max_payload is smaller than a block, and a warning if it is old', () => {
     expect(judged({ max_payload: 655_360 })).toMatchObject({ state: 'problem' });
     expect(judged({ max_payload: 65_536 }).message).toContain('up to 64.0 KiB');
     expect(judged({ headers: false })).toMatchObject({ state: 'problem' });
@@ -77,17 +77,17 @@ describe('a NATS server', () => {
   });
 });
 
-describe('room on the disk', () => {
+describe('free disk space', () => {
   test.each([
     [100 * 1024 ** 3, 'ok'],
     [1024 ** 3, 'warning'],
     [100 * 1024 ** 2, 'problem'],
     [0, 'problem'],
-  ])('of %i bytes is judged %s', (freeBytes, state) => {
+  ])('of %i bytes is rated %s', (freeBytes, state) => {
     expect(checkFreeSpace('orderer1', '/data', freeBytes)).toMatchObject({ check: 'disk', state });
   });
 
-  test('is said in units that people read', () => {
+  test('is formatted in human-readable units', () => {
     expect([0, 1, 1023, 1024, 1_048_576, 5.5 * 1024 ** 4].map(formatBytes)).toEqual([
       ...['0 bytes', '1 bytes', '1023 bytes', '1.0 KiB', '1.0 MiB', '5.5 TiB'],
     ]);
@@ -105,13 +105,13 @@ describe('the time until a disk is full', () => {
     };
   };
 
-  test('is a warning below two weeks, and names the disk that is full first', () => {
+  test('is a warning below two weeks, naming the disk that fills up first', () => {
     const found = checkDisks([lasting('a', 30), lasting('b', 13), lasting('c', null)]);
     expect(found).toMatchObject({ check: 'disk', subject: 'b', state: 'warning' });
     expect(found.message).toBe('The disk of b will be full in 13 days at 1.0 GiB a day.');
   });
 
-  test('is well above that, and while it is not known', () => {
+  test('is fine above that, or if it is unknown', () => {
     expect(checkDisks([lasting('a', 14)])).toMatchObject({ subject: 'a', state: 'ok' });
     expect(checkDisks([lasting('a', null)])).toMatchObject({ state: 'ok' });
     expect(checkDisks([{ name: 'a', up: true, disk: null }])).toMatchObject({ state: 'ok' });
@@ -125,12 +125,12 @@ describe('clocks', () => {
     errorMs,
   });
 
-  test('that agree within a second are well, wherever this machine stands', () => {
+  test('that agree within a second are fine, regardless of the local clock', () => {
     const found = checkClocks([reading('orderer1', 90_000), reading('orderer2', 90_400)]);
     expect(found.state).toBe('ok');
   });
 
-  test('further apart are a warning, over ten seconds a problem, with the names', () => {
+  test('further apart are a warning, and a problem above ten seconds, naming the orderers', () => {
     const warned = checkClocks([reading('orderer1', -3_000), reading('orderer2', 0)]);
     expect(warned.state).toBe('warning');
     expect(warned.message).toBe('The clock of orderer2 is 3.0 s ahead of that of orderer1.');
@@ -141,7 +141,7 @@ describe('clocks', () => {
     expect(slow.message).toContain('a is 3 days behind that of b');
   });
 
-  test('are not accused for a slow answer', () => {
+  test('are not blamed for a slow reply', () => {
     expect(checkClocks([reading('a', 0, 700), reading('b', 1_900, 700)]).state).toBe('ok');
   });
 });
@@ -160,13 +160,13 @@ describe('a channel', () => {
     problems: [],
   };
 
-  test('with a leader and everybody up is well', () => {
+  test('with a leader and all members up is fine', () => {
     expect(checkChannel(status)).toMatchObject([
       { state: 'ok', message: 'orderer1 leads; 3 of 3 voters up, 2 needed, height 7.' },
     ]);
   });
 
-  test('that orders no more is a problem; one that could soon stop, a warning', () => {
+  test('that has stopped ordering is a problem, and one at risk of stopping is a warning', () => {
     const problems = (['NO_LEADER', 'NO_QUORUM', 'NO_SPARE', 'MEMBER_DOWN'] as const).map(
       (code) => ({ code, message: `${code} it is.` }),
     );
@@ -210,7 +210,7 @@ describe('old blocks', () => {
       ({ message }) => message,
     );
 
-  test('that one archive alone has are a warning, however many addresses lead there', () => {
+  test('that are in only one archive are a warning, however many URLs point to it', () => {
     const members = [member('orderer1', 512), member('orderer2', 256)];
     const alone = [look('orderer1', true, 'here'), look('orderer2', true, 'here')];
     expect(judged(members, alone)).toEqual([expect.stringContaining('before 256')]);
@@ -218,7 +218,7 @@ describe('old blocks', () => {
     expect(judged([...members, member('orderer3')], alone)).toEqual([]);
   });
 
-  test('in a mirror that has the id of its source are not said to exist only once', () => {
+  test('in a mirror with the same id as its source are not reported as having one copy', () => {
     const channel = { channel: 'mychannel', members: [member('orderer1', 512)], height: 2_000 };
     expect(checkOldBlocks(channel, [look('orderer1', true, 'here', 'here')])).toMatchObject([
       {
@@ -228,7 +228,7 @@ describe('old blocks', () => {
     ]);
   });
 
-  test('that no archive has are a warning, once there are many', () => {
+  test('that are in no archive are a warning once there are many', () => {
     const members = [member('orderer1')];
     const archived = { channel: 'mychannel', members, archivedHeight: 0 };
     const looks = [look('orderer1', true, 'here')];
@@ -238,7 +238,7 @@ describe('old blocks', () => {
     ]);
   });
 
-  test('that an orderer lacks and cannot read are a warning, and it is not to be emptied', () => {
+  test('that an orderer lacks and cannot fetch are a warning that advises against wiping it', () => {
     const members = [member('orderer1', 512), member('orderer2')];
     const blind = { ...look('orderer1', false), canRead: false };
     const [found] = checkOldBlocks({ channel: 'mychannel', members, height: 2_000 }, [blind]);

@@ -7,7 +7,7 @@ test.each([
   ['0.0.0.0', 200, ['warning']],
   ['0.0.0.0', 401, []],
   ['127.0.0.1', 200, []],
-])('a REST API on %s that answers %i without a token: %j', async (host, status, states) => {
+])('a REST API on %s that responds with %i without a token: %j', async (host, status, states) => {
   const server = createServer((_, response) => response.writeHead(status).end('{}'));
   await new Promise<void>((resolve) => server.listen(0, host, resolve));
   onTestFinished(() => void server.close());

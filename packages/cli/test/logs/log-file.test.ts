@@ -6,7 +6,7 @@ import { LogFile } from '../../src/logs/log-file.ts';
 import { merged, prettyLine } from '../../src/logs/log-line.ts';
 import { withoutColor } from '../../src/terminal.ts';
 
-test('the last lines reach into the file before, and later ones follow across a new file', () => {
+test('tailing reaches into the previous file, and following continues across a rotation', () => {
   const path = join(temporaryFolder(), 'orderer1.log');
   const log = new LogFile(path);
   expect(log.last(10)).toEqual([]);
@@ -24,7 +24,7 @@ test('the last lines reach into the file before, and later ones follow across a 
   log.close();
 });
 
-test('long lines and many of them are found, whatever the chunks', () => {
+test('long lines and many lines are found across chunk boundaries', () => {
   const path = join(temporaryFolder(), 'orderer1.log');
   const lines = Array.from({ length: 300 }, (_, i) => `${i} ${'é'.repeat((i * 37) % 2_000)}`);
   writeFileSync(path, lines.map((line) => `${line}\n`).join(''));
@@ -36,14 +36,14 @@ test('long lines and many of them are found, whatever the chunks', () => {
   }
 });
 
-test('logs are merged by time, and a line without a time stays behind its own', () => {
+test('logs are merged by time, and a line without a time stays after its predecessor', () => {
   const at = (time: number, msg: string) => JSON.stringify({ level: 30, time, msg });
   expect(merged([[at(1, 'a'), '  at stack', at(5, 'b')], [at(3, 'c')]])).toEqual([
     ...[at(1, 'a'), '  at stack', at(3, 'c'), at(5, 'b')],
   ]);
 });
 
-test('people read time, severity, orderer, channel and message', () => {
+test('the human-readable format shows time, severity, orderer, channel and message', () => {
   const record = { level: 40, time: 0, node: 'orderer1', channel: 'audit', term: 2, msg: 'hello' };
   expect(withoutColor(prettyLine(JSON.stringify(record)))).toBe(
     '1970-01-01T00:00:00.000Z warn  orderer1 audit hello term=2',

@@ -1,4 +1,7 @@
-/** A text file as editors, Windows, spreadsheets, phones and word processors save it again. Each form has one meaning. */
+/**
+ * The ways in which editors, Windows, spreadsheets, phones and word processors re-save a text file.
+ * Each form is unambiguous.
+ */
 
 export interface SavedForm {
   readonly name: string;
@@ -26,7 +29,7 @@ const everywhere: Readonly<Record<string, Change>> = {
   'joined by DOS': (text) => `${text}\u001a`,
 };
 
-/** As on a page, in a chat or a README. */
+/** As pasted from a web page, a chat or a README. */
 const fenced = (language: string): Readonly<Record<string, Change>> => ({
   'with the marks of a block of code': (text) => `\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\n`,
 });
@@ -69,7 +72,7 @@ const changes = {
   yaml: { ...fenced('yaml'), ...ofYaml },
 };
 
-/** All forms that differ from the text, and the text itself. */
+/** The text itself, and every form that differs from it. */
 export function savedAgain(text: string, kind: keyof typeof changes): SavedForm[] {
   const forms = Object.entries({ ...everywhere, ...changes[kind] }).map(([name, change]) => ({
     name,

@@ -19,7 +19,7 @@ function repository(): string {
   return folder;
 }
 
-test('a git history is one commit a transaction, the oldest first, the hash its id', () => {
+test('a git history yields one transaction per commit, oldest first, with the hash as its id', () => {
   const input = gitHistory(repository());
   expect(input?.submissions).toHaveLength(2);
   const [first] = input?.submissions ?? [];
@@ -28,14 +28,14 @@ test('a git history is one commit a transaction, the oldest first, the hash its 
   expect(text).toMatch(/^first\n\nwith a body\n\nAuthor: A\nDate: \d{4}-/);
 });
 
-test('a folder that merely lies in a repository, or has no commits, has no history', () => {
+test('a subfolder of a repository, or a repository without commits, has no history', () => {
   const folder = repository();
   mkdirSync(join(folder, 'inner'));
   expect(gitHistory(join(folder, 'inner'))).toBeNull();
   expect(gitHistory(temporaryFolder())).toBeNull();
 });
 
-test('a text is one line a transaction, with ids that stay the same', () => {
+test('a text yields one transaction per line, with stable ids', () => {
   const path = join(temporaryFolder(), 'text');
   writeFileSync(path, 'one\n\n two \n');
   const { submissions } = sampleText(path);
@@ -43,7 +43,7 @@ test('a text is one line a transaction, with ids that stay the same', () => {
   expect(submissions.map(({ id }) => id)).toEqual(sampleText(path).submissions.map(({ id }) => id));
 });
 
-test('there is always something to order', () => {
+test('there is always a fallback input', () => {
   const { submissions } = tourInput();
   expect(submissions.length).toBeGreaterThan(10);
   expect(new Set(submissions.map(({ id }) => id)).size).toBe(submissions.length);

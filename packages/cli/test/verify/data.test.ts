@@ -1,4 +1,7 @@
-/** The tree in a data directory: hashes, roots and handovers that are whole and wrong. */
+/**
+ * Audits of the Merkle tree in a data directory, with hashes, roots and handovers that are
+ * well-formed but wrong.
+ */
 import { type Block, Frontier, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
@@ -23,7 +26,7 @@ beforeAll(() => {
   for (const { hash } of channel.blocks) roots.push(...frontier.append(crypto, hash));
 });
 
-/** What an orderer has on its disk; `change` makes it wrong. */
+/** Audits an orderer's store after `change` has corrupted it. */
 async function audited(change: (stored: ChannelStore) => Promise<void>) {
   const directory = temporaryFolder();
   const fatal = (error: unknown): never => {
@@ -69,21 +72,21 @@ async function audited(change: (stored: ChannelStore) => Promise<void>) {
   };
 }
 
-/** Block 0, the exchange and the block before each keep their bytes. */
+/** Prunes. Block 0, the membership change and the block before each keep their bytes. */
 const cut = (stored: ChannelStore): Promise<void> => new Promise((done) => stored.cut(done));
 
-test('a tree that follows from the blocks is sound', async () => {
+test('a tree that matches the blocks passes', async () => {
   expect(await audited(async () => {})).toEqual({ counts: [600, 0], findings: [] });
 });
 
-test('blocks that have left are verified by their hashes', async () => {
+test('pruned blocks are verified by their hashes', async () => {
   const configs = channel.blocks.filter(({ header: { kind } }) => kind === 'config');
   const here = new Set(configs.flatMap(({ header: { number } }) => [number - 1, number]));
   const elsewhere = 256 - [...here].filter((number) => number >= 0).length;
   expect(await audited(cut)).toEqual({ counts: [600, elsewhere], findings: [] });
 });
 
-test('a wrong hash of a block that has left contradicts the root, or the block after it', async () => {
+test('a wrong hash of a pruned block contradicts the root or the next block', async () => {
   const wrongAt = (number: number) =>
     audited(async (stored) => {
       await cut(stored);
@@ -96,7 +99,7 @@ test('a wrong hash of a block that has left contradicts the root, or the block a
   expect(last.findings[0]).toMatch(/^256: .*hash of the previous block/);
 });
 
-test('hashes, roots and handovers that do not are named', async () => {
+test('hashes, roots and handovers that do not match are reported', async () => {
   const wrong = new Uint8Array(32).fill(7);
   const other = new ModelChannel();
   other.exchange([

@@ -1,4 +1,4 @@
-/** Files that were given to the wrong option of `cairn verify`. */
+/** Files passed to the wrong option of `cairn verify`. */
 import { writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
 import { cairn } from '../../../../test/support/session.ts';
 
-test('a file that was given as another one is named, however it was saved', async () => {
+test('a file of the wrong kind is identified, however it was saved', async () => {
   const channel = new ModelChannel();
   channel.grow(3);
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
@@ -53,7 +53,7 @@ test.each([
   ],
   ['saved as text', (genesis: Uint8Array) => Buffer.from(`\ufeff${genesis}`, 'utf16le')],
   ['saved as text', (genesis: Uint8Array) => Buffer.from([0xef, 0xbb, 0xbf, ...genesis])],
-])('a block 0 that cannot be read, and why: %s', async (cause, spoil) => {
+])('an unreadable block 0 is reported with the cause: %s', async (cause, spoil) => {
   const path = join(temporaryFolder(), 'block0');
   writeFileSync(path, spoil(new ModelChannel().genesis));
   const { notes, exitCode } = await cairn(['verify', '--genesis', path]);
@@ -61,7 +61,7 @@ test.each([
   expect(exitCode).toBe(exitCodes.verificationFailed);
 });
 
-test('what is wrong with a state or a proof names the file, and how to get it again', async () => {
+test('an error in a state or proof names the file and how to get a new one', async () => {
   const channel = new ModelChannel();
   channel.grow(3);
   const folder = temporaryFolder();
@@ -102,7 +102,7 @@ test('what is wrong with a state or a proof names the file, and how to get it ag
   expect(tooMany.notes).not.toContain('newer');
 });
 
-test('a wrong file is named before a connection is tried', async () => {
+test('a wrong file is reported before connecting', async () => {
   const channel = new ModelChannel();
   const wrong = join(temporaryFolder(), 'block0');
   writeFileSync(wrong, channel.genesis);

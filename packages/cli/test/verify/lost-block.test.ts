@@ -1,4 +1,4 @@
-/** Receipts for blocks that a recovery has lost. */
+/** Receipts for blocks that were lost in a recovery. */
 import type { VerifiedBlock } from '@cairn/client';
 import { expect, test } from 'vitest';
 import { ModelChannel } from '../../../../test/support/model-channel.ts';
@@ -11,7 +11,7 @@ const readerOf = ({ blocks }: ModelChannel) => ({
   },
 });
 
-test('what a recovery may have lost is told from what was never there', async () => {
+test('a block that a recovery may have lost is distinguished from one that never existed', async () => {
   const channel = new ModelChannel();
   channel.grow(5);
   expect(await recoveryBelow(readerOf(channel), 3)).toBeNull();

@@ -68,13 +68,13 @@ function damaged(bytes: Uint8Array): Uint8Array {
 }
 
 describe('the copies of one block', () => {
-  test('that are the same and verify lead on', () => {
+  test('let the audit continue if they are identical and valid', () => {
     const { bytes } = blockOne('x');
     const judged = judgeRow(afterGenesis(), row({ orderer1: bytes, orderer2: bytes.slice() }));
     expect(judged).toMatchObject({ state: { number: 1 } });
   });
 
-  test('are a finding at the member whose bytes are damaged', () => {
+  test('are reported for the member whose copy is corrupt', () => {
     const { bytes } = blockOne('x');
     const copies = row({ orderer1: bytes, orderer2: bytes, orderer3: damaged(bytes) });
     expect(judgeRow(afterGenesis(), copies)).toMatchObject({
@@ -83,7 +83,7 @@ describe('the copies of one block', () => {
     });
   });
 
-  test('are a finding also when the first asked is the damaged one', () => {
+  test('are also reported if the first member has the corrupt copy', () => {
     const { bytes } = blockOne('x');
     const copies = row({ orderer1: damaged(bytes), orderer2: bytes });
     expect(judgeRow(afterGenesis(), copies)).toMatchObject({
@@ -92,7 +92,7 @@ describe('the copies of one block', () => {
     });
   });
 
-  test('that differ and are both validly signed are called a fork', () => {
+  test('are reported as a fork if they differ and both are validly signed', () => {
     const copies = row({ orderer1: blockOne('x').bytes, orderer2: blockOne('y').bytes });
     expect(judgeRow(afterGenesis(), copies)).toMatchObject({
       findings: [{ member: 'orderer2', number: 1, message: expect.stringContaining('fork') }],
@@ -100,20 +100,20 @@ describe('the copies of one block', () => {
     });
   });
 
-  test('lead on with the one that most members have', () => {
+  test("let the audit continue with the majority's copy", () => {
     const [own, other] = [blockOne('x').bytes, blockOne('y').bytes];
     const copies = row({ orderer1: own, orderer2: other, orderer3: other });
     expect(judgeRow(afterGenesis(), copies).forked).toEqual(['orderer1']);
   });
 
-  test('that nobody has are a finding', () => {
+  test('are reported if no member has one', () => {
     expect(judgeRow(afterGenesis(), row({}))).toMatchObject({
       findings: [{ member: 'every member', message: 'no member has it' }],
     });
   });
 });
 
-test('old blocks are read once if they are on no disk, and compared where they are', async () => {
+test('old blocks are read once if all members pruned them, and compared where they are on disk', async () => {
   const chain = [genesis.bytes, blockOne('x').bytes];
   const askedFor = async (...kept: readonly number[]): Promise<string[]> => {
     const asked: string[] = [];
@@ -134,7 +134,7 @@ test('old blocks are read once if they are on no disk, and compared where they a
   expect(await askedFor(1, 0)).toEqual(['orderer2 0', 'orderer1 1', 'orderer2 1']);
 });
 
-test('a member with another ledger of the same name is a finding, not the end of the audit', () => {
+test('a member with a different ledger of the same name is reported, and the audit continues', () => {
   const answer = (orderer: string, channelId: string, height: number) => ({
     orderer,
     info: { channelId, height },

@@ -1,4 +1,4 @@
-/** `cairn verify --proof`: what a reader of its messages types next. */
+/** `cairn verify --proof`: its messages say what to run next. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -47,7 +47,7 @@ test('without --genesis, the message names the file or the command that writes i
   expect((await cairn([...words, '--genesis', kept])).exitCode).toBe(exitCodes.done);
 });
 
-test('the proof in a receipt is one of the same transaction, or the receipt is false', () => {
+test('the proof in a receipt must be for the same transaction', () => {
   const { channel, proof } = provenTransaction();
   const { hash, header } = channel.blocks.at(-1)!;
   const place = { block: header.number, index: 0, blockHash: toHex(hash) };
@@ -69,14 +69,14 @@ test('the proof in a receipt is one of the same transaction, or the receipt is f
   expect(checkEmbeddedProof(cut, genesis)).toMatch(/^its proof is not valid: /);
 });
 
-test('a message repeats no channel name that a shell would run', async () => {
+test('a message never echoes a channel name that a shell would execute', async () => {
   const { folder, proof } = provenTransaction();
   writeFileSync(proof, `c2sp.org/tlog-proof@v1\n\ncairn/$(reboot)/${'a'.repeat(64)}\n`);
   const { notes } = await cairn(['verify', '--proof', proof, '--dir', folder]);
   expect(notes).toContain(`"cairn fetch 0 -c CHANNEL --out CHANNEL.genesis --dir ${folder}"`);
 });
 
-test('after a recovery, --state names the voters that block 0 does not lead to', async () => {
+test('after a recovery, --state supplies the voters that cannot be derived from block 0', async () => {
   const { channel, state } = await channelWithoutHandover();
   const { folder, proof } = provenTransaction(channel);
   const [genesisFile, stateFile] = [join(folder, 'block0'), join(folder, 'mychannel.state')];

@@ -41,7 +41,7 @@ const second = genesisMadeAt(2);
 
 type Standing = JoinState | null | readonly [JoinState, typeof first];
 
-/** One standing for each orderer; null for silence. */
+/** One standing per orderer; null means no reply. */
 function answers(...standings: readonly Standing[]): JoinAnswers {
   return new Map(
     standings.map((standing, at) => {
@@ -95,7 +95,7 @@ describe('a channel', () => {
     expect(plan(answers(['prepared', other], 'none', 'none')).genesis.config.createdMs).toBe(7);
   });
 
-  test('that some have begun is begun by those that are prepared', () => {
+  test('that some members have started is started by the prepared ones', () => {
     expect(plan(answers('active', 'prepared', 'prepared'))).toMatchObject({
       isNew: false,
       waiting: ['orderer2', 'orderer3'],
@@ -132,7 +132,7 @@ describe('nothing is created', () => {
     expect(() => plan(answers('active', 'active', 'active'), second)).toThrow(code);
   });
 
-  test('on the word of an orderer whose block 0 does not have the id it names', () => {
+  test('from an orderer whose block 0 does not match the id it reports', () => {
     const lying = new Map(answers('active', 'none', 'none'));
     lying.set('orderer1', { ...lying.get('orderer1')!, channelId: toHex(second.block.hash) });
     expect(() => plan(lying)).toThrow(expect.objectContaining({ code: 'BAD_REPLY' }));

@@ -52,7 +52,7 @@ const codesOf = (answers: readonly InfoAnswer[]) =>
   statusOf(answers).problems.map(({ code }) => code);
 
 describe('the status of a channel', () => {
-  test('says that a frozen channel is frozen, by its newest settings', () => {
+  test('reports a frozen channel, based on its newest settings', () => {
     const [first, ...others] = NAMES;
     const outdated = answer(first!);
     const frozen = others.map((name) => answer(name, { frozen: true, configNumber: 9 }));
@@ -60,7 +60,7 @@ describe('the status of a channel', () => {
     expect(statusOf([outdated])).not.toHaveProperty('frozen');
   });
 
-  test('says where old blocks are, and why they stay on a disk', () => {
+  test('reports where old blocks are, and why they are not pruned', () => {
     const own = answer('orderer1', { kept: 512, archivedHeight: 1_024 });
     const other = answer('orderer2', { kept: 0, archivedHeight: 768, staying: 'It is away.' });
     const status = statusOf([own, other, answer('orderer3')]);
@@ -72,7 +72,7 @@ describe('the status of a channel', () => {
     });
   });
 
-  test('counts a voter that runs but takes no part as down', () => {
+  test('counts a running but non-participating voter as down', () => {
     const members = answer('orderer2').info.members.map((member) =>
       member.name === 'orderer5' ? { ...member, active: false } : member,
     );
@@ -84,7 +84,7 @@ describe('the status of a channel', () => {
     expect(isNeeded(channel, 'orderer3')).toBe(true);
     expect(hasVote(channel, 'orderer5')).toBe(false);
     expect(codesOf(channel.answers)).toContain('MEMBER_APART');
-    // One side alone may only be late.
+    // If only one side says so, it may just be out of date.
     expect(statusOf([leader, ...others, answer('orderer5')]).up).toBe(4);
     const told = answer('orderer2', {
       members,
@@ -95,7 +95,7 @@ describe('the status of a channel', () => {
     expect(problems.map(({ code }) => code)).not.toContain('MEMBER_APART');
   });
 
-  test('counts neither a voter with a full disk nor one that the leader misses and that lacks blocks', () => {
+  test('does not count a voter with a full disk, or a lagging one that the leader cannot reach', () => {
     const problem = { code: 'DISK_FULL', message: 'No space.' };
     const full = answer('orderer3', { state: 'stopped', leader: null, problem });
     const members = answer('orderer2').info.members.map((member) => ({
@@ -114,14 +114,14 @@ describe('the status of a channel', () => {
     expect(codesOf(asked.answers)).toEqual(['DISK_FULL', 'NO_SPARE', 'MEMBER_APART']);
   });
 
-  test('never says that the leader lags, though others answered a block later', () => {
+  test('never reports the leader as lagging, even if others replied one block later', () => {
     const { members } = statusOf(
       NAMES.map((name) => answer(name, { height: name === 'orderer2' ? 9 : 10 })),
     );
     expect(members.find(({ state }) => state === 'leader')).toMatchObject({ height: 9, lag: 0 });
   });
 
-  test('repeats what the leader says of signatures that are late, and of exchanges without proof', () => {
+  test("includes the leader's reports of late signatures and of membership changes without a handover", () => {
     const message = 'No majority of the voters has signed block 9 yet: orderer1 does not answer.';
     const uncertified = { forMs: 9_000, message };
     const unproved = [{ block: 7, voters: ['orderer6', 'orderer7', 'orderer8'] }];
@@ -137,7 +137,7 @@ describe('the status of a channel', () => {
     ]);
   });
 
-  test('names leader, term, height, quorum and every member when all is well', () => {
+  test('lists leader, term, height, quorum and all members when healthy', () => {
     const status = statusOf(NAMES.map((name) => answer(name)));
     expect(status).toMatchObject({
       channel: 'mychannel',
@@ -168,7 +168,7 @@ describe('the status of a channel', () => {
     });
   });
 
-  test('has no leader while only others remember a silent one', () => {
+  test('has no leader if only other members remember an unresponsive one', () => {
     const status = statusOf(['orderer1', 'orderer3', 'orderer4'].map((name) => answer(name)));
     expect(status.leader).toBeNull();
     expect(status.problems.map(({ code }) => code)).toEqual([
@@ -179,14 +179,14 @@ describe('the status of a channel', () => {
     ]);
   });
 
-  test('believes the claim of the highest term', () => {
+  test('trusts the leader with the highest term', () => {
     const old = answer('orderer1', { leader: 'orderer1', term: 2 });
     const status = statusOf([old, answer('orderer2'), answer('orderer3')]);
     expect(status.leader).toBe('orderer2');
     expect(status.members[0]?.state).toBe('follower');
   });
 
-  test('says what the leader last knew of a member that is down, and how far others lag', () => {
+  test('reports what the leader last knew about a member that is down, and how far others lag', () => {
     const slow = answer('orderer3', { height: 200 });
     const leader = answer('orderer2', { height: 300 });
     const status = statusOf([leader, slow]);
@@ -195,11 +195,11 @@ describe('the status of a channel', () => {
     expect(status.problems.map(({ code }) => code)).toContain('MEMBER_LAGS');
   });
 
-  test('says when too few are up to order anything', () => {
+  test('reports when too few members are up for a quorum', () => {
     expect(codesOf([answer('orderer2')])).toContain('NO_QUORUM');
   });
 
-  test('says what every problem means, in a sentence', () => {
+  test('explains every problem in a sentence', () => {
     const three = ['orderer1', 'orderer2', 'orderer3'].map((name) => answer(name));
     const sentences = statusOf(three).problems.map(({ message }) => message);
     expect(sentences[0]).toBe('3 of 5 voters are up: one more failure stops ordering.');
@@ -210,13 +210,13 @@ describe('the status of a channel', () => {
     expect(meanings[1]).toMatch(/2 of 5 voters are up and 3 are needed\. Ordering is paused/);
   });
 
-  test('says when orderers mean different channels by one name', () => {
+  test('reports when orderers have different channels with the same name', () => {
     expect(codesOf([answer('orderer1'), answer('orderer2', { channelId: 'ef' })])).toContain(
       'CHANNEL_ID_DIFFERS',
     );
   });
 
-  test('of a channel nobody answers for has one problem and no leader', () => {
+  test('has one problem and no leader if no orderer replies', () => {
     expect(statusOf([])).toMatchObject({ leader: null, voters: 0, channelId: null });
     expect(codesOf([])).toEqual(['NO_ANSWER']);
     expect(statusOf([]).problems[0]?.message).toContain('or this user may not read it');
@@ -247,7 +247,7 @@ describe('a member whose data directory was replaced', () => {
     expect(NAMES.slice(0, 3).map((name) => isNeeded(asked, name))).toEqual([false, true, true]);
   });
 
-  test('and another one after it: the majority is lost, and the way out is named', () => {
+  test('followed by a second one: the quorum is lost, and the remedy is given', () => {
     const alone = of('orderer3', 3, { leader: null });
     const asked = { channel: 'mychannel', answers: [behind, alone], without: ['orderer2'] };
     const { up, problems } = channelStatus(asked);
@@ -261,7 +261,7 @@ describe('a member whose data directory was replaced', () => {
   });
 });
 
-test('the status of a cluster lists every orderer that is known or a member, in order of numbers', () => {
+test('the cluster status lists every known orderer and every member, in numeric order', () => {
   const channels = [{ channel: 'mychannel', answers: [answer('orderer2')] }];
   const status = clusterStatus(['nats://127.0.0.1:4222'], ['orderer10'], channels);
   expect(status.orderers.map(({ name, up }) => `${name} ${up}`)).toEqual([
@@ -274,7 +274,7 @@ test('the status of a cluster lists every orderer that is known or a member, in 
   ]);
 });
 
-describe('what orderers say of themselves', () => {
+describe('problems that orderers report about themselves', () => {
   const damaged = answer('orderer4', {
     problem: { code: 'DATA_DAMAGED', message: 'Damaged on this disk: block 2.' },
   });
@@ -284,7 +284,7 @@ describe('what orderers say of themselves', () => {
     problem: { code: 'CHANNEL_FORKED', message: 'Other blocks from 2 on.' },
   });
 
-  test('is told with their names, forks first', () => {
+  test('are listed with their names, forks first', () => {
     const sound = ['orderer1', 'orderer2', 'orderer3'].map((name) => answer(name));
     const { problems, up, members } = statusOf([...sound, damaged, forked]);
     expect(problems.map(({ message }) => message)).toEqual([
@@ -297,7 +297,7 @@ describe('what orderers say of themselves', () => {
 });
 
 describe('the time of a channel', () => {
-  /** Three orderers with these clocks, as a machine sees them whose own clock is right. */
+  /** Three orderers with these clock offsets, as seen from a machine with a correct clock. */
   function seenWith(offsMs: readonly number[], newestTimestampMs = NOW_MS) {
     const answers = offsMs.map((offMs, at) => ({
       ...answer(NAMES[at]!, { newestTimestampMs }),
@@ -309,11 +309,11 @@ describe('the time of a channel', () => {
     return problems.filter(isOfTime).map(({ message }) => message);
   }
 
-  test('is no problem while clocks agree within seconds', () => {
+  test('is fine while clocks agree within seconds', () => {
     expect(seenWith([100, -9_000, 0])).toEqual([]);
   });
 
-  test('is ahead if a majority of the clocks is, and after that', () => {
+  test('is reported as ahead if a majority of the clocks is or was', () => {
     const aheadMs = 400 * DAY_MS;
     const [ahead, ...clocks] = seenWith([0, aheadMs, aheadMs], NOW_MS + aheadMs);
     expect(ahead).toMatch(
@@ -326,7 +326,7 @@ describe('the time of a channel', () => {
     expect(seenWith([0, 0, 0], NOW_MS + aheadMs)).toEqual([ahead]);
   });
 
-  test('is not doubted for one clock that is behind, which is named', () => {
+  test('is not affected by one slow clock, which is reported', () => {
     expect(seenWith([0, -3 * DAY_MS, 0])).toEqual(['The clock of orderer2 is 3 days behind.']);
   });
 });

@@ -29,7 +29,7 @@ const info: InfoReply = {
   problem: null,
 };
 
-test('a forgotten second process of an orderer is named, and does not speak for the right one', async () => {
+test('a stray second process of an orderer is reported, and not mistaken for the real one', async () => {
   const broker = createMemoryBroker();
   const run = (orderer: string, changes: Partial<InfoReply>): void => {
     const bus = broker.connect({ name: orderer });

@@ -56,11 +56,11 @@ async function connected(options?: ConnectOptions): Promise<boolean> {
 }
 
 describe('connect', () => {
-  test('finds the local cluster and its login by itself', async () => {
+  test('finds the local cluster and its login automatically', async () => {
     expect(await connected()).toBe(true);
   });
 
-  test('takes the path of a seed file, which names the user', async () => {
+  test('accepts the path of a seed file, whose name is the user', async () => {
     const credentials = join(keys, 'billing.nk');
     expect(await connected({ servers: server.url, credentials })).toBe(true);
   });
@@ -69,14 +69,14 @@ describe('connect', () => {
     (url: string) => `${url}.`,
     (url: string) => ` <${url}>. `,
     (url: string) => `"${url}/"`,
-  ])('takes an address with what was copied around it', async (copied) => {
+  ])('accepts an address with extra characters from copy and paste', async (copied) => {
     expect(await connected({ servers: copied(server.url) })).toBe(true);
   });
 
-  test('begins with TLS where the server does', async () => {
+  test('starts with the TLS handshake if the server does', async () => {
     const { caFile, certify } = makeAuthority(project);
     const { certFile, keyFile } = certify('server', 'IP:127.0.0.1');
-    // The TLS of this listener comes before anything that the NATS server says.
+    // This listener does the TLS handshake before the NATS server sends anything.
     const listener = createServer(
       { cert: readFileSync(certFile), key: readFileSync(keyFile) },
       (socket) => {
@@ -163,7 +163,7 @@ describe('connect', () => {
       'NO_NATS',
       /no process listens there.* The address is from `servers`\.$/,
     ],
-  ])('refuses %s at once', async (_what, options, code, sentence) => {
+  ])('rejects %s immediately', async (_what, options, code, sentence) => {
     const startMs = performance.now();
     const error = await connected(options()).catch((reason: unknown) => reason);
     expect(error).toMatchObject({
@@ -176,7 +176,7 @@ describe('connect', () => {
   });
 });
 
-test('a server that starts within five seconds is waited for', async () => {
+test('waits for a server that starts within five seconds', async () => {
   const { nats: port } = await findFreePorts();
   const attempt = connected({ servers: `nats://127.0.0.1:${port}` });
   const late = await startNatsServer({ port });
@@ -186,7 +186,10 @@ test('a server that starts within five seconds is waited for', async () => {
 });
 
 describe('the users of an older release', () => {
-  /** What the first release let its client do: no subject has a user token, and any inbox is read. */
+  /**
+   * The client permissions of the first release: no user tokens in subjects, and access to every
+   * inbox.
+   */
   const verbs = ['submit', 'batch', 'fetch', 'deliver', 'transaction', 'info'];
   const publish = ['$SRV.>', ...verbs.flatMap((verb) => [`cairn.*.${verb}`, `cairn.*.${verb}.*`])];
   const older = { publish, subscribe: ['cairn.*.events', '_INBOX.client.>', '_INBOX.>'] };
@@ -235,7 +238,7 @@ describe('the users of an older release', () => {
   });
 });
 
-test('other servers get the login of the local cluster only for a user that is named', () => {
+test("other servers get the local cluster's login only if a user is specified", () => {
   const names = { servers: 'servers', credentials: 'credentials', user: 'user' };
   const directory = join(project, '.cairn');
   const loginOf = (user?: string) =>
@@ -245,7 +248,7 @@ test('other servers get the login of the local cluster only for a user that is n
   ]);
 });
 
-test('a local cluster is found from the directories below it', () => {
+test('a local cluster is found from its subdirectories', () => {
   const below = join(project, 'src', 'app');
   mkdirSync(below, { recursive: true });
   expect(localClusterDirectory({}, below)).toBe('../../.cairn');

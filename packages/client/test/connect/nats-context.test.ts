@@ -26,11 +26,11 @@ beforeAll(() => {
   }
   writeFileSync(join(home, 'a.creds'), creds, { mode: 0o600 });
   writeFileSync(join(home, 'a.nk'), `${seed}\r\n`, { mode: 0o600 });
-  // A local cluster, which no context here may lead to.
+  // A local cluster, which none of these contexts may resolve to.
   const cluster = { nats: 'nats://127.0.0.1:1', creds: join(home, 'a.nk') };
   writeFileSync(join(home, '.cairn', 'cluster.json'), JSON.stringify(cluster));
   const profile = { user_creds: join(home, 'a.creds'), operator: { service: ['nats://far:4222'] } };
-  // Stands for the program of that name, which keeps the logins of operators.
+  // Mocks nsc, which manages logins in operator mode.
   writeFileSync(
     join(home, 'bin', 'nsc'),
     `#!/bin/sh\necho "$@" >> ${home}/asked\necho '${JSON.stringify(profile)}'\n`,
@@ -50,9 +50,9 @@ function targetIn(context: object | Buffer, more: Record<string, string> = {}): 
 
 const login = { kind: 'credsFile', credsFile: creds };
 
-describe('a context of the nats tool', () => {
+describe('a NATS CLI context', () => {
   test.each([{ url: '', nsc: 'nsc://o/a/u' }, { creds: 'nsc://o/a/u' }])(
-    'that names a user of an nsc store has its servers and login: %j',
+    'that refers to an nsc user gets its servers and login: %j',
     (context) => {
       expect(targetIn(context)).toMatchObject({
         servers: ['nats://far:4222'],
@@ -65,7 +65,7 @@ describe('a context of the nats tool', () => {
     },
   );
 
-  test('names its own servers and login instead', () => {
+  test('can override the servers and login', () => {
     const context = { url: 'nats://near', nsc: 'nsc://o/a/u', creds: '~/a.creds' };
     const withoutNsc = { PATH: '/nowhere' };
     expect(targetIn(context, withoutNsc)).toMatchObject({
@@ -74,7 +74,7 @@ describe('a context of the nats tool', () => {
     });
   });
 
-  test('needs the program nsc where it names a store', () => {
+  test('requires nsc if it refers to an nsc store', () => {
     const target = () => targetIn({ nsc: 'nsc://o/a/u' }, { PATH: '/nowhere' });
     expect(target).toThrow(/there is no program nsc in PATH/);
   });
@@ -91,17 +91,17 @@ describe('a context of the nats tool', () => {
     expect(found.credentials).toEqual(login);
   });
 
-  test('has the JWT of a bearer', () => {
+  test('can have a bearer JWT', () => {
     const { credentials } = targetIn({ url: 'nats://near', user_jwt: 'eyJ.a.b' });
     expect(credentials).toEqual({ kind: 'jwt', jwt: 'eyJ.a.b' });
   });
 
-  test('begins with TLS where the server does', () => {
+  test('can start with the TLS handshake', () => {
     expect(targetIn({ url: 'nats://near', tls_first: true }).tls).toEqual({ handshakeFirst: true });
     expect(targetIn({ url: 'nats://near', tls_first: false }).tls).toBeUndefined();
   });
 
-  test('is read as Windows saves it', () => {
+  test('can have a byte order mark and CRLF', () => {
     const text = `\ufeff${JSON.stringify({ url: 'nats://near' })}\r\n`;
     expect(targetIn(Buffer.from(text, 'utf16le')).servers).toEqual(['nats://near']);
   });

@@ -1,4 +1,4 @@
-/** Paths have other separators on Windows. */
+/** Windows uses different path separators. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { loginInFile } from '../../src/connect/login.ts';
 
 test('a seed file names its user on Windows, too', () => {
   const directory = mkdtempSync(join(tmpdir(), 'cairn-login-'));
-  // Elsewhere, a name may contain the separator of Windows.
+  // On other platforms, a file name may contain a backslash.
   const path = process.platform === 'win32' ? 'billing.nk' : 'keys\\billing.nk';
   writeFileSync(join(directory, path), createNkey().seed, { mode: 0o600 });
   expect(loginInFile(join(directory, path))).toMatchObject({ user: 'billing' });

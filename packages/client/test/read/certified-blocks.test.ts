@@ -1,4 +1,4 @@
-/** What the library believes: blocks, streams and receipts that a majority of the voters has certified. */
+/** What the library trusts: blocks, streams and receipts certified by a majority of the voters. */
 import { transactionAt } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { ModelChannel } from '../../../../test/support/model-channel.ts';
@@ -15,7 +15,7 @@ const firstVoters = [
   [3, 0],
 ] as const;
 
-/** Two histories of one channel: the second one is what a lying orderer tells. */
+/** Two histories of one channel. A lying orderer serves the second. */
 function twoHistories(): [ModelChannel, ModelChannel] {
   const both = [0, 1].map(() => new ModelChannel(firstVoters, CHANNEL));
   for (const [at, channel] of both.entries()) {
@@ -26,7 +26,7 @@ function twoHistories(): [ModelChannel, ModelChannel] {
 }
 
 describe('a block', () => {
-  test('below the certified height is the certified one, or refused', async () => {
+  test('below the certified height must be the certified one', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -38,7 +38,7 @@ describe('a block', () => {
     expect(await settled(world, client.block(3))).toMatchObject({ number: 3, certified: true });
   });
 
-  test('that was certified is still known when no majority signs any more', async () => {
+  test('stays certified when a majority no longer signs', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -51,7 +51,7 @@ describe('a block', () => {
     expect(codeOf(await settled(world, client.block(6)))).toBe('VERIFICATION_FAILED');
   });
 
-  test('that a checkpoint covers is asked for again where an orderer is behind', async () => {
+  test('that a checkpoint covers is requested again if an orderer lags', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -65,7 +65,7 @@ describe('a block', () => {
     expect(codeOf(await settled(world, client.block(10)))).toBe('BLOCK_NOT_FOUND');
   });
 
-  test('above it is there at once and says so, or waits until it is certified', async () => {
+  test('above the certified height is returned immediately as uncertified, or waits for certification', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -80,7 +80,7 @@ describe('a block', () => {
     expect(await settled(world, late)).toMatchObject({ certified: true });
   });
 
-  test('that is new does not wait for an orderer that hangs', async () => {
+  test('that is new does not wait for a hung orderer', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -98,7 +98,7 @@ describe('a block', () => {
     expect(found).toEqual([false, false]);
   });
 
-  test('shows a fork also where the orderers are far away', async () => {
+  test('reveals a fork even with high latency', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -148,7 +148,7 @@ describe('a stream', () => {
     return { end: codeOf(await settled(world, all)), found };
   }
 
-  test('yields certified blocks, and newer ones as such', async () => {
+  test('yields certified blocks, and marks newer ones as uncertified', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serveInfo(world, { ...channel, blocks: channel.blocks, channelId: channel.channelId } as never);
@@ -159,7 +159,7 @@ describe('a stream', () => {
     expect(found).toEqual(channel.blocks.map((_, number) => [number, number < 9]));
   });
 
-  test('compares block by block where nobody gives the hashes of many', async () => {
+  test('compares block by block if no orderer serves hashes in bulk', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serveInfo(world, { ...channel, blocks: channel.blocks, channelId: channel.channelId } as never);
@@ -205,7 +205,10 @@ describe('a stream', () => {
     expect(await end).toBe('VERIFICATION_FAILED');
   });
 
-  /** Follows from block 5 while the channel grows; answers come late. `later`: after the first new block. */
+  /**
+   * Follows from block 5 with slow replies while the channel grows. `later` applies after the first
+   * new block.
+   */
   async function followFromAfar(shown: ModelChannel, later: Partial<Script>) {
     const [channel] = twoHistories();
     const world = stage();
@@ -234,12 +237,12 @@ describe('a stream', () => {
     return { numbers, end };
   }
 
-  test('ends at the next block where the orderers that know better are far away', async () => {
+  test('ends at the next block if the honest orderers are slow to reply', async () => {
     const [, forged] = twoHistories();
     expect(await followFromAfar(forged, {})).toMatchObject({ end: 'VERIFICATION_FAILED' });
   });
 
-  test('goes on where nobody answers a comparison', async () => {
+  test('continues if a comparison gets no reply', async () => {
     const [channel] = twoHistories();
     const { numbers, end } = await followFromAfar(channel, { hangs: true });
     expect(end).toBe(null);
@@ -259,7 +262,7 @@ describe('a submission', () => {
     duplicate: false,
   });
 
-  test('brings its proof, once it is certified', async () => {
+  test('returns its proof once it is certified', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });
@@ -293,7 +296,7 @@ describe('a submission', () => {
     expect(unproved.proof).toBeUndefined();
   });
 
-  test('with a receipt of another time than that of its block is noticed', async () => {
+  test("with a receipt whose time differs from its block's is detected", async () => {
     const [channel] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });
@@ -310,7 +313,7 @@ describe('a submission', () => {
     expect(codeOf(await submit())).toBe('FALSE_RECEIPT');
   });
 
-  test('whose block is never certified is noticed, too', async () => {
+  test('whose block is never certified is detected', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });
@@ -325,7 +328,7 @@ describe('a submission', () => {
     expect(codes.slice(0, -1).every((code) => code !== 'FALSE_RECEIPT')).toBe(true);
   });
 
-  test('with a false receipt is noticed in the background', async () => {
+  test('with a false receipt is detected in the background', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });

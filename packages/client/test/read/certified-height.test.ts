@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { CertifiedHeight } from '../../src/read/certified-height.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
-/** Reads a new block once a second, and gives the seconds in which the orderers were asked. */
+/** Reads a new block every second, and returns the seconds in which the orderers were queried. */
 async function secondsAsked(failures: readonly ErrorCode[], seconds: number): Promise<number[]> {
   const time = new VirtualTime();
   const asked: number[] = [];
@@ -22,10 +22,10 @@ async function secondsAsked(failures: readonly ErrorCode[], seconds: number): Pr
   return asked;
 }
 
-test('the certified height is asked for once a second, also after a failure', async () => {
+test('the certified height is requested once a second, even after a failure', async () => {
   expect(await secondsAsked(['NO_ANSWER'], 3)).toEqual([0, 1, 2]);
 });
 
-test('after PIN_NEEDED it rests for 30 seconds, but only until a checkpoint is verified', async () => {
+test('after PIN_NEEDED it pauses for 30 seconds, but only until a checkpoint is verified', async () => {
   expect(await secondsAsked(['PIN_NEEDED'], 33)).toEqual([0, 30, 31, 32]);
 });

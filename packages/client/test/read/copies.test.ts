@@ -1,4 +1,7 @@
-/** A copy of a channel beside the model of its cluster: certified as it grows, and judged from what it keeps. */
+/**
+ * A copy of a channel, tested against a model cluster: certified as it grows, and verified from its
+ * own data.
+ */
 
 import { encodeBodyTransaction, toHex, transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
@@ -13,7 +16,7 @@ interface Copy {
   readonly handovers: readonly Handover[];
 }
 
-/** Copies the first `size` blocks, while the voters have certified all. */
+/** Copies the first `size` blocks, although the voters have certified all of them. */
 async function copyOf(channel: ModelChannel, size = channel.size): Promise<Copy> {
   const serve = answersOf(channel);
   const fetch = async (request: string) => {
@@ -28,7 +31,7 @@ async function copyOf(channel: ModelChannel, size = channel.size): Promise<Copy>
   return { blocks, certificate: certified.text, handovers: certified.handovers };
 }
 
-/** The first bad block, or whether all are certified. */
+/** Returns the first bad block, or whether all blocks are certified. */
 async function judge(channel: ModelChannel, { blocks, certificate, handovers }: Copy) {
   const audit = new CopyAudit({ genesis: channel.genesis, crypto });
   const from = (number: number) => handovers.find((each) => each.number >= number)?.text ?? null;
@@ -50,7 +53,7 @@ describe('a copy', () => {
     }
   });
 
-  test('is proved from block 0 after voters were exchanged, also while it has only older blocks', async () => {
+  test('is proved from block 0 after the voters changed, even if it has only older blocks', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     channel.exchange([
@@ -73,7 +76,7 @@ describe('a copy', () => {
     }
   });
 
-  test('has no part of its transactions in a header', () => {
+  test('has no transaction data in its headers', () => {
     const channel = new ModelChannel();
     channel.grow(1);
     const audit = new CopyAudit({ genesis: channel.genesis, crypto });
@@ -84,7 +87,7 @@ describe('a copy', () => {
     expect(audit.judge(1, head, [last])).toBe('its header has the wrong length');
   });
 
-  test('shows which block was changed, wherever in it', () => {
+  test('identifies the altered block, wherever the change is', () => {
     const channel = new ModelChannel();
     channel.grow(2);
     for (const [number, { bytes }] of channel.blocks.entries()) {
@@ -112,7 +115,7 @@ describe('a copy', () => {
     expect(await judge(channel, forked)).toMatchObject({ bad: [], isCertified: false });
   });
 
-  test('names the blocks that cannot be judged, because their configuration was changed', async () => {
+  test('lists the blocks that cannot be verified because their configuration was altered', async () => {
     const channel = new ModelChannel();
     channel.grow(2);
     channel.exchange([
@@ -130,7 +133,7 @@ describe('a copy', () => {
     expect(bad).toEqual(blocks.map((_, each) => each).slice(number));
   });
 
-  test('can be kept in rows: heads, and the transactions that belong to them', async () => {
+  test('can be stored as rows of heads and their transactions', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     const audit = new CopyAudit({ genesis: channel.genesis, crypto });

@@ -1,4 +1,4 @@
-/** States of a channel after recoveries, and the proofs that follow from them. */
+/** A channel's state after recoveries, and the proofs derived from it. */
 import {
   blockConsistency,
   formatCheckpoint,
@@ -43,7 +43,7 @@ const sourceOf = (channel: ModelChannel, serve: Serve = answersOf(channel)) => (
 const find = (channel: ModelChannel, before: string | null = null, serve?: Serve) =>
   findState(sourceOf(channel, serve), before);
 
-/** Block 0 and `blocks` more; `note` makes another history of the same channel. */
+/** Block 0 and `blocks` more. A different `note` gives a different history of the same channel. */
 function grown(blocks: number, approvers = administrators, note = ''): ModelChannel {
   const channel = new ModelChannel(firstVoters, 'mychannel', approvers);
   channel.grow(blocks, note);
@@ -51,7 +51,7 @@ function grown(blocks: number, approvers = administrators, note = ''): ModelChan
 }
 
 describe('the state of a channel', () => {
-  test('follows from handovers, where they lead to the voters', async () => {
+  test('is derived from handovers if they lead to the current voters', async () => {
     const channel = grown(3);
     const first = await find(channel);
     expect(first).toMatchObject({ isProved: true, lost: null });
@@ -61,7 +61,7 @@ describe('the state of a channel', () => {
     expect(next.state).not.toBe(first.state);
   });
 
-  test('follows from the approvals of administrators after a recovery', async () => {
+  test("is derived from administrators' approvals after a recovery", async () => {
     const channel = grown(3);
     const before = await find(channel);
     channel.recover(2);
@@ -124,11 +124,11 @@ describe('the state of a channel', () => {
       },
     ],
   ];
-  test.each(badRecoveries)('is not made of a recovery %s', async (_, make) => {
+  test.each(badRecoveries)('is not derived from a recovery %s', async (_, make) => {
     await expect(find(make())).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
   });
 
-  test('is not made of a checkpoint that too few of the voters have signed', async () => {
+  test('is not derived from a checkpoint with too few signatures', async () => {
     const channel = grown(3);
     channel.recover(2);
     const few = channel.checkpoint({ by: votersOf(channel.config).slice(0, 1) });
@@ -141,11 +141,11 @@ describe('the state of a channel', () => {
     await expect(find(channel, null, serve)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
   });
 
-  test('is not made of another history that no recovery explains', async () => {
+  test('is not derived from a different history that no recovery explains', async () => {
     const before = await find(grown(5));
     const forged = grown(9, administrators, 'forged');
     await expect(find(forged, before.state)).rejects.toMatchObject({ code: 'FORKED' });
-    // A recovery explains other blocks only from its own number on.
+    // A recovery only explains differences from its own block number on.
     forged.recover(1);
     await expect(find(forged, before.state)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
   });
@@ -189,7 +189,7 @@ describe('a proof for a reader who has a state', () => {
     expect((await proveFor(channel, newest, 7)).length).toBeLessThan(recent.length);
   });
 
-  test('asks for a new state after a recovery, unless its blocks are all there', async () => {
+  test('requires a new state after a recovery, unless all its blocks survived', async () => {
     const [{ state: whole }, { state: cut }] = [await find(grown(5)), await find(grown(9))];
     const channel = grown(5);
     channel.recover(1);
@@ -212,7 +212,7 @@ describe('a proof for a reader who has a state', () => {
   });
 });
 
-test('a given checkpoint changes a light client only if its voters have signed', async () => {
+test('a supplied checkpoint updates a light client only if its voters signed it', async () => {
   const channel = grown(3);
   channel.recover(2);
   const { text } = channel.checkpoint();

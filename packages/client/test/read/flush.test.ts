@@ -2,7 +2,7 @@ import type { Bus } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { flushSoon } from '../../src/read/asking.ts';
 
-test('what is asked in one moment is flushed once, and what is asked later again', async () => {
+test('requests in the same tick are flushed once, and later ones are flushed again', async () => {
   let flushed = 0;
   const bus = { flush: () => void flushed++ } as Bus;
   for (let i = 0; i < 5; i++) flushSoon(bus);

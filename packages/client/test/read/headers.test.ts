@@ -6,7 +6,10 @@ import { CHANNEL_ID, type Stage, serveInfo, stage } from '../support/scripted-or
 
 const hashOf = (number: number) => String(number).padStart(64, '0');
 
-/** An orderer's side of `deliver`, in the hands of the test, and the numbers that the application has read. */
+/**
+ * Lets the test play the orderer's side of `deliver`, and records the numbers that the application
+ * reads.
+ */
 function following(from: number) {
   const world: Stage = stage();
   const { ordererBus, time, client } = world;
@@ -31,7 +34,7 @@ function following(from: number) {
 }
 
 describe('following the headers of a channel', () => {
-  test('asks for headers from the number wanted and hands them on in order', async () => {
+  test('requests headers from the given number and yields them in order', async () => {
     const { time, starts, read, send } = following(7);
     await time.pass(10);
     expect(starts).toMatchObject([{ start: 7, content: 'header' }]);
@@ -39,7 +42,7 @@ describe('following the headers of a channel', () => {
     expect(read.map(({ number }) => number)).toEqual([7, 8, 9]);
   });
 
-  test('starts again instead of handing on what is not the next block of the channel', async () => {
+  test("restarts instead of yielding anything but the channel's next block", async () => {
     const { time, starts, read, send } = following(1);
     await time.pass(10);
     await send(1);

@@ -1,6 +1,6 @@
 /**
- * A light client beside a model of a cluster that exchanges voters and keys, with orderers that lag, lie or
- * leave things out.
+ * A light client against a model cluster that changes voters and keys, with orderers that lag, lie
+ * or omit data.
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -54,7 +54,7 @@ async function failureOf(client: LightClient): Promise<CairnError> {
 const codeOf = async (client: LightClient): Promise<string> => (await failureOf(client)).code;
 
 describe('a light client', () => {
-  test('knows the certified height from block 0 alone, and follows it', async () => {
+  test('derives the certified height from block 0 alone, and follows it', async () => {
     const channel = new ModelChannel();
     const client = lightClient(channel);
     for (const blocks of [0, 1, 6, 300]) {
@@ -101,13 +101,13 @@ describe('a light client', () => {
       expect((await client.update()).height).toBe(channel.size);
       expect(client.trust.config).toEqual(channel.config);
     }
-    // One that was away all the time arrives at the same voters.
+    // A client that was offline the whole time arrives at the same voters.
     const late = lightClient(channel);
     await late.update();
     expect(late.trust.config).toEqual(channel.config);
   });
 
-  test('no longer believes voters that were replaced', async () => {
+  test('no longer trusts voters that were replaced', async () => {
     const channel = new ModelChannel();
     channel.exchange([
       [3, 0],
@@ -131,7 +131,7 @@ describe('a light client', () => {
   });
 });
 
-describe('an answer that is wrong', () => {
+describe('a false reply', () => {
   const channel = new ModelChannel();
   channel.grow(20);
 
@@ -145,7 +145,7 @@ describe('an answer that is wrong', () => {
     expect((await lightClient(channel, serve).update()).height).toBe(21);
   });
 
-  test('ends the update if all are, and the state stays', async () => {
+  test('fails the update if all replies are false, and the state is unchanged', async () => {
     const client = lightClient(channel);
     await client.update();
     const { state } = client;
@@ -173,7 +173,7 @@ describe('an answer that is wrong', () => {
 });
 
 describe('two histories', () => {
-  /** Both begin with the same ten blocks. */
+  /** Both start with the same ten blocks. */
   function split(leftBlocks: number, rightBlocks: number) {
     const [left, right] = [new ModelChannel(), new ModelChannel()];
     for (const each of [left, right]) each.grow(9);
@@ -215,7 +215,7 @@ describe('two histories', () => {
     expect(client.checkpoint?.size).toBe(first.height);
   });
 
-  test('are none if an orderer is only behind', async () => {
+  test('are not reported if an orderer is only lagging', async () => {
     const [channel] = split(9, 0);
     const client = lightClient(channel);
     await client.update();
@@ -228,7 +228,7 @@ describe('two histories', () => {
 });
 
 describe('without a majority', () => {
-  test('that signed lately, the newest checkpoint is stale', async () => {
+  test('that signed recently, the newest checkpoint is stale', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     const now = () => (channel.timeS + 301) * 1000;
@@ -237,7 +237,7 @@ describe('without a majority', () => {
     expect((await client.update({ maxAgeMs: 400_000 })).height).toBe(4);
   });
 
-  test('that handed over, a checkpoint has to be given, once', async () => {
+  test('that signed a handover, a checkpoint must be supplied once', async () => {
     const channel = new ModelChannel();
     channel.exchange([
       [4, 0],
@@ -290,7 +290,7 @@ test('a light client reads a channel over HTTP, as gateways serve it', async () 
   expect(await codeOf(lost)).toBe('NO_ANSWER');
 });
 
-test('a damaged state, or that of another channel, is refused', () => {
+test("a corrupt state, or another channel's state, is rejected", () => {
   const channel = new ModelChannel();
   const other = new ModelChannel([[7, 0]]);
   const { state } = lightClient(other);

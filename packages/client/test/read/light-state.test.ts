@@ -1,4 +1,7 @@
-/** A state file that was changed on its way is to blame itself, never the voters or the proof. */
+/**
+ * Errors from a state file that was altered in transit blame the file, never the voters or the
+ * proof.
+ */
 import { formatNote, orThrow, proveTransaction, trustAfter, trustGenesis } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { CairnError } from '@cairn/transport';
@@ -20,7 +23,7 @@ const handovers = channel.handovers.map(({ text }) => text);
 const proof = proveTransaction(source, channel.blocks.at(-1)!, 0, handovers);
 const state = formatState(stateOf(channel));
 
-/** What `verifyProof` says of the proof with this state. */
+/** The result of `verifyProof` with this state. */
 function verdictWith(text: string): string {
   try {
     return `block ${verifyProof(proof, { genesis, state: text, crypto }).block}`;
@@ -46,16 +49,19 @@ describe('a state with one changed character', () => {
     expect(verdicts.filter((each) => each !== valid && !blamesState.test(each))).toEqual([]);
   });
 
-  test.each(['origin', 'size', 'root'])('is damaged if that is in the %s', (part) => {
-    const { text } = stateOf(channel).checkpoint!;
-    const lines = text.split('\n');
-    const at = ['origin', 'size', 'root'].indexOf(part);
-    const line = lines[at]!;
-    const other = part === 'size' ? `${Number(line) + 1}` : changedAt(line, line.length - 5);
-    const inJson = (each: string): string => JSON.stringify(each).slice(1, -1);
-    const changed = state.replace(inJson(text), inJson(lines.with(at, other).join('\n')));
-    expect(verdictWith(changed)).toMatch(/^VERIFICATION_FAILED: The given state .* damaged/);
-  });
+  test.each(['origin', 'size', 'root'])(
+    'is reported as damaged if the change is in the %s',
+    (part) => {
+      const { text } = stateOf(channel).checkpoint!;
+      const lines = text.split('\n');
+      const at = ['origin', 'size', 'root'].indexOf(part);
+      const line = lines[at]!;
+      const other = part === 'size' ? `${Number(line) + 1}` : changedAt(line, line.length - 5);
+      const inJson = (each: string): string => JSON.stringify(each).slice(1, -1);
+      const changed = state.replace(inJson(text), inJson(lines.with(at, other).join('\n')));
+      expect(verdictWith(changed)).toMatch(/^VERIFICATION_FAILED: The given state .* damaged/);
+    },
+  );
 });
 
 test.each([
@@ -63,7 +69,7 @@ test.each([
   ['it is damaged', '{}'],
   ['it is damaged', state.slice(0, 300)],
   ['a different channel', state.replace(channel.channelId, 'a'.repeat(64))],
-])('a state is named as the fault: %s', (why, text) => {
+])('the state is blamed: %s', (why, text) => {
   expect(verdictWith(text)).toMatch(blamesState);
   expect(verdictWith(text)).toContain(why);
 });
@@ -76,7 +82,7 @@ describe('a state that an application vouched for without signatures', () => {
     expect(verdictWith(formatState(unsigned))).toBe(valid);
   });
 
-  test('is no evidence against the voters', () => {
+  test('is not evidence against the voters', () => {
     const root = checkpoint!.text.split('\n')[2]!;
     const other = formatState(unsigned).replace(root, changedAt(root, 5));
     expect(verdictWith(other)).toMatch(blamesState);

@@ -1,4 +1,7 @@
-/** A program that lives through `cairn recover`: what it has verified and remembered before must not contradict the chain. */
+/**
+ * A program that keeps running across `cairn recover`: what it verified and cached before must not
+ * contradict the chain.
+ */
 import { transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { type CairnError, subjectsOf } from '@cairn/transport';
@@ -25,14 +28,14 @@ function grown(blocks: number, approvers = administrators): ModelChannel {
   return channel;
 }
 
-/** The channel with 13 blocks, as it was, and with the first 6 of them and 4 more after a recovery. */
+/** The channel before a recovery (13 blocks) and after it (the first 6, and 4 new ones). */
 function recovered(approvers = administrators, approving = approvers.slice(0, 1)) {
   const [before, after] = [grown(12, approvers), grown(5, approvers)];
   after.recover(1, approving);
   return { before, after };
 }
 
-/** Serves `channel` until the test puts another one into the script. */
+/** Serves `channel` until the test replaces it in the script. */
 function play(world: Stage, channel: ModelChannel): Script {
   const script: Script = { channel, certified: channel.size };
   serve(world, script);
@@ -71,7 +74,7 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(codeOf(await settled(world, channel.block(6)))).toBe('VERIFICATION_FAILED');
   });
 
-  test('reads to the newest block of today, and sees the height of today', async () => {
+  test('reads up to the current newest block, and sees the current height', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -96,7 +99,7 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(await settled(world, read())).toEqual([...after.blocks.keys()]);
   });
 
-  test('that follows learns that a block which it has read is lost', async () => {
+  test('that is following learns that a block it has read was lost', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -126,7 +129,7 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(((await settled(world, again)) as unknown as CairnError).message).toContain('from 6 on');
   });
 
-  test('gets its receipt with the reason why there is no proof', async () => {
+  test('gets its receipt with the reason why it has no proof', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -162,7 +165,7 @@ describe('a recovery is accepted by an application that has seen certified block
     expect(codeOf(await settled(world, channel.block(6)))).toBe('VERIFICATION_FAILED');
   });
 
-  test('only with a new state where the channel has no administrators', async () => {
+  test('only with a new state if the channel has no administrators', async () => {
     const { before, after } = recovered([]);
     const world = stage();
     const script = play(world, before);
@@ -176,7 +179,7 @@ describe('a recovery is accepted by an application that has seen certified block
   });
 });
 
-test('a verifier replaces configurations that a recovery has lost, and no others', async () => {
+test('a verifier replaces only the configurations that a recovery lost', async () => {
   const lost = grown(3, []);
   lost.exchange([...firstVoters, [4, 0]]);
   lost.grow(1);
@@ -209,7 +212,7 @@ test('a verifier replaces configurations that a recovery has lost, and no others
   expect(verifier.recoveryUpTo(100)).toBe(4);
 });
 
-test('no height is below a receipt that the client has', async () => {
+test("the height is never below one of the client's receipts", async () => {
   const world = stage();
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));
   let answers = 0;

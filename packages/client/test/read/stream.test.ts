@@ -49,7 +49,7 @@ function collect(blocks: AsyncIterable<VerifiedBlock>) {
 const range = (from: number, end: number) => Array.from({ length: end - from }, (_, i) => from + i);
 
 describe('reading a range of blocks', () => {
-  test('gives all from the oldest to the newest and ends', async () => {
+  test('yields all blocks from oldest to newest and ends', async () => {
     const world = stage();
     const channel = channelOf(40);
     serve(world, channel);
@@ -61,7 +61,7 @@ describe('reading a range of blocks', () => {
     expect(log.unacknowledgedMax).toBeLessThanOrEqual(16);
   });
 
-  test('gives each number once and in order, whatever gets lost, repeated or ended', async () => {
+  test('yields each number once and in order, despite lost, repeated or ended deliveries', async () => {
     const channel = channelOf(30);
     const fate = fc.oneof(
       { weight: 8, arbitrary: fc.constant<Fate>('send') },
@@ -88,7 +88,7 @@ describe('reading a range of blocks', () => {
     );
   });
 
-  test('refuses a block that does not follow the one before, though it is properly signed', async () => {
+  test('rejects a properly signed block that does not follow the previous one', async () => {
     const world = stage();
     const channel = channelOf(6);
     const fork = sampleChannel();
@@ -116,7 +116,7 @@ describe('reading a range of blocks', () => {
     expect(seen.error?.code).toBe('VERIFICATION_FAILED');
   });
 
-  test('gives up when nothing comes for the stall time-out', async () => {
+  test('gives up if nothing arrives within the stall timeout', async () => {
     const world = stage();
     const channel = channelOf(6);
     serve(world, channel);
@@ -143,7 +143,7 @@ describe('reading a range of blocks', () => {
     expect(seen.numbers).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test('of a channel that does not exist reports that', async () => {
+  test('reports a channel that does not exist', async () => {
     const world = stage();
     serveOthers(world);
     const seen = collect(world.client.channel(CHANNEL).blocks());
@@ -151,7 +151,7 @@ describe('reading a range of blocks', () => {
     expect(seen.error?.code).toBe('CHANNEL_NOT_FOUND');
   });
 
-  test('refuses a range that is no range', async () => {
+  test('rejects an invalid range', async () => {
     const world = stage();
     serve(world, channelOf(3));
     const seen = collect(world.client.channel(CHANNEL).blocks({ from: -1 }));
@@ -161,7 +161,7 @@ describe('reading a range of blocks', () => {
 });
 
 describe('following', () => {
-  test('begins with the next block and gives each as it is made', async () => {
+  test('starts with the next block and yields each one as it is created', async () => {
     const world = stage();
     const channel = channelOf(4);
     serve(world, channel);
@@ -177,7 +177,7 @@ describe('following', () => {
     expect(log.starts).toEqual([4]);
   });
 
-  test('starts again sooner where an orderer has sent nothing at all', async () => {
+  test('restarts sooner if an orderer has sent nothing at all', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);
@@ -192,7 +192,7 @@ describe('following', () => {
     expect(log.starts).toEqual([0, 0]);
   });
 
-  test('starts again at the next number after 4 s of silence', async () => {
+  test('restarts at the next number after 4 s without a message', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { CHANNEL, sampleChannel, signerOf } from '../support/sample-channel.ts';
 import { type Stage, serveFetch, stage } from '../support/scripted-orderer.ts';
 
-/** Lets virtual time pass until the promise settles. */
+/** Advances virtual time until the promise settles. */
 async function settled<T>({ time }: Stage, promise: Promise<T>): Promise<T | CairnError> {
   const guarded = promise.catch((error: unknown) => error as CairnError);
   await time.pass(30_000);
@@ -25,7 +25,7 @@ function threeConfigs() {
 }
 
 describe('a fetched block', () => {
-  test('is believed from the channel id alone, over all configurations', async () => {
+  test('is verified from the channel id alone, across all configurations', async () => {
     const world = stage();
     const channel = threeConfigs();
     const { asked } = serveFetch(world, channel);
@@ -52,7 +52,7 @@ describe('a fetched block', () => {
     expect(JSON.parse(JSON.stringify(block)).transactions[0].payload).toBe('b25l');
   });
 
-  test('needs no other fetch once the configuration is known', async () => {
+  test('needs no further fetch once the configuration is known', async () => {
     const world = stage();
     const channel = threeConfigs();
     const { asked } = serveFetch(world, channel);
@@ -64,7 +64,7 @@ describe('a fetched block', () => {
     expect(asked).toEqual(['4', '1']);
   });
 
-  test('block 0 may be given instead of fetched', async () => {
+  test('block 0 can be supplied instead of fetched', async () => {
     const world = stage();
     const channel = threeConfigs();
     const { asked } = serveFetch(world, channel);
@@ -73,7 +73,7 @@ describe('a fetched block', () => {
     expect(asked).toEqual(['1']);
   });
 
-  test('newest, oldest and config name blocks', async () => {
+  test('newest, oldest and config select blocks', async () => {
     const world = stage();
     const channel = threeConfigs();
     serveFetch(world, channel);
@@ -87,7 +87,7 @@ describe('a fetched block', () => {
     }
   });
 
-  test('of another channel is refused', async () => {
+  test('from another channel is rejected', async () => {
     const world = stage();
     serveFetch(world, sampleChannel(CHANNEL, 1));
     const { channelId } = sampleChannel();
@@ -95,14 +95,14 @@ describe('a fetched block', () => {
     expect(codeOf(found)).toBe('CHANNEL_MISMATCH');
   });
 
-  test('of a channel with another name is refused', async () => {
+  test('from a channel with another name is rejected', async () => {
     const world = stage();
     serveFetch(world, sampleChannel('other'));
     const found = await settled(world, world.client.channel(CHANNEL).block(0));
     expect(codeOf(found)).toBe('VERIFICATION_FAILED');
   });
 
-  test('that is not the one asked for is refused', async () => {
+  test('that is not the requested one is rejected', async () => {
     const world = stage();
     const channel = threeConfigs();
     serveFetch(world, channel, (bytes, wanted) =>
@@ -134,7 +134,7 @@ describe('a fetched block', () => {
     );
   });
 
-  test('with any one bit flipped is refused', async () => {
+  test('with any single bit flipped is rejected', async () => {
     const channel = threeConfigs();
     const { length } = channel.blocks[4]!.bytes;
     for (let offset = 0; offset < length; offset += 7) {
@@ -149,7 +149,7 @@ describe('a fetched block', () => {
     }
   });
 
-  test('that names a later block as its configuration does not send the client in circles', async () => {
+  test('that names a later block as its configuration does not cause a loop', async () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addData(['one']);
@@ -162,7 +162,7 @@ describe('a fetched block', () => {
     );
   });
 
-  test('without verification is decoded and its root checked, no more', async () => {
+  test('without verification is only decoded and checked against its root', async () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addData(['forged'], signerOf(66));

@@ -1,4 +1,4 @@
-/** Offline checks name the file that is wrong: the proof, or block 0. */
+/** Offline verification names the faulty file: the proof or block 0. */
 import {
   buildBlock,
   cosignerName,
@@ -21,7 +21,7 @@ import { firstVoters, ModelChannel, signerOf } from '../../../../test/support/mo
 import { LightClient } from '../../src/read/light-client.ts';
 import { verifyEvidence, verifyProof } from '../../src/read/verify-proof.ts';
 
-test('a damaged block 0 is not taken for a false proof', () => {
+test('a corrupt block 0 is not reported as a false proof', () => {
   const channel = new ModelChannel();
   channel.grow(3);
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
@@ -72,7 +72,10 @@ describe('evidence', () => {
   const [stranger] = new ModelChannel([[9, 0]]).config.nodes;
   const liar = { name: 'cairn/orderer1', verifier: crypto.createVerifier(keyOf(2)) };
 
-  /** Two blocks of one place, signed by the second orderer, which writes the name of the first beside its key. */
+  /**
+   * Two blocks with the same number, signed by the second orderer, which puts the first one's name
+   * next to its key.
+   */
   function twoBlocks(id: number): string {
     const { header } = channel.blocks[4]!;
     const blocks = ['a', 'b'].map((payload) => {
@@ -83,7 +86,7 @@ describe('evidence', () => {
     return formatTwoBlocks(crypto, cosigner, [blocks[0]!, blocks[1]!]);
   }
 
-  test('names the member whose key it is, not the one that the file names', () => {
+  test('names the member that owns the key, not the one that the file claims', () => {
     const evidence = twoBlocks(2);
     const key = encodeKey(keyOf(2));
     const found = (name: string, isMember: boolean | null) => [{ name, key, isMember }];
@@ -91,10 +94,10 @@ describe('evidence', () => {
     expect(verifyEvidence(evidence, { genesis }).liars).toEqual(found('cairn/orderer2', true));
   });
 
-  test('counts only with keys of the channel on both sides', () => {
+  test("counts only if both sides are signed with the channel's keys", () => {
     expect(verifyEvidence(twoBlocks(9)).liars).toHaveLength(1);
     expect(() => verifyEvidence(twoBlocks(9), { genesis })).toThrow(/none of its keys is a known/);
-    // One honest checkpoint, and one that strangers have signed.
+    // One honest checkpoint, and one signed by non-members.
     const first = channel.checkpoint();
     const second = other.checkpoint({ by: [stranger!] });
     const verifier = crypto.createVerifier(keyOf(9));
@@ -110,7 +113,7 @@ describe('evidence', () => {
     );
   });
 
-  test('about a channel of the same orderers counts for that channel alone', () => {
+  test('about another channel of the same orderers counts for that channel only', () => {
     const payments = new ModelChannel(firstVoters, 'payments');
     expect(() => verifyEvidence(twoBlocks(2), { genesis: payments.genesis })).toThrow(
       /neither the given block 0/,

@@ -14,7 +14,7 @@ const lines = (...values: object[]) =>
   message(values.map((value) => JSON.stringify(value)).join('\n'));
 const pinned = () => new ChannelPin('demo', CHANNEL_ID);
 
-describe('answers of a frame', () => {
+describe('the answers to a frame', () => {
   test('there is one for each transaction, in order, whatever the reply is', () => {
     const line = fc.oneof(
       fc.constantFrom('a', 'b', 'c').map((id) => JSON.stringify(receiptOf(id))),
@@ -39,7 +39,7 @@ describe('answers of a frame', () => {
   const rangesReply = (ranges: readonly object[], channelId = CHANNEL_ID) =>
     lines({ status: 200, channel: 'demo', channelId, ranges });
 
-  test('a range answers the transactions that follow its first', () => {
+  test('a range covers consecutive transactions', () => {
     const { block, blockHash } = receiptOf('a');
     const { status, error } = refusalOf('ID_CONFLICT');
     const timestampMs = 1_766_530_800_000;
@@ -56,7 +56,7 @@ describe('answers of a frame', () => {
     ]);
   });
 
-  test('orderers of the release 0.4 tell no time', () => {
+  test('release 0.4 orderers send no timestamp', () => {
     const { block, index, blockHash, duplicate } = receiptOf('a');
     const reply = rangesReply([{ count: 2, id: 'a', block, index, blockHash, duplicate }]);
     for (const answer of answersIn(pinned(), ['a', 'b'], reply)) {
@@ -71,7 +71,7 @@ describe('answers of a frame', () => {
     ['a count that is none', [{ count: -1 }, { count: 3 }]],
     ['nothing where a range should be', [null]],
     ['other transactions', [{ count: 2, id: 'x' }]],
-  ])('ranges with %s are not believed', (_, given) => {
+  ])('ranges with %s are rejected', (_, given) => {
     const { block, blockHash } = receiptOf('a');
     const ranges = given.map((each) =>
       each === null ? null : { id: 'a', block, index: 0, blockHash, duplicate: false, ...each },
@@ -90,17 +90,17 @@ describe('answers of a frame', () => {
     });
   });
 
-  test('a trailing newline is no line', () => {
+  test('a trailing newline is not a line', () => {
     const answers = answersIn(pinned(), ['a'], message(`${JSON.stringify(receiptOf('a'))}\n`));
     expect(answers).toEqual([{ kind: 'receipt', receipt: receiptOf('a') }]);
   });
 
-  test('receipts in another order are not believed', () => {
+  test('receipts in the wrong order are rejected', () => {
     const answers = answersIn(pinned(), ['a', 'b'], lines(receiptOf('b'), receiptOf('a')));
     expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
-  test('a receipt of another channel is not believed, and its channel id not taken for ours', () => {
+  test('a receipt from another channel is rejected, and its channel id is not pinned', () => {
     const pin = new ChannelPin('demo', null);
     const reply = lines(receiptOf('a', { channel: 'audit', channelId: '12'.repeat(32) }));
     expect(answersIn(pin, ['a'], reply)[0]!.kind).toBe('silence');
@@ -121,17 +121,17 @@ describe('answers of a frame', () => {
     expect(answersIn(pinned(), ['a'], lines({ ...refused, id: 'a' }))[0]!.kind).toBe('refusal');
   });
 
-  test('a missing line makes all lines doubtful', () => {
+  test('a missing line puts all lines in doubt', () => {
     const answers = answersIn(pinned(), ['a', 'b'], lines(receiptOf('a')));
     expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
-  test('bytes that are not text are silence', () => {
+  test('a binary reply counts as no reply', () => {
     const reply = { ...message(''), payload: Uint8Array.of(0xff, 0xfe) };
     expect(answersIn(pinned(), ['a'], reply)[0]!.kind).toBe('silence');
   });
 
-  test('a receipt with a negative block number is silence', () => {
+  test('a receipt with a negative block number counts as no reply', () => {
     expect(answersIn(pinned(), ['a'], lines(receiptOf('a', { block: -1 })))[0]!.kind).toBe(
       'silence',
     );

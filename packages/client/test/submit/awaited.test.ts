@@ -1,4 +1,6 @@
-/** `submitMany` without a loop: an array is submitted when it is awaited, and nothing is left undone in silence. */
+/**
+ * `submitMany` without a loop: awaiting submits an array, and no submission is silently dropped.
+ */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Submission } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -17,7 +19,7 @@ function play() {
 }
 
 describe('an array', () => {
-  test('is submitted by `await` alone, which gives the outcomes as a list', async () => {
+  test('is submitted by `await` alone, which returns the outcomes as a list', async () => {
     const { world, submitted, channel } = play();
     const awaited = (async () => await channel.submitMany(numbered(9_000)))();
     await world.time.pass(10_000);
@@ -32,7 +34,7 @@ describe('an array', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('is read by programs that awaited the iterator, as before', async () => {
+  test('still works for programs that awaited the iterator', async () => {
     const { world, channel } = play();
     const open = async () => channel.submitMany(numbered(3));
     const opened = open();
@@ -44,7 +46,7 @@ describe('an array', () => {
     expect(ids).toEqual(['t0', 't1', 't2']);
   });
 
-  test('of which one is no submission is refused whole', async () => {
+  test('with one invalid item is rejected as a whole', async () => {
     const { submitted, channel } = play();
     const items = [...numbered(2), { id: 'bad', payload: 17 } as never];
     await expect(channel.submitMany(items)).rejects.toMatchObject({ code: 'MALFORMED_REQUEST' });
@@ -52,7 +54,7 @@ describe('an array', () => {
   });
 });
 
-test('another input is only read by a loop, also after `await`', async () => {
+test('other inputs are only read by a loop, even after `await`', async () => {
   const { world, submitted, channel } = play();
   async function* endless(): AsyncGenerator<Submission> {
     for (let i = 0; ; i++) yield { id: `e${i}`, payload: 'x' };
@@ -66,7 +68,7 @@ test('another input is only read by a loop, also after `await`', async () => {
   await outcomes.return?.();
 });
 
-describe('outcomes that nobody reads', () => {
+describe('unread outcomes', () => {
   const warned: string[] = [];
   const listen = ({ message }: Error) => warned.push(message);
   beforeEach(() => void process.on('warning', listen));
@@ -77,7 +79,7 @@ describe('outcomes that nobody reads', () => {
   const warnings = () => warned.filter((text) => text.startsWith('submitMany has submitted'));
   const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-  test('are warned of after a second, and when the client is closed', async () => {
+  test('cause a warning after a second, and when the client is closed', async () => {
     const { world, submitted, channel } = play();
     channel.submitMany(numbered(2));
     await world.time.pass(900);
@@ -94,7 +96,7 @@ describe('outcomes that nobody reads', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('are no matter where they were begun or given up', async () => {
+  test('cause no warning once iteration has started or been abandoned', async () => {
     const { world, channel } = play();
     await channel.submitMany(numbered(2)).return?.();
     const read = channel.submitMany(numbered(2)).next();

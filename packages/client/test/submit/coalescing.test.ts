@@ -38,7 +38,7 @@ function lineOf(mood: Mood, id: string): object {
   }
 }
 
-/** How a frame fares as a whole, and if it is answered, how each of its lines does. */
+/** What happens to a frame as a whole and, if it is answered, to each of its lines. */
 const frameFate = fc.oneof(
   { weight: 5, arbitrary: fc.array(fc.constantFrom(...moods), { minLength: 1, maxLength: 7 }) },
   { weight: 1, arbitrary: fc.constantFrom('silence', 'refuseAll', 'short' as const) },

@@ -7,7 +7,7 @@ import { VirtualTime } from '../support/virtual-time.ts';
 
 const transaction = { id: parseTxId('t'), payload: utf8('x') };
 
-test('each submission expires at its own deadline, whatever the order they came in', async () => {
+test('each submission expires at its own deadline, regardless of arrival order', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.integer({ min: 1, max: 50 }), { maxLength: 30 }),
@@ -32,7 +32,7 @@ test('each submission expires at its own deadline, whatever the order they came 
   );
 });
 
-test('one timer serves all', () => {
+test('one timer covers all deadlines', () => {
   const time = new VirtualTime();
   const watch = new DeadlineWatch(time, () => {});
   for (let i = 0; i < 100; i++) watch.add(pendingOf(transaction, 10_000 - i, () => {}));

@@ -13,7 +13,7 @@ import {
 } from '../support/scripted-orderer.ts';
 import { seededRandom } from '../support/virtual-time.ts';
 
-/** A bus that keeps what is published for a while, as a slow socket does, by reference. */
+/** A bus that holds published messages by reference for a while, like a slow socket. */
 function slow({ clientBus, time }: Stage, delayMs: () => number): Bus {
   const request: Bus['request'] = (subject, payload, options, done) => {
     const published = Uint8Array.from(payload);
@@ -39,7 +39,7 @@ function slow({ clientBus, time }: Stage, delayMs: () => number): Bus {
 
 const reply = fc.constantFrom('all', 'all', 'all', 'some', 'none', 'silence', 'late');
 
-test('a frame is written once, and each transaction gets its own outcome, however slow and silent the service is', async () => {
+test('a frame is written once and each transaction gets its own outcome, however slow or unresponsive the service is', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(reply, { maxLength: 30 }),

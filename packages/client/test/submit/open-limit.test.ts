@@ -8,14 +8,14 @@ import {
 import { receiptOf, refusalOf } from '../support/scripted-orderer.ts';
 
 interface Orderers {
-  /** How long an outcome takes without a queue. */
+  /** The latency of an outcome without queueing. */
   distanceMs: number;
   readonly transactionsPerMs: number;
 }
 
 class Load {
   #nowMs = 0;
-  /** Open when a submission begins: a larger limit is used up only after it. */
+  /** The number open when a submission starts: a raised limit is only used afterwards. */
   #open = OPEN_TRANSACTIONS_MIN;
   readonly limit = new OpenLimit({
     monotonicMs: () => this.#nowMs,
@@ -24,17 +24,17 @@ class Load {
     soon() {},
   });
 
-  /** The mean limit while so many outcomes arrive. */
+  /** Returns the mean limit over `count` outcomes. */
   run(count: number, { distanceMs, transactionsPerMs }: Orderers): number {
     let sum = 0;
     for (let i = 0; i < count; i++) {
       const settled = this.limit.measuring(() => {});
-      // Every fifth outcome is late, as after a pause of the garbage collector.
+      // Every fifth outcome is late, as after a garbage collection pause.
       const pauseMs = i % 5 === 0 ? 100 : 0;
       this.#nowMs += Math.max(distanceMs, this.#open / transactionsPerMs) + pauseMs;
       this.#open = this.limit.max;
       settled(receiptOf('a'));
-      // It is answered at once, and says nothing of the distance.
+      // It is answered immediately, so it says nothing about latency.
       this.limit.measuring(() => {})(refusalOf('TRANSACTION_TOO_LARGE'));
       sum += this.limit.max;
     }
@@ -44,11 +44,11 @@ class Load {
 
 const near = { distanceMs: 5, transactionsPerMs: 100 };
 
-test('near orderers have few submissions open, for as long as the load lasts', () => {
+test('with low latency, few submissions are open however long the load lasts', () => {
   expect(new Load().run(1_000, near)).toBeLessThan(1.3 * OPEN_TRANSACTIONS_MIN);
 });
 
-test('distant orderers have as many as they finish in the time of the way, until the next leader is near', () => {
+test('with high latency, the limit follows the bandwidth-delay product until a closer leader takes over', () => {
   const load = new Load();
   const mean = load.run(1_000, { distanceMs: 400, transactionsPerMs: 100 });
   expect(mean).toBeGreaterThan(400 * 100);
@@ -57,7 +57,7 @@ test('distant orderers have as many as they finish in the time of the way, until
   expect(load.run(1_000, near)).toBeLessThan(1.3 * OPEN_TRANSACTIONS_MIN);
 });
 
-test('outcomes that take no time leave a limit', () => {
+test('zero latency still gives a valid limit', () => {
   const load = new Load();
   for (let i = 0; i < 500; i++) {
     load.limit.measuring(() => {})(receiptOf('a'));
@@ -65,7 +65,7 @@ test('outcomes that take no time leave a limit', () => {
   }
 });
 
-test('orderers that are always busy have a short queue, from the first trial on', () => {
+test('saturated orderers have a short queue, from the first probe on', () => {
   const load = new Load();
   const busy = { distanceMs: 5, transactionsPerMs: 50 };
   for (let i = 0; i < 200; i++) {
@@ -74,14 +74,14 @@ test('orderers that are always busy have a short queue, from the first trial on'
   }
 });
 
-test('large transactions reach the limit with their bytes', () => {
+test('large transactions reach the limit by their size', () => {
   const { limit } = new Load();
   expect(limit.hasRoom(OPEN_TRANSACTIONS_MIN - 1, 1024 * 1024)).toBe(true);
   expect(limit.hasRoom(OPEN_TRANSACTIONS_MIN, 0)).toBe(false);
   expect(limit.hasRoom(16, 16 * BATCH_BYTES_MAX)).toBe(false);
 });
 
-test('the limit has a limit', () => {
+test('the limit has a maximum', () => {
   const load = new Load();
   load.run(50, { distanceMs: 2_000, transactionsPerMs: 100 });
   expect(load.limit.max).toBe(OPEN_TRANSACTIONS_MAX);

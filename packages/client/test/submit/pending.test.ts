@@ -1,4 +1,4 @@
-/** What a submission is told that ends without a known outcome. */
+/** The error for a submission that ends without a known outcome. */
 import { parseTxId } from '@cairn/ledger';
 import { type CairnError, refusal, unknownBecauseOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
@@ -16,7 +16,7 @@ test('an unknown outcome does not also say that the transaction is in no block',
   expect(messageAfter('NO_LEADER')).toContain('Last error: The channel has no leader.');
 });
 
-test('the error of an unknown outcome has its reason as `cause`, whatever is known', () => {
+test('an unknown outcome always has its reason as `cause`', () => {
   const transaction = { id: parseTxId('a'), payload: Uint8Array.of(1) };
   const pending = pendingOf(transaction, 0, () => {});
   const causeAfter = (

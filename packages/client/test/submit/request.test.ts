@@ -8,7 +8,7 @@ const pending = (id: string, payload: Uint8Array): Pending =>
   pendingOf({ id: parseTxId(id), payload }, 0, () => {});
 
 describe('a batch frame', () => {
-  test('stays under the max_payload of a server that takes less than usual', () => {
+  test('stays within a smaller than usual max_payload', () => {
     expect(frameLimits(1024 * 1024)).toEqual({
       bodyBytesMax: 512 * 1024 - 5,
       transactionsMax: 2_000,
@@ -20,7 +20,7 @@ describe('a batch frame', () => {
 describe('the request', () => {
   const context = { subjects: subjectsOf(), pin: { channel: 'demo', channelId: null } };
 
-  test('names the ledger that it is for, once it is known', () => {
+  test('includes the channel id once it is known', () => {
     const limits = { bodyBytesMax: 1_000, timeoutMs: 9, sentWithinMs: null };
     const channelId = 'ab'.repeat(32);
     const members = [pending('a', utf8('x'))];
@@ -35,19 +35,19 @@ describe('the request', () => {
     expect(before.headers).not.toHaveProperty(headerNames.channelId);
   });
 
-  test('names at least one millisecond of what is left', () => {
+  test('has a timeout of at least one millisecond', () => {
     const limits = { bodyBytesMax: 1_000, timeoutMs: -3.2, sentWithinMs: null };
     const { headers } = requestOf(context, [pending('a', utf8('x'))], limits, null);
     expect(headers[headerNames.timeoutMs]).toBe('1');
   });
 
-  test('names no longer time than orderers accept', () => {
+  test('has no longer timeout than orderers accept', () => {
     const limits = { bodyBytesMax: 1_000, timeoutMs: Number.MAX_VALUE, sentWithinMs: null };
     const { headers } = requestOf(context, [pending('a', utf8('x'))], limits, null);
     expect(headers[headerNames.timeoutMs]).toBe('600000');
   });
 
-  test('of a signed transaction at the submit door carries author and signature', () => {
+  test('of a signed transaction on the submit subject carries author and signature', () => {
     const transaction = {
       id: parseTxId('large'),
       payload: new Uint8Array(2_000),

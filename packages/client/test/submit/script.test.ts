@@ -1,8 +1,9 @@
 /**
- * A seeded script: submissions and reads while answers are refusals, nonsense or missing, and the connection comes and goes.
+ * A seeded script of submissions and reads, with refused, malformed or missing replies and a
+ * flapping connection.
  *
- * `CAIRN_HASHES=FILE` writes a number for each seed, which a change that keeps the client's behaviour keeps, too. It stands
- * for every request that arrives, every outcome, and when.
+ * `CAIRN_HASHES=FILE` writes a hash per seed, covering every request, every outcome and their
+ * times. A refactoring of the client must not change it.
  */
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -91,7 +92,7 @@ async function play(seed: number) {
 const hashOf = (lines: readonly string[]): string =>
   createHash('sha256').update(lines.join('\n')).digest('hex').slice(0, 16);
 
-test('every call of a random script has one outcome, and a seed is the same script each time', async () => {
+test('every call in a random script has one outcome, and a seed is reproducible', async () => {
   const hashes: string[] = [];
   for (let seed = 1; seed <= SEEDS; seed++) hashes.push(hashOf(await play(seed)));
   const { CAIRN_HASHES: file } = process.env;

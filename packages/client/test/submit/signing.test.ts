@@ -1,4 +1,4 @@
-/** Which files sign: those with a key for nothing else. */
+/** Which files can sign: only those whose key has no other purpose. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ function folderWith(files: Readonly<Record<string, string>>) {
   return (name: string) => join(folder, name);
 }
 
-test('a login signs no transaction, and the message names what does', () => {
+test('a login cannot sign transactions, and the error says what can', () => {
   const creds = `-----BEGIN NATS USER JWT-----\nabc\n------END NATS USER JWT------\n\n-----BEGIN USER NKEY SEED-----\n${seed(3)}\n------END USER NKEY SEED------\n`;
   const path = folderWith({
     'billing.nk': `${seed(1)}\n`,
@@ -44,7 +44,7 @@ test('a login signs no transaction, and the message names what does', () => {
   }
 });
 
-test('an author is named as on the command line: a user of the local cluster', () => {
+test('an author is specified as on the command line: a user of the local cluster', () => {
   const path = folderWith({ 'cluster.json': '{}' });
   const folder = path('');
   mkdirSync(path('keys'));
@@ -56,7 +56,7 @@ test('an author is named as on the command line: a user of the local cluster', (
   expect(() => signerOf('nobody', nodeCrypto)).toThrow('Create one with "cairn user add nobody"');
 });
 
-describe('a signer or a signature of the wrong kind', () => {
+describe('an invalid signer or signature', () => {
   const publicKey = new Uint8Array(32).fill(7);
   const signature = new Uint8Array(64).fill(9);
   const cases: readonly [string, object, string][] = [
@@ -79,7 +79,7 @@ describe('a signer or a signature of the wrong kind', () => {
     ],
   ];
 
-  test.each(cases)('is refused before anything is sent: %s', async (_, options, message) => {
+  test.each(cases)('is rejected before anything is sent: %s', async (_, options, message) => {
     const world = stage();
     serveInfo(world);
     const heard = serveBatch(world, () => 'silence');
@@ -92,7 +92,7 @@ describe('a signer or a signature of the wrong kind', () => {
     expect(heard).toHaveLength(0);
   });
 
-  test('is refused for all submissions of a channel, too', () => {
+  test("is also rejected as the channel's default author", () => {
     const author = { publicKey: {} as Uint8Array, sign: () => signature };
     const open = () => stage().client.channel(CHANNEL, { author });
     expect(open).toThrow('32 bytes, not an object');

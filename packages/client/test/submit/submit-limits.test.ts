@@ -1,6 +1,4 @@
-/**
- * What bounds a frame from outside: the largest message of the server, and a bug of our own.
- */
+/** External limits on a frame (the server's max_payload), and internal errors. */
 import { nodeCrypto, type Random } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { createClient } from '../../src/index.ts';
@@ -8,7 +6,7 @@ import { receiptOf, refusalOf, serveBatch, stage } from '../support/scripted-ord
 import { accept, submit } from '../support/submitting.ts';
 import { seededRandom } from '../support/virtual-time.ts';
 
-test('a frame has no more transactions than an answer has room for', async () => {
+test('a frame has no more transactions than fit in a reply', async () => {
   const world = stage(128 * 1024);
   const heard = serveBatch(world, accept);
   for (let i = 0; i < 500; i++) submit(world, { id: `t${i}` });
@@ -16,7 +14,7 @@ test('a frame has no more transactions than an answer has room for', async () =>
   expect(heard.map(({ ids }) => ids.length)).toEqual([244, 244, 12]);
 });
 
-test('frames go on as smaller ones when the server comes back with a smaller max_payload', async () => {
+test('frames are split if the server restarts with a smaller max_payload', async () => {
   const world = stage();
   const heard = serveBatch(world, (_, index) => (index < 2 ? 'silence' : accept(heard[index]!)));
   const small = Array.from({ length: 500 }, (_, i) => submit(world, { id: `small-${i}` }));
@@ -45,7 +43,7 @@ test('frames go on as smaller ones when the server comes back with a smaller max
   expect(never.error?.code).toBe('TRANSACTION_TOO_LARGE');
 });
 
-test('what a message of the server cannot hold is refused, and frames are smaller', async () => {
+test('a transaction over max_payload is refused, and frames are smaller', async () => {
   const world = stage(64 * 1024);
   const heard = serveBatch(world, accept);
   const tooLarge = submit(world, {}, 'x'.repeat(62 * 1024));
@@ -56,7 +54,7 @@ test('what a message of the server cannot hold is refused, and frames are smalle
   expect(outcomes.every(({ receipt }) => receipt !== undefined)).toBe(true);
 });
 
-test('a bug met in a reply ends neither the application nor what it submits', async () => {
+test('an internal error while handling a reply crashes neither the application nor its submissions', async () => {
   const { time, broker, ordererBus } = stage();
   const failures: unknown[] = [];
   const clientBus = broker.connect({ name: 'buggy', onFailure: (error) => failures.push(error) });

@@ -39,7 +39,7 @@ function channelOf({ client }: Stage) {
 }
 
 describe('submitting many', () => {
-  test('as an author reads a stream that has one reader, and closes it at the end', async () => {
+  test('with an author reads a single-reader stream and closes it at the end', async () => {
     const world = stage();
     serveInfo(world);
     serveBatch(world, accept);
@@ -84,7 +84,7 @@ describe('submitting many', () => {
     );
   });
 
-  test('a refused one is yielded in its place and holds nobody back', async () => {
+  test('a refusal is yielded in order and does not block the others', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) =>
       ids.map((id) => (id === 't1' ? refusalOf('ID_CONFLICT') : receiptOf(id))),
@@ -96,7 +96,7 @@ describe('submitting many', () => {
     expect(codes).toEqual([200, 'ID_CONFLICT', 'BAD_ID', 'EMPTY_TRANSACTION']);
   });
 
-  test('with `untilCommitted` only receipts and lasting refusals are yielded, however long it takes', async () => {
+  test('with `untilCommitted` only receipts and permanent refusals are yielded, however long it takes', async () => {
     const world = stage();
     const up = { isUp: false };
     serveBatch(world, ({ ids }) =>
@@ -131,7 +131,7 @@ describe('submitting many', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('no more is read from the input than may be open', async () => {
+  test('reads no more input than the limit of open submissions', async () => {
     const world = stage();
     let read = 0;
     function* input() {
@@ -143,7 +143,7 @@ describe('submitting many', () => {
     expect(read).toBe(100);
   });
 
-  test('a slow reader of outcomes stops the reading of the input', async () => {
+  test('a slow consumer of outcomes pauses reading the input', async () => {
     const world = stage();
     let read = 0;
     function* input() {
@@ -174,7 +174,7 @@ describe('submitting many', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('an error of the input is thrown after the outcomes of what was read', async () => {
+  test('an input error is thrown after the outcomes of the items already read', async () => {
     const world = stage();
     function* input() {
       yield { id: 'read', payload: 'x' };
@@ -206,7 +206,7 @@ describe('submitting many', () => {
     expect(closed).toBe(true);
   });
 
-  test('an input that takes a turn for each item is submitted as it comes', async () => {
+  test('an input that yields one item per tick is submitted as it arrives', async () => {
     const world = stage();
     async function* input() {
       for (const submission of numbered(50)) {
@@ -220,7 +220,7 @@ describe('submitting many', () => {
     expect(seen.items).toHaveLength(50);
   });
 
-  test('outcomes of every kind in one frame keep their places, and what is tried again holds its place', async () => {
+  test('mixed outcomes in one frame stay in order, including retried ones', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       ids.map((id) => {
@@ -238,7 +238,7 @@ describe('submitting many', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('a deadline that passes is one outcome among the others', async () => {
+  test('an expired deadline is yielded like any other outcome', async () => {
     const world = stage();
     async function* input() {
       yield { id: 'early', payload: 'x' };
@@ -255,7 +255,7 @@ describe('submitting many', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('closing the client gives all that is open its outcome and reads the rest in vain', async () => {
+  test('closing the client settles all open submissions and fails the rest of the input', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const seen = collect(channelOf(world).submitMany(numbered(30), { concurrency: 10 }));
@@ -269,7 +269,7 @@ describe('submitting many', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('who takes an outcome and is long in coming back does not stop the reading', async () => {
+  test('a consumer that is slow after taking an outcome does not stop the reading', async () => {
     const world = stage();
     const heard = serveBatch(world, accept);
     const outcomes = channelOf(world).submitMany(numbered(3), { concurrency: 1 });
@@ -279,7 +279,7 @@ describe('submitting many', () => {
     expect(heard.map(({ ids }) => ids)).toEqual([['t0'], ['t1']]);
   });
 
-  test('something that is no submission is thrown like an error of the input', async () => {
+  test('an invalid item is thrown like an input error', async () => {
     const world = stage();
     serveBatch(world, accept);
     const input = [...numbered(2), { id: 'none' } as unknown as Submission, ...numbered(1)];
@@ -292,7 +292,7 @@ describe('submitting many', () => {
   test.each([
     ['a string', 'pay 1 to bob'],
     ['bytes', new TextEncoder().encode('pay 1 to bob')],
-  ])('a payload alone is refused as what it is: %s', async (kind, payload) => {
+  ])('a bare payload is rejected, naming its type: %s', async (kind, payload) => {
     const input = [payload] as unknown as Submission[];
     const seen = collect(channelOf(stage()).submitMany(input));
     await expect
@@ -302,7 +302,7 @@ describe('submitting many', () => {
       });
   });
 
-  test.each(['at once', 'in time'])('and closes the input that comes %s', async (how) => {
+  test.each(['at once', 'in time'])('and closes an input that delivers %s', async (how) => {
     const world = stage();
     serveBatch(world, accept);
     let closed = false;
@@ -325,7 +325,7 @@ describe('submitting many', () => {
 });
 
 describe('the iterator itself', () => {
-  test('answers calls that do not wait for each other in their order, and then always with the end', async () => {
+  test('resolves concurrent calls in order, and then always reports the end', async () => {
     const world = stage();
     serveBatch(world, accept);
     const outcomes = channelOf(world).submitMany(numbered(3));
@@ -341,7 +341,7 @@ describe('the iterator itself', () => {
     expect(await outcomes.next()).toEqual({ done: true, value: undefined });
   });
 
-  test('says once that the input failed', async () => {
+  test('reports an input error once', async () => {
     const world = stage();
     const next = (): IteratorResult<Submission> => {
       throw new Error('no file');
@@ -351,7 +351,7 @@ describe('the iterator itself', () => {
     expect(await outcomes.next()).toEqual({ done: true, value: undefined });
   });
 
-  test('stopped while somebody waits: all that wait get the end, and nothing more is read', async () => {
+  test('when stopped, ends all pending calls and reads nothing more', async () => {
     const world = stage();
     let read = 0;
     async function* input() {
@@ -371,7 +371,7 @@ describe('the iterator itself', () => {
     expect(read).toBeLessThanOrEqual(2);
   });
 
-  test('stopped by an error hands it back and closes the input', async () => {
+  test('when stopped by an error, rethrows it and closes the input', async () => {
     const world = stage();
     let closed = false;
     function* input() {

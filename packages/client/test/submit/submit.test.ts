@@ -27,7 +27,7 @@ describe('submitting', () => {
     expect(outcome.receipt).toEqual(receiptOf(heard[0]!.ids[0]!));
   });
 
-  test('all submissions of one turn share a frame', async () => {
+  test('all submissions in one tick share a frame', async () => {
     const world = stage();
     const heard = serveBatch(world, accept);
     const outcomes = ['a', 'b', 'c'].map((id) => submit(world, { id }));
@@ -53,7 +53,7 @@ describe('submitting', () => {
     expect(heard.every(({ message }) => message.payload.length <= 512 * 1024)).toBe(true);
   });
 
-  test('a transaction too large for a frame goes to the submit door', async () => {
+  test('a transaction too large for a frame goes to the submit subject', async () => {
     const world = stage();
     const { ordererBus } = world;
     const seen: (string | undefined)[] = [];
@@ -67,7 +67,7 @@ describe('submitting', () => {
     expect(outcome.receipt).toEqual(receiptOf('large'));
   });
 
-  test('frames are written into memory of the client alone, also after a payload of just that size', async () => {
+  test("frames are written only to the client's own memory, even after a payload of exactly that size", async () => {
     const world = stage();
     const channel = world.client.channel(CHANNEL);
     const payload = new Uint8Array(512 * 1024).fill(7);
@@ -120,8 +120,8 @@ describe('submitting', () => {
   });
 });
 
-describe('trying again', () => {
-  test('a refusal that may pass is retried under the same id until it does', async () => {
+describe('retrying', () => {
+  test('a temporary refusal is retried with the same id until it succeeds', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index < 3 ? ids.map(() => refusalOf('NOT_LEADER', 100)) : ids.map((id) => receiptOf(id)),
@@ -132,7 +132,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toEqual(receiptOf('again'));
   });
 
-  test('retryAfterMs is waited for, and stretched by at most a quarter', async () => {
+  test('retryAfterMs is honored, and extended by at most a quarter', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 0 ? ids.map(() => refusalOf('THROTTLED', 800)) : ids.map((id) => receiptOf(id)),
@@ -144,7 +144,7 @@ describe('trying again', () => {
     expect(waitedMs).toBeLessThanOrEqual(1_000);
   });
 
-  test('a refusal that cannot pass rejects at once', async () => {
+  test('a permanent refusal rejects immediately', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }) => ids.map(() => refusalOf('ID_CONFLICT')));
     const outcome = submit(world, { id: 'taken' });
@@ -191,7 +191,7 @@ describe('trying again', () => {
     expect(outcomes.every(({ receipt }) => receipt !== undefined)).toBe(true);
   });
 
-  test('an attempt without an answer is given up after a second', async () => {
+  test('an unanswered attempt times out after a second', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map((id) => receiptOf(id, { duplicate: true })),
@@ -202,7 +202,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toEqual(receiptOf('paused', { duplicate: true }));
   });
 
-  test('after silence the frame, and those after it, go to the leader by name', async () => {
+  test('after a timeout, this frame and later ones go to the leader by name', async () => {
     const world = stage();
     const group = serveBatch(world, () => 'silence');
     const named = serveBatch(world, accept, subjectsOf().batchTo(CHANNEL, 'orderer2'));
@@ -217,7 +217,7 @@ describe('trying again', () => {
     expect(named.map(({ ids }) => ids)).toEqual([['first'], ['second']]);
   });
 
-  test('a transaction whose leader has ended goes to the next one as soon as it leads', async () => {
+  test('a transaction whose leader exited goes to the next leader as soon as it is elected', async () => {
     const world = stage();
     const { time } = world;
     const begunAtMs = time.monotonicMs();
@@ -242,7 +242,7 @@ describe('trying again', () => {
     expect([heard.length, next.length]).toEqual([1, 1]);
   });
 
-  test('an orderer that always names a new leader takes no answer away', async () => {
+  test('an orderer that keeps naming a new leader does not cause a reply to be lost', async () => {
     const world = stage();
     const { time, ordererBus } = world;
     serveInfo(
@@ -269,7 +269,7 @@ describe('trying again', () => {
     expect(next.receipt).toBeDefined();
   });
 
-  test('a client asks seldom while a long outage lasts', async () => {
+  test('a client polls rarely during a long outage', async () => {
     const world = stage();
     let asked = 0;
     serveInfo(world);
@@ -284,7 +284,7 @@ describe('trying again', () => {
     expect(asked).toBeLessThan(100);
   });
 
-  test('a leader that is only busy is not asked about while its answers come in order', async () => {
+  test('no leader lookup is made while a busy leader replies in order', async () => {
     const world = stage();
     const { time, ordererBus } = world;
     let asked = 0;
@@ -302,18 +302,18 @@ describe('trying again', () => {
     }
     await time.pass(1_000);
     expect(outcomes.every(({ receipt }) => receipt !== undefined)).toBe(true);
-    // Before the first answer nothing is known of the leader.
+    // Before the first reply, nothing is known about the leader.
     expect(asked).toBeLessThan(10);
   });
 
-  test('a leader that hangs is left as soon as an orderer knows the next one', async () => {
+  test('a hung leader is abandoned as soon as an orderer knows the next one', async () => {
     const world = stage();
     const { time } = world;
     const begunAtMs = time.monotonicMs();
     serveBatch(world, () => 'silence');
     const old = serveBatch(world, () => 'silence', subjectsOf().batchTo(CHANNEL, 'orderer2'));
     const next = serveBatch(world, accept, subjectsOf().batchTo(CHANNEL, 'orderer3'));
-    // The new leader begins before the second attempt, and the others hear of it after that.
+    // The new leader takes over before the second attempt, and the others learn of it afterwards.
     const isKnown = () => time.monotonicMs() >= begunAtMs + 1_200;
     serveInfo(
       world,
@@ -328,7 +328,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('an orderer that hangs does not delay the question who leads', async () => {
+  test('a hung orderer does not delay the leader lookup', async () => {
     const world = stage();
     const { time, ordererBus } = world;
     const begunAtMs = time.monotonicMs();
@@ -347,7 +347,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('a leader that was silent under its name too is asked about again, and the new one gets a second', async () => {
+  test('if the leader also times out when addressed by name, it is looked up again and the new one gets a second', async () => {
     const world = stage();
     let leader = 'orderer2';
     serveBatch(world, () => 'silence');
@@ -363,7 +363,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('an orderer that does not lead any more is not named again', async () => {
+  test('a former leader is not addressed again', async () => {
     const world = stage();
     const group = serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -381,7 +381,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('each attempt carries what is left of the deadline', async () => {
+  test('each attempt carries the time remaining until the deadline', async () => {
     const world = stage();
     const heard = serveBatch(world, () => 'silence');
     submit(world, { timeoutMs: 2_500 });
@@ -390,7 +390,7 @@ describe('trying again', () => {
     expect(remaining).toEqual(['2500', '1500']);
   });
 
-  test('each attempt without an answer makes the next one longer, an answer makes it short again', async () => {
+  test('each unanswered attempt lengthens the next timeout, and a reply resets it', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 4 ? ids.map(() => refusalOf('OVERLOADED', 100)) : 'silence',
@@ -402,7 +402,7 @@ describe('trying again', () => {
     expect(startsMs[6]! - startsMs[5]!).toBe(1_000);
   });
 
-  test('a lost connection is waited for and nothing is sent into it', async () => {
+  test('nothing is sent while the connection is down', async () => {
     const world = stage();
     const heard = serveBatch(world, accept);
     world.clientBus.disconnect();
@@ -415,7 +415,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('a connection lost under way is followed by another attempt under the same id', async () => {
+  test('losing the connection during an attempt causes a retry with the same id', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -430,7 +430,7 @@ describe('trying again', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('a reply that makes no sense is not believed', async () => {
+  test('a malformed reply is rejected', async () => {
     const world = stage();
     const wrong = [
       { raw: 'not JSON' },
@@ -449,7 +449,7 @@ describe('trying again', () => {
   });
 });
 
-describe('nobody answers on batch', () => {
+describe('no responders on batch', () => {
   test('nor on info: there is no such channel', async () => {
     const world = stage();
     serveOthers(world);
@@ -469,7 +469,7 @@ describe('nobody answers on batch', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('though the channel has been served before: it is waited for, as after a restart of the NATS server', async () => {
+  test('although the channel was served before: it waits, as after a NATS server restart', async () => {
     const world = stage();
     const service = serveBatch(world, accept);
     const before = submit(world, { id: 'before' });
@@ -484,7 +484,7 @@ describe('nobody answers on batch', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('but on info: there is no leader yet, and once there is one the transaction gets through', async () => {
+  test('but info replies: there is no leader yet, and the transaction succeeds once there is one', async () => {
     const world = stage();
     serveInfo(world);
     const outcome = submit(world);
@@ -517,7 +517,7 @@ describe('the deadline', () => {
     expect(outcome.error?.refusal.id).toBe('lost');
   });
 
-  test('the outcome is unknown also while the leader is being asked for', async () => {
+  test('the outcome is also unknown during a leader lookup', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     world.ordererBus.subscribe(subjectsOf().info(CHANNEL), () => {});
@@ -526,7 +526,7 @@ describe('the deadline', () => {
     expect(outcome.error?.code).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('doubt outlives later refusals', async () => {
+  test('doubt persists through later refusals', async () => {
     const world = stage();
     serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map(() => refusalOf('NOT_LEADER', 100)),
@@ -552,7 +552,7 @@ describe('the deadline', () => {
     expect(outcome.error?.code).toBe('DISCONNECTED');
   });
 
-  test('a short deadline does not shorten that of its neighbours', async () => {
+  test('a short deadline does not affect other submissions', async () => {
     const world = stage();
     serveBatch(world, ({ ids, atMs }) =>
       atMs < 3_000 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -565,7 +565,7 @@ describe('the deadline', () => {
     expect(long.receipt).toEqual(receiptOf('long'));
   });
 
-  test('receipts that come after the deadline of one are those of its neighbours alone', async () => {
+  test("receipts that arrive after one submission's deadline settle only the others", async () => {
     const world = stage();
     const { ordererBus, time } = world;
     serveBatch(world, ({ ids, message }) => {
@@ -627,14 +627,14 @@ describe('an id that the application chose may have been submitted before', () =
     expect(fresh.error?.code).toBe(cause);
   });
 
-  test('no orderer at all answers: the channel may be there nevertheless', async () => {
+  test('no orderer replies: the channel may still exist', async () => {
     const world = stage();
     const outcome = submit(world, { id: 'a', timeoutMs: 1_000 });
     await world.time.pass(1_001);
     expect(outcome.error?.refusal.error).toMatchObject(unknownBecauseOf('NO_ANSWER'));
   });
 
-  test('other orderers answer: there is no such channel now, and that is told at once', async () => {
+  test('other orderers reply: the channel does not exist now, which is reported immediately', async () => {
     const world = stage();
     serveOthers(world);
     const [chosen, fresh] = [submit(world, { id: 'a' }), submit(world)];
@@ -644,7 +644,7 @@ describe('an id that the application chose may have been submitted before', () =
     expect(fresh.error?.code).toBe('CHANNEL_NOT_FOUND');
   });
 
-  test('what was unknown once is not refused by the client itself', async () => {
+  test('the client does not itself refuse a submission whose outcome was once unknown', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const before = submit(world, { id: 'a', timeoutMs: 300 });
@@ -659,7 +659,7 @@ describe('an id that the application chose may have been submitted before', () =
   });
 });
 
-test('a repeated attempt tells how long ago the first one was sent, so that it is no duplicate', async () => {
+test('a retry says how long ago the first attempt was sent, so that it is not reported as a duplicate', async () => {
   const world = stage();
   const heard = serveBatch(world, ({ ids }, index) =>
     index === 0 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -672,7 +672,7 @@ test('a repeated attempt tells how long ago the first one was sent, so that it i
   expect(Number(sentWithinMs[1])).toBeGreaterThanOrEqual(elapsedMs);
 });
 
-test('what had its receipt before is a duplicate, although a reply was lost since', async () => {
+test('a transaction that already had a receipt is a duplicate, even if a reply was lost since', async () => {
   const world = stage();
   // The leader cannot tell: the first attempt may have ordered it.
   serveBatch(world, ({ ids }, index) =>
@@ -687,7 +687,7 @@ test('what had its receipt before is a duplicate, although a reply was lost sinc
 });
 
 describe('the window', () => {
-  test('at most 16 MiB are on the way without an answer', async () => {
+  test('at most 16 MiB are in flight', async () => {
     const world = stage();
     const heard = serveBatch(world, () => 'silence');
     for (let i = 0; i < 80; i++) submit(world, { id: `t${i}` }, 'x'.repeat(250 * 1024));
@@ -697,14 +697,14 @@ describe('the window', () => {
     expect(bytes).toBeLessThan(16.5 * 1024 * 1024);
   });
 
-  test('what times out lets fewer new frames begin, and answers more again', async () => {
+  test('timeouts shrink the window, and replies grow it again', async () => {
     const world = stage();
     let silent = true;
     const heard = serveBatch(world, ({ ids }) =>
       silent ? 'silence' : ids.map((id) => receiptOf(id)),
     );
     const burst = (name: string) => {
-      // A traced transaction has a frame of its own.
+      // A traced transaction gets its own frame.
       const trace = { traceparent: '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01' };
       for (let i = 0; i < 40; i++) submit(world, { id: `${name}${i}`, trace });
     };
@@ -727,7 +727,7 @@ describe('the window', () => {
     expect(heard.length - answered).toBeGreaterThan(2);
   });
 
-  test('a client that never waits is refused at last', async () => {
+  test('a client that never waits is eventually refused', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const outcomes = Array.from({ length: 400 }, (_, i) =>
@@ -738,7 +738,7 @@ describe('the window', () => {
     expect(outcomes[0]!.error).toBeUndefined();
   });
 
-  test('a client that tries again at once leaves time for the receipts of others', async () => {
+  test('a client that retries immediately does not starve other receipts', async () => {
     const world = stage();
     serveBatch(world, accept);
     const channel = world.client.channel(CHANNEL);
@@ -764,7 +764,7 @@ describe('the window', () => {
   });
 });
 
-describe('giving up', () => {
+describe('cancellation', () => {
   test('an aborted submission rejects with the reason and is not sent again', async () => {
     const world = stage();
     const heard = serveBatch(world, () => 'silence');
@@ -777,7 +777,7 @@ describe('giving up', () => {
     expect(heard).toHaveLength(1);
   });
 
-  test('closing the client settles what is open with what is known of it', async () => {
+  test('closing the client settles open submissions with what is known about them', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const sent = submit(world, { id: 'sent' });

@@ -24,7 +24,7 @@ describe.each(Object.entries(ways))('a receipt of %s', (_, submit) => {
     return settled(world, submit(world.client.channel(CHANNEL)));
   }
 
-  test('has the time of its block, also in JSON', async () => {
+  test("has its block's timestamp, also in JSON", async () => {
     const receipt = await received();
     expect(receipt.timestampMs).toBe(timestampMs);
     expect(JSON.parse(JSON.stringify(receipt))).toStrictEqual(receiptOf('a', { timestampMs }));
@@ -41,13 +41,13 @@ describe.each(Object.entries(ways))('a receipt of %s', (_, submit) => {
     deepStrictEqual(structuredClone(receipt), receipt);
   });
 
-  test('takes the fields that a program assigns to it', async () => {
+  test('accepts fields that a program assigns', async () => {
     const own = { timestampMs: 17, note: 'paid' };
     const receipt = Object.assign(await received(), own);
     expect(JSON.parse(JSON.stringify(receipt))).toStrictEqual({ ...receiptOf('a'), ...own });
   });
 
-  test('has no time where the orderer sends none', async () => {
+  test('has no timestamp if the orderer sends none', async () => {
     const receipt = await received({});
     expect('timestampMs' in receipt).toBe(false);
     deepStrictEqual(receipt, receiptOf('a'));

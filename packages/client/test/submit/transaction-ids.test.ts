@@ -13,8 +13,8 @@ function idsAt(times: Iterator<number>, byte: () => number): TransactionIds {
 /** 48 bits of Unix milliseconds are the first 12 digits. */
 const timeOf = (id: string) => Number.parseInt(id.replaceAll('-', '').slice(0, 12), 16);
 
-describe('fresh ids', () => {
-  test('ascend, whatever the clock says', () => {
+describe('generated ids', () => {
+  test('ascend even if the clock goes back', () => {
     const steps = fc.array(fc.integer({ min: -3, max: 3 }), { minLength: 1, maxLength: 2_000 });
     fc.assert(
       fc.property(steps, fc.integer({ min: 0, max: 255 }), (jumps, chance) => {
@@ -35,7 +35,7 @@ describe('fresh ids', () => {
     );
   });
 
-  test('of more than fit a millisecond borrow from the next, and give it back', () => {
+  test('borrow from the next millisecond when one is exhausted, and then return to the clock', () => {
     const nowMs = 1_790_000_000_000;
     const times = Array.from({ length: 10_001 }, (_, at) => (at < 10_000 ? nowMs : nowMs + 50));
     const ids = idsAt(times.values(), () => 0);
@@ -48,16 +48,16 @@ describe('fresh ids', () => {
 });
 
 describe('the id of a text', () => {
-  test('is the text where it can be one', () => {
+  test('is the text itself if that is a valid id', () => {
     expect(transactionIdOf('order-17')).toBe('order-17');
   });
 
-  test('is its hash otherwise, as other programs can compute it', () => {
+  test('is its hash otherwise, which other programs can compute', () => {
     const id = 'sha256-nULtKOzCycwOg9G5e4bWakh3QnfprINebf_Hz4tVpHU';
     expect(transactionIdOf('Rechnung 17/2026 für Zoë')).toBe(id);
   });
 
-  test('is valid, the same each time, and that of no other text', () => {
+  test('is valid, deterministic and unique', () => {
     const text = fc.oneof(fc.string({ maxLength: 80 }), fc.constantFrom('', 'config-1', 'a b'));
     fc.assert(
       fc.property(text, (text) => {

@@ -7,7 +7,7 @@ const refused = (code: Parameters<typeof refusal>[0], details = {}) =>
   answerOfRefusal(refusal(code, details));
 
 describe('what an answer means', () => {
-  test('a receipt settles, a duplicate one too', () => {
+  test('a receipt settles the submission, even a duplicate', () => {
     const receipt = receiptOf('a', { duplicate: true });
     expect(verdictOf({ kind: 'receipt', receipt }, true)).toEqual({
       kind: 'settled',
@@ -15,7 +15,7 @@ describe('what an answer means', () => {
     });
   });
 
-  test('a refusal that no retry can change settles when nothing may have been ordered', () => {
+  test('a permanent refusal settles it if no attempt can have been ordered', () => {
     expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), false)).toMatchObject({ kind: 'settled' });
   });
 
@@ -23,11 +23,11 @@ describe('what an answer means', () => {
     expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), true)).toMatchObject({ kind: 'unknown' });
   });
 
-  test('an id that belongs to other bytes settles even then: no attempt can be in a block', () => {
+  test('an id conflict settles it even then, because no attempt can be in a block', () => {
     expect(verdictOf(refused('ID_CONFLICT'), true)).toMatchObject({ kind: 'settled' });
   });
 
-  test('a retryable refusal is tried again and adds no doubt', () => {
+  test('a retryable refusal is retried and adds no doubt', () => {
     for (const code of [
       'NOT_LEADER',
       'NO_LEADER',
@@ -39,22 +39,22 @@ describe('what an answer means', () => {
     }
   });
 
-  test('doubt stays through refusals', () => {
+  test('doubt persists through refusals', () => {
     expect(verdictOf(refused('NOT_LEADER'), true)).toMatchObject({ kind: 'again', inDoubt: true });
   });
 
-  test('504 brings doubt unless the leader says it was never proposed', () => {
+  test('504 adds doubt unless the leader says it was never proposed', () => {
     expect(verdictOf(refused('OUTCOME_UNKNOWN'), false)).toMatchObject({ inDoubt: true });
     expect(verdictOf(refused('DEADLINE_PASSED'), false)).toMatchObject({ inDoubt: false });
   });
 
-  test('a refusal with a cause brings no doubt, and proves nothing of earlier submissions', () => {
+  test('a refusal with a cause adds no doubt, and proves nothing about earlier submissions', () => {
     const answer = refused('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' });
     expect(verdictOf(answer, false)).toMatchObject({ inDoubt: false, isOfId: false });
     expect(verdictOf(refused('OVERLOADED'), false)).toMatchObject({ isOfId: true });
   });
 
-  test('silence brings doubt', () => {
+  test('no reply adds doubt', () => {
     const answer = { kind: 'silence', refusal: refusal('NO_ANSWER') } as const;
     expect(verdictOf(answer, false)).toMatchObject({ kind: 'again', inDoubt: true });
   });

@@ -8,7 +8,7 @@ const pending = (id: string, payload: Uint8Array): Pending =>
   pendingOf({ id: parseTxId(id), payload }, 0, () => {});
 
 describe('the waiting queue', () => {
-  test('gives everything out once, in order, in frames that fit', () => {
+  test('returns everything once, in order, in frames within the limits', () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 1_200 });
     fc.assert(
       fc.property(sizes, fc.integer({ min: 100, max: 5_000 }), (lengths, bytesMax) => {
@@ -30,7 +30,7 @@ describe('the waiting queue', () => {
     );
   });
 
-  test('passes over what is settled', () => {
+  test('skips settled submissions', () => {
     const queue = new WaitingQueue();
     const all = ['a', 'b', 'c'].map((id) => pending(id, utf8('x')));
     for (const item of all) queue.push(item);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BYTES_IN_FLIGHT_MAX, FRAMES_IN_FLIGHT_MAX, Window } from '../../src/submit/window.ts';
 
-/** How many frames get in, each of one byte. They are let out again. */
+/** Counts how many one-byte frames the window admits, then releases them. */
 function roomOf(window: Window): number {
   let frames = 0;
   for (; window.isOpen; frames++) window.enter(1);
@@ -10,7 +10,7 @@ function roomOf(window: Window): number {
   return frames;
 }
 
-test('time-outs of attempts that began together halve it once', () => {
+test('timeouts of attempts that started together halve it once', () => {
   const window = new Window();
   const { shrunk } = window;
   for (let i = 0; i < 8; i++) window.timedOut(shrunk);
@@ -19,14 +19,14 @@ test('time-outs of attempts that began together halve it once', () => {
   expect(roomOf(window)).toBe(FRAMES_IN_FLIGHT_MAX / 4);
 });
 
-test('a windowful of answers makes room for about one frame more', () => {
+test('a full window of replies makes room for about one more frame', () => {
   const window = new Window();
   window.timedOut(window.shrunk);
   for (let i = 0; i < 17; i++) window.answered();
   expect(roomOf(window)).toBe(17);
 });
 
-test('whatever happens it lets one frame in and never more than the most', () => {
+test('always admits at least one frame and never more than the maximum', () => {
   const events = fc.array(fc.constantFrom('answered', 'timedOut' as const), { maxLength: 200 });
   fc.assert(
     fc.property(events, (all) => {
@@ -42,7 +42,7 @@ test('whatever happens it lets one frame in and never more than the most', () =>
   );
 });
 
-test('it is closed while too many bytes are under way', () => {
+test('is closed while too many bytes are in flight', () => {
   const window = new Window();
   window.enter(BYTES_IN_FLIGHT_MAX);
   expect(window.isOpen).toBe(false);

@@ -1,4 +1,4 @@
-/** A real channel in small: keys, block 0, and as many properly signed blocks as a test asks for. */
+/** A small real channel: keys, block 0, and any number of properly signed blocks. */
 import {
   type Block,
   buildBlock,
@@ -26,9 +26,9 @@ export interface SampleChannel {
   readonly channelId: string;
   readonly signers: readonly Signer[];
   config: ChannelConfig;
-  /** Adds a data block with these payloads, signed by member 1 unless told. */
+  /** Adds a data block with these payloads, signed by member 1 by default. */
   addData(payloads: readonly string[], signer?: Signer): Block;
-  /** Adds a config block with another batch time-out. */
+  /** Adds a config block with a different batch timeout. */
   addConfig(timeoutMs: number, signer?: Signer): Block;
 }
 

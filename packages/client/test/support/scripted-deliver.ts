@@ -1,6 +1,6 @@
 /**
- * The sending side of `deliver`, played from a script: it keeps to the window and to acknowledgements, and goes wrong
- * where the test says so.
+ * A scripted sender for `deliver`. It honors the window and acknowledgements, and fails where the
+ * test says.
  */
 import { type Block, concatBytes, utf8Decode } from '@cairn/ledger';
 import { headerNames, type Refusal, subjectsOf } from '@cairn/transport';
@@ -23,15 +23,15 @@ export type Fate =
   | 'send'
   | 'lose'
   | 'repeat'
-  /** Says nothing from here on, not even heartbeats. */
+  /** Sends nothing from here on, not even heartbeats. */
   | 'freeze'
   | 'end'
-  /** As an orderer that stops, or is no member any more: the end says that it is none. */
+  /** Ends the stream like an orderer that stops or leaves the channel. */
   | 'leave'
   | { readonly refuse: Refusal };
 
 export interface DeliverScript {
-  /** What happens to block `number` in the stream opened as number `stream`, counted from 0. */
+  /** What happens to block `number` in the given stream. Streams are counted from 0. */
   readonly fate?: (number: number, stream: number) => Fate;
   readonly tamper?: (block: Block) => Uint8Array;
   /** Blocks per message. The default is 1, as in release 0.5. `fate` applies to the first one. */
@@ -41,7 +41,7 @@ export interface DeliverScript {
 export interface DeliverLog {
   readonly starts: number[];
   unacknowledgedMax: number;
-  /** Sends what has been added to the channel since. */
+  /** Sends the blocks that were added since the last call. */
   announce(): void;
 }
 

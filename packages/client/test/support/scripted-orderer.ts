@@ -1,6 +1,6 @@
 /**
- * The other side of the bus, played from a script: what a test wants an orderer to say, in which order and when.
- * Not an orderer: it orders nothing and keeps nothing. Real ones are the matter of the cluster tests.
+ * A scripted peer on the bus: the test decides what it replies, in which order and when. It orders
+ * and stores nothing. The cluster tests use real orderers.
  */
 
 import { idAt, type LedgerError, readU32, scanBody, utf8, utf8Decode } from '@cairn/ledger';
@@ -31,7 +31,7 @@ export interface HeardFrame {
   readonly atMs: number;
 }
 
-/** What the script answers to a frame: lines, one refusal for all, or nothing. */
+/** The reply to a frame: one line per transaction, one refusal for all, or nothing. */
 export type FrameScript = (frame: HeardFrame, frameIndex: number) => Reply;
 export type Reply =
   | readonly object[]
@@ -47,7 +47,7 @@ export interface Stage {
   readonly client: Client;
 }
 
-/** An orderer that serves another channel: it is found, and knows nothing of this one. */
+/** An orderer that is discoverable but serves only another channel. */
 export function serveOthers({ ordererBus }: Stage, channel = 'another'): void {
   const found = utf8(JSON.stringify({ metadata: { channel, orderer: 'orderer1' } }));
   ordererBus.subscribe('$SRV.PING.cairn', ({ reply }) => ordererBus.publish(reply!, found));
@@ -70,7 +70,7 @@ export function stage(payloadBytesMax = 1024 * 1024): Stage {
   return { time, broker, clientBus, ordererBus, client };
 }
 
-/** Serves `batch` by the script; the frames heard are kept. */
+/** Serves `batch` from the script, and records the received frames. */
 export function serveBatch(
   { ordererBus, time }: Stage,
   script: FrameScript,
@@ -89,7 +89,7 @@ export function serveInfo(
   { ordererBus }: Stage,
   channel?: SampleChannel,
   leader: () => string | null = () => null,
-  /** Undefined: as orderers of an earlier release. */
+  /** Undefined imitates orderers of an earlier release. */
   leaderForMs: () => number | undefined = () => undefined,
 ): Subscription {
   return ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {
@@ -139,7 +139,7 @@ export function publishRefusal(bus: Bus, subject: string, answer: Refusal): void
   });
 }
 
-/** Throws if the frame is not in canonical form: the decoder is the ledger's own. */
+/** Uses the ledger's own decoder, so it throws if the frame is not canonical. */
 export function idsOfFrame(frame: Uint8Array): string[] {
   if (frame[0] !== 1) throw new Error('a batch frame begins with 0x01');
   const count = readU32(frame, 1);
@@ -167,7 +167,7 @@ export function refusalOf(code: ErrorCode, retryAfterMs?: number): Refusal {
   return refusal(code, { ...details, retryAfterMs });
 }
 
-/** Serves `fetch` from the sample channel's blocks, after `tamper` has had its way with the bytes. */
+/** Serves `fetch` from the sample channel, passing the bytes through `tamper`. */
 export function serveFetch(
   { ordererBus }: Stage,
   channel: SampleChannel,
@@ -176,7 +176,7 @@ export function serveFetch(
   const asked: string[] = [];
   ordererBus.subscribe(subjectsOf().fetch(CHANNEL), (message) => {
     const wanted = utf8Decode(message.payload) ?? '';
-    // As orderers of a release without checkpoints answer.
+    // Reply like a release without checkpoints.
     if (/^(checkpoint|update|proof|handover|tile)/.test(wanted)) {
       const { channelId } = channel;
       publishRefusal(ordererBus, message.reply!, { ...refusalOf('BAD_NUMBER'), channelId });

@@ -1,4 +1,4 @@
-/** What orderers answer about the blocks of a model channel and the tree over them, right or wrong as a test asks. */
+/** Scripted replies, true or false, about a model channel's blocks and Merkle tree. */
 import { utf8, utf8Decode } from '@cairn/ledger';
 import {
   type BusMessage,
@@ -16,22 +16,22 @@ import {
 import { CHANNEL } from './sample-channel.ts';
 import { publishRefusal, type Stage } from './scripted-orderer.ts';
 
-/** The first `certified` blocks are certified; `served` are the blocks that an orderer shows. */
+/** The first `certified` blocks are certified. Orderers return the blocks in `served`. */
 export interface Script {
   channel: ModelChannel;
   served?: ModelChannel;
   certified: number;
   /** False: orderers serve blocks and tiles, but no checkpoints. */
   signs?: boolean;
-  /** So many proofs are asked of an orderer that does not have their block yet. */
+  /** This many proof requests reach an orderer that does not have the block yet. */
   behind?: number;
-  /** So many blocks are asked of one that does not have them yet. */
+  /** This many block requests reach an orderer that does not have the block yet. */
   lags?: number;
-  /** Nothing but blocks is answered. */
+  /** Only block requests are answered. */
   hangs?: boolean;
-  /** Orderers have no tiles with the hashes of blocks. */
+  /** Orderers serve no tiles of block hashes. */
   lacksHashes?: boolean;
-  /** How long each answer takes. */
+  /** The latency of each reply. */
   delayMs?: number;
 }
 

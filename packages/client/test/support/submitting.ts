@@ -1,4 +1,4 @@
-/** Submitting from a test: the outcome of a submission as a value, and a script that orders everything. */
+/** Helpers for submitting: an outcome as a value, and a script that accepts everything. */
 import type { CairnError } from '@cairn/transport';
 import type { SubmitOptions } from '../../src/index.ts';
 import { CHANNEL } from './sample-channel.ts';
@@ -6,7 +6,9 @@ import { receiptOf, type Stage } from './scripted-orderer.ts';
 
 export const accept = ({ ids }: { ids: readonly string[] }) => ids.map((id) => receiptOf(id));
 
-/** The outcome of a submission as a value, so that a test can let time pass before it looks. */
+/**
+ * Captures a submission's outcome as a value, so that a test can advance time before checking it.
+ */
 export function submit({ client }: Stage, options: SubmitOptions = {}, payload = 'hello') {
   const outcome: { receipt?: object; error?: CairnError; atMs?: number } = {};
   client

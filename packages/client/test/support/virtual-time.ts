@@ -1,6 +1,6 @@
 /**
- * Time that passes only when a test says so. Timers fire in order of their time, then of their making; between two, all
- * promises that can settle do.
+ * A clock that advances only when the test says so. Timers fire in order of due time, then of
+ * creation. Pending promises settle between two timers.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Cancellable, Clock, Random } from '@cairn/platform';
@@ -42,7 +42,7 @@ export class VirtualTime implements Clock {
     return this.#timers.length;
   }
 
-  /** Lets everything happen that is due within so much time. */
+  /** Runs everything that is due within this duration. */
   async pass(durationMs: number): Promise<void> {
     const endMs = this.#nowMs + durationMs;
     for (;;) {
@@ -63,7 +63,7 @@ export class VirtualTime implements Clock {
   }
 }
 
-/** Small multiplicative generator: the same numbers in every run. */
+/** A small deterministic multiplicative generator. */
 export function seededRandom(seed = 1): Random {
   let state = seed;
   const step = () => {

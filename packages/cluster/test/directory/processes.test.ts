@@ -43,7 +43,7 @@ test.for(['linux', 'darwin'] as const)(
   },
 );
 
-test('a killed process has ended when the call returns', async () => {
+test('a killed process has exited when the call returns', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const started = launchNode(clusterDir, 'orderer1', `process.on('SIGTERM', () => {}); ${STAYS}`);
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('killed');
@@ -65,7 +65,7 @@ test('a process that survives SIGKILL is not reported as stopped', async () => {
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('killed');
 });
 
-test('a process that only has the id of ours is left alone', async () => {
+test('an unrelated process with a reused id is left alone', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   mkdirSync(clusterDir.runDirectory);
   const stranger = { pid: process.pid, startTime: 'another time' };
@@ -74,7 +74,7 @@ test('a process that only has the id of ours is left alone', async () => {
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('notRunning');
 });
 
-test('a damaged record counts as nothing running', () => {
+test('a damaged record means that no process is running', () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   mkdirSync(clusterDir.runDirectory);
   writeFileSync(clusterDir.run('orderer1'), '{');
@@ -89,12 +89,12 @@ test('an executable that cannot be started is reported immediately', async () =>
   expect(runningProcess(clusterDir, 'x')).toBeNull();
 });
 
-test('no process has the id 0 or one that is free', () => {
+test('id 0 and unused ids have no process', () => {
   expect(statusOf(process.pid)).not.toBeNull();
   expect(statusOf(2 ** 30)).toBeNull();
 });
 
-test('a process list in another language or time zone names the same process', () => {
+test('a process is recognized in a process list with another language or time zone', () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   const here = statusFromPs(process.pid).startTime;
   expect(here).toMatch(/^\w{3} \w{3} +\d+ [\d:]{8} \d{4}$/);

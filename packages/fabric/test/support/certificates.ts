@@ -1,4 +1,4 @@
-/** Certificates and revocation lists of made-up organizations, with whatever is wrong in a test. */
+/** Certificates and revocation lists for test organizations, with optional defects. */
 import {
   createHash,
   createPublicKey,
@@ -12,7 +12,7 @@ import { readSignature } from '../../src/x509/ecdsa.ts';
 import { isEd25519 } from '../../src/x509/signatures.ts';
 
 export interface Owner {
-  /** In DER. */
+  /** DER-encoded. */
   readonly raw: Buffer;
   readonly pem: Buffer;
   readonly key: KeyObject;
@@ -24,15 +24,15 @@ export interface Owner {
 export interface Wishes {
   readonly name: string;
   readonly units?: readonly string[];
-  /** Default: signed by itself. */
+  /** Self-signed by default. */
   readonly issuer?: Owner;
   readonly isAuthority?: boolean;
   readonly pathLength?: number;
   readonly notBefore?: Date;
   readonly notAfter?: Date;
-  /** Object identifiers of purposes. */
+  /** OIDs of the extended key usages. */
   readonly purposes?: readonly string[];
-  /** True: the larger of the two possible values in the signature; false: the smaller. */
+  /** Selects the larger (true) or smaller (false) of the two valid S values in the signature. */
   readonly isHighS?: boolean;
   readonly hasKeyId?: boolean;
   readonly key?: KeyObject;
@@ -129,7 +129,7 @@ export function certify(wishes: Wishes): Owner {
   return { raw, pem: toPem(raw, 'CERTIFICATE'), key, name, keyId, serialNumber };
 }
 
-/** In PEM. */
+/** Returns a PEM-encoded revocation list. */
 export function revoke(authority: Owner, revoked: readonly Owner[], signer = authority): Buffer {
   const entries = revoked.map(({ serialNumber }) =>
     sequence(writeInteger(serialNumber), time(new Date('2026-02-01'))),

@@ -1,4 +1,4 @@
-/** Made-up organizations, the configuration of their channel, and what they sign. */
+/** Test organizations, their channel configuration, and the messages that they sign. */
 import { randomBytes } from 'node:crypto';
 import { sha256 } from '../../src/blocks.ts';
 import {
@@ -44,7 +44,7 @@ export interface Organization {
   readonly mspId: string;
   readonly root: Owner;
   readonly members: Readonly<Record<Role, Member>>;
-  /** The value MSP of its group. */
+  /** The MSP value of its config group. */
   readonly value: Buffer;
 }
 
@@ -118,7 +118,7 @@ export const implicit = (rule: 'ANY' | 'ALL' | 'MAJORITY', subPolicy: string): C
   modPolicy: 'Admins',
 });
 
-/** `count` of these must sign; each is an MSP id with a role. */
+/** A policy that requires `count` of these signers, each an MSP id with a role. */
 export function signatures(
   count: number,
   ...signers: readonly (readonly [mspId: string, role: keyof typeof roles])[]
@@ -282,7 +282,7 @@ export function makeTransaction(member: Member, channelId: string, size = 10): B
   });
 }
 
-/** The envelope in block 0 of a new channel, as `configtxgen` writes it: not signed. */
+/** The unsigned envelope in block 0 of a new channel, as `configtxgen` writes it. */
 export function genesisEnvelope(channelId: string, root: ConfigGroup): Buffer {
   const header = {
     channelHeader: channelHeader.write({ type: headerTypes.config, channelId }),
@@ -299,7 +299,7 @@ export function genesisBlock(channelId: string, root: ConfigGroup): Buffer {
   return block.write({ header, data: { items }, metadata: { items: [] } });
 }
 
-/** The key of a certificate. */
+/** A certificate's private key in PEM. */
 export const pemOf = ({ key }: Pick<Owner, 'key'>): Buffer =>
   Buffer.from(key.export({ format: 'pem', type: 'pkcs8' }));
 
@@ -335,7 +335,7 @@ const isSamePolicy = (a: ConfigPolicy, b: ConfigPolicy): boolean =>
   a.policy?.value.equals(b.policy?.value ?? Buffer.alloc(0)) === true &&
   a.modPolicy === b.modPolicy;
 
-/** What `configtxlator compute_update` finds: the sets that lead from one configuration to another. */
+/** The read and write sets that `configtxlator compute_update` would compute. */
 export function setsBetween(before: ConfigGroup, after: ConfigGroup): Sets {
   const hasSameKeys = (['groups', 'values', 'policies'] as const).every(
     (kind) => [...before[kind].keys()].sort().join() === [...after[kind].keys()].sort().join(),

@@ -1,4 +1,4 @@
-/** A Cairn channel in memory, as the client library shows it: each submission is a block. */
+/** An in-memory Cairn channel with the client library's interface. Each submission is one block. */
 import { setImmediate } from 'node:timers/promises';
 import {
   CairnError,
@@ -19,11 +19,11 @@ type Document = { readonly recovered?: true; readonly config?: object };
 const hashAt = (number: number): string => number.toString(16).padStart(64, '0');
 
 export class OrderedLog {
-  /** Config blocks have a document and no transactions of clients. */
+  /** Config blocks have a document and no client transactions. */
   readonly #blocks: (readonly Ordered[] | Document)[] = [{}];
   readonly #places = new Map<string, number>();
   readonly #listeners: ConnectionListener[] = [];
-  /** Submissions fail, as without a leader. */
+  /** Makes submissions fail as if there were no leader. */
   isDown = false;
 
   get ids(): string[] {

@@ -1,4 +1,4 @@
-/** Derives a chain from what a Cairn channel has. */
+/** Derives a chain from the contents of a Cairn channel. */
 import { type DerivedBlock, hashOf } from '../../src/blocks.ts';
 import { begin, derive, processConfigBlock } from '../../src/derivation.ts';
 import type { Event } from './scenarios.ts';

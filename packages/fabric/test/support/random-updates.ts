@@ -1,4 +1,4 @@
-/** Changes of a channel's configuration by chance: legal ones, and ones with a mistake anywhere. */
+/** Random channel configuration updates, both valid and with a mistake somewhere. */
 import {
   batchSize,
   type ConfigGroup,
@@ -42,7 +42,7 @@ const from = <T>(random: Random, items: readonly T[]): T =>
 
 type Edit = (group: ConfigGroup) => ConfigGroup;
 
-/** Changes the group at a path. Groups that do not exist stay away. */
+/** Changes the group at a path. Missing groups are not created. */
 export function edit(
   root: ConfigGroup,
   [name, ...rest]: readonly string[],
@@ -66,14 +66,14 @@ const withGroup =
 const without = <T>(items: ReadonlyMap<string, T>, key: string | undefined): Map<string, T> =>
   new Map([...items].filter(([name]) => name !== key));
 
-/** All that may sign, and organizations that may be added. */
+/** All possible signers, and the organizations that may be added. */
 export interface Cast {
   readonly organizations: readonly Organization[];
   readonly newcomers: readonly Organization[];
   readonly others: readonly Member[];
 }
 
-/** Organisations of all kinds, some of which Fabric refuses. */
+/** Organizations of all kinds, some of which Fabric rejects. */
 export function makeCast(): Cast {
   const organizations = ['OrdererMSP', 'Org1MSP', 'Org2MSP', 'Org3MSP'].map((id) =>
     makeOrganization(id),
@@ -315,7 +315,7 @@ function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup 
   return from(random, edits)();
 }
 
-/** Another version somewhere, or something that its group does not list. */
+/** Changes a version somewhere, or adds an element that its group does not list. */
 function randomMistake(random: Random, root: ConfigGroup): ConfigGroup {
   const shift = (version: bigint): bigint =>
     version === 0n ? 1n : version + from(random, [-1n, 1n]);
@@ -356,7 +356,7 @@ export function randomUpdate(
     writeSet: random() < 0.08 ? randomMistake(random, sets.writeSet) : sets.writeSet,
   };
   const signers = randomSigners(random, cast);
-  // The last one signs with the key of another member.
+  // The last signer uses another member's key.
   const [forger] = cast.others;
   const last = signers.pop()!;
   return makeUpdate(update, [...signers, random() < 0.05 ? { ...last, key: forger!.key } : last]);

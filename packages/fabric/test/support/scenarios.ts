@@ -1,7 +1,9 @@
 /**
- * Chains that show each line of the rule, and each attack that it was made against. `make-vectors.ts` keeps them for ever.
+ * Chains that exercise each clause of the derivation rule and each attack that it prevents.
+ * `make-vectors.ts` saves them as permanent vectors.
  *
- * A scenario says by hand what becomes of each transaction, and how many are in each block.
+ * Each scenario states by hand whether each transaction is accepted, and how many are in each
+ * block.
  */
 import { ChannelConfiguration } from '../../src/configuration/channel.ts';
 import { applyUpdate } from '../../src/configuration/update.ts';
@@ -43,7 +45,7 @@ import {
 } from './network.ts';
 import { edit, withPolicy, withValue } from './random-updates.ts';
 
-/** What the Cairn channel has: a transaction, or a config block. */
+/** An item in the Cairn channel: a transaction or a config block. */
 export type Event =
   | { readonly id: string; readonly bytes: Buffer }
   | { readonly config: 'changed' | 'recovered' };
@@ -52,7 +54,7 @@ export interface Scenario {
   readonly name: string;
   readonly first: Buffer;
   readonly events: readonly Event[];
-  /** For each transaction, whether it is taken. */
+  /** Whether each transaction is accepted. */
   readonly taken: readonly boolean[];
   /** The number of transactions in each block. */
   readonly blocks: readonly number[];
@@ -92,7 +94,9 @@ const cut = (next: number, id = `cut-${next}`): Event => ({
 });
 const raw = (bytes: Buffer, id = 'x'.repeat(64)): Event => ({ id, bytes });
 
-/** The same transaction with another header, signed again: only its form is wrong. */
+/**
+ * The same transaction with a different header, signed again, so that only its encoding is wrong.
+ */
 function reshaped(change: (header: Buffer) => Buffer): Event {
   const bytes = makeTransaction(client, channelId);
   const { header, data } = payload.read(envelope.read(bytes).payload);
@@ -112,13 +116,13 @@ interface Change {
   readonly signers?: readonly Member[];
   readonly sequence?: bigint;
   readonly edit: (root: ConfigGroup) => ConfigGroup;
-  /** Other signatures for the same update, in the CONFIG that results from the first ones. */
+  /** Different signatures for the same update, placed in the CONFIG that the first ones produce. */
   readonly later?: readonly Member[];
   readonly damage?: (update: Buffer) => Buffer;
   readonly epoch?: bigint;
 }
 
-/** A CONFIG as an adapter makes it, and the configuration in it. */
+/** A CONFIG as an adapter creates it, and its configuration. */
 function configure(change: Change): { readonly event: Event; readonly root: ConfigGroup } {
   const { root, by = adapter, sequence = 0n, epoch = 0n, damage = (update) => update } = change;
   const signers = change.signers ?? [orderers.members.admin, first.members.admin];
@@ -143,7 +147,10 @@ const state = (now: number) => (root: ConfigGroup) =>
     withValue('ConsensusType', value(consensusType.write({ type: 'etcdraft', state: now }))),
   );
 
-/** A policy that b and c satisfy, but not a, b and c: then the first rule uses all signatures up. */
+/**
+ * A policy that b and c satisfy, but a, b and c do not, because the first rule then consumes all
+ * signatures.
+ */
 function usedUp(): ConfigGroup {
   const wide = channelGroup({ ...usual, applications: [first, second, third] });
   const three = signatures(2, ['Org1MSP', 'admin'], ['Org2MSP', 'admin'], ['Org3MSP', 'admin']);
@@ -156,7 +163,9 @@ function usedUp(): ConfigGroup {
   return edit(wide, ['Orderer'], withPolicy('Admins', { ...three, policy }));
 }
 
-/** A byte after the first signature of an update. Go ignores it, so to Fabric the signature is valid. */
+/**
+ * Appends a byte to an update's first signature. Go ignores it, so Fabric accepts the signature.
+ */
 function lengthened(update: Buffer): Buffer {
   const outer = envelope.read(update);
   const { header, data } = payload.read(outer.payload);
@@ -184,10 +193,10 @@ const scenario = (
   blocks,
 });
 
-/** The payload bytes and signature bytes that count, for a transaction with `size` bytes of content. */
+/** The payload and signature bytes that count toward the block size. */
 const sizeOf = (event: Event): number => ('bytes' in event ? readEnvelope(event.bytes).size : 0);
 
-/** Three transactions, the first two of which have `over` bytes more than fit into a block together. */
+/** Three transactions. The first two together exceed the block size by `over` bytes. */
 function filled(over: number): Scenario {
   const events = [pay(500), pay(500), pay(10), cut(2)];
   const begin = start({ preferredMaxBytes: sizeOf(events[0]!) + sizeOf(events[1]!) - over });

@@ -1,9 +1,10 @@
-/**
- * HTTP as it stands on the wire: requests that no client library would send.
- */
+/** Raw HTTP, for requests that no client library would send. */
 import { connect } from 'node:net';
 
-/** Everything the server says until it closes the connection. The request should ask for that. */
+/**
+ * Returns everything that the server sends until it closes the connection, which the request should
+ * ask for.
+ */
 export function exchange(port: number, request: string | Uint8Array): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1');
@@ -23,7 +24,7 @@ export interface RawAnswer {
   readonly body: string;
 }
 
-/** `lines`: the request line and the headers. The connection is closed after the answer. */
+/** `lines` are the request line and the headers. The connection is closed after the response. */
 export async function ask(port: number, lines: readonly string[], body = ''): Promise<RawAnswer> {
   const text = [...lines, 'Connection: close', '', body].join('\r\n');
   const answer = await exchange(port, text);

@@ -1,5 +1,6 @@
 /**
- * A gateway behind a real HTTP server, on a memory broker in real time. On another connection the test plays the orderers.
+ * A gateway behind a real HTTP server, on an in-memory broker in real time. The test plays the
+ * orderers on another connection.
  */
 
 import { utf8 } from '@cairn/ledger';
@@ -17,7 +18,7 @@ export interface ServedGateway {
   readonly gateway: Gateway;
   readonly orderers: MemoryBus;
   readonly broker: MemoryBroker;
-  /** Of `/v1/channels`. */
+  /** The URL of `/v1/channels`. */
   readonly url: string;
   close(): Promise<void>;
 }
@@ -68,7 +69,7 @@ export function infoOf(channel: string, channelId: string): object {
   };
 }
 
-/** Answers on a subject with what `answer` gives; null: silence. */
+/** Replies on a subject with the result of `answer`, or not at all if that is null. */
 export function answerOn(
   orderers: MemoryBus,
   subject: string,

@@ -1,4 +1,4 @@
-/** Resolves once the condition holds, which is asked every 20 ms for 15 s. */
+/** Resolves once the condition holds. Polls every 20 ms for up to 15 s. */
 export async function until(condition: () => Promise<boolean>): Promise<void> {
   const deadlineMs = Date.now() + 15_000;
   while (!(await condition())) {

@@ -1,4 +1,4 @@
-/** A real PostgreSQL and a real cluster for the tests of this package, and what keeps a channel there. */
+/** A real PostgreSQL server, a real cluster and a connector, for this package's tests. */
 import { join } from 'node:path';
 import type { ChannelClient } from '@cairn/client';
 import pg from 'pg';
@@ -18,21 +18,21 @@ export interface KeepOptions {
   readonly schema: string;
   readonly channel?: ChannelClient;
   readonly isSigned?: boolean;
-  /** By way of PgBouncer. */
+  /** Connect through PgBouncer. */
   readonly bouncer?: boolean;
   /** Overrides the connection string, which by default is that of the superuser. */
   readonly address?: string;
 }
 
-/** What the command would do, in this process. */
+/** An in-process connector, equivalent to the command. */
 export interface Keeper {
   /** The codes of the transient errors. */
   readonly problems: string[];
   /** The messages of all errors, including a fatal one. */
   readonly messages: string[];
-  /** Number of blocks in the tables; null while another one works. */
+  /** The number of blocks in the tables, or null while another connector is active. */
   readonly height: () => number | null | undefined;
-  /** Resolves when it has ended; rejects with what ended it. */
+  /** Resolves when it stops, or rejects with the fatal error. */
   readonly ended: Promise<void>;
   stop(): Promise<void>;
 }
@@ -83,7 +83,7 @@ export class Setting {
     return { problems, messages, height: () => height, ended, stop: end };
   }
 
-  /** The same, once it works. */
+  /** Starts a connector and waits until it is active. */
   async working(options: KeepOptions): Promise<Keeper> {
     const keeper = this.keep(options);
     const isWorking = (): boolean => {
@@ -94,7 +94,9 @@ export class Setting {
     return keeper;
   }
 
-  /** The command itself, in a process of its own. What it prints is in a file below the directory of the cluster. */
+  /**
+   * Runs the real command in its own process. Its output goes to a file in the cluster directory.
+   */
   startCommand(address: string, log: string, ...more: readonly string[]): Promise<GuardedProcess> {
     const { directory } = this.cluster;
     const words = [cairnProgram, 'postgres', address, '-c', 'mychannel', '--dir', directory];
@@ -106,7 +108,7 @@ export class Setting {
     });
   }
 
-  /** A connection of a program; closed with the test. */
+  /** An application's connection, which is closed after the test. */
   async connect(database = 'postgres'): Promise<pg.Client> {
     const client = new pg.Client(this.server.address(database));
     client.on('error', () => {});
@@ -115,7 +117,7 @@ export class Setting {
     return client;
   }
 
-  /** Waits until the outbox is empty but for what was refused. */
+  /** Waits until only refused rows are left in the outbox. */
   async ordered(schema: string, database = 'postgres'): Promise<void> {
     const waiting = `SELECT count(*) FROM ${schema}.outbox WHERE refused IS NULL`;
     await until(

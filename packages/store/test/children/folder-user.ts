@@ -1,6 +1,6 @@
 /**
- * Takes a folder again and again, and fails when it is not alone there. Parameters: the folder, how often, and for
- * how many milliseconds.
+ * Locks a folder repeatedly, and fails if another process holds it too. Arguments: the folder, the
+ * number of times, and the milliseconds to hold it.
  */
 import { closeSync, openSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

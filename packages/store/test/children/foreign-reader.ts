@@ -1,5 +1,5 @@
 /**
- * Reads data of another user, and restores it. Parameters: the data, and the directory for the restored one.
+ * Reads and restores another user's data. Arguments: the data directory and the target directory.
  */
 import { writeSync } from 'node:fs';
 import 'lmdb';
@@ -10,7 +10,8 @@ const [from = '', to = ''] = process.argv.slice(2);
 const fatal = (error: Error): never => {
   throw error;
 };
-// The superuser may write everywhere. Its programs need not be readable for others, so they are loaded by now.
+// Root can write anywhere, so drop privileges. Modules are already loaded, because other users may
+// not be able to read them.
 if (process.getuid?.() === 0) process.setuid?.(NOBODY);
 const disk = await openLmdbDisk({ directory: from, mapBytes: 2 ** 32, fatal, readOnly: true });
 const blocks = [...verifyStore(disk)].filter(({ type }) => type === 'block');

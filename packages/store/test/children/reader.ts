@@ -1,6 +1,6 @@
 /**
- * Opens damaged copies of a data file and reads everything, one job a line on standard output. Parameters: directory to
- * work in, data file to copy, number of blocks in it, first job, and a file of jobs.
+ * Opens damaged copies of a data file, reads everything, and prints one line per job. Arguments:
+ * working directory, data file, its number of blocks, first job, and a file of jobs.
  */
 
 import {

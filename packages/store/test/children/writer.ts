@@ -1,6 +1,6 @@
 /**
- * Writes one block after the other, several ahead of the disk, and says which are durable, until it is killed or has
- * written as many as asked. Parameters: directory, number of blocks, how many may be in flight.
+ * Writes blocks with several in flight and prints the durable ones, until it is done or killed.
+ * Arguments: directory, number of blocks, and the maximum in flight.
  */
 
 import { writeSync } from 'node:fs';

@@ -1,7 +1,8 @@
 /**
- * Child processes for tests that need one to die, to be traced or to run under a faulty disk.
+ * Child processes for tests that kill them, trace them or give them a faulty disk.
  *
- * A child is a file of test/children, bundled with the sources once a test file, so that it runs on any Node.
+ * Each child is a file in test/children. It is bundled with the sources once per test file, so that
+ * it runs on any Node.js version.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -14,14 +15,14 @@ import { rolldown } from 'rolldown';
 
 const LMDB = createRequire(import.meta.url).resolve('lmdb');
 
-/** A temporary directory that is gone after the test file. */
+/** A temporary directory that is removed after the test file. */
 export function temporaryDirectory(onEnd: (clean: () => void) => void): string {
   const directory = mkdtempSync(join(tmpdir(), 'cairn-store-'));
   onEnd(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }
 
-/** `lmdb`: path of the module that the child loads as LMDB. */
+/** `lmdb` is the path of the module that the child loads as LMDB. */
 export async function bundleChild(name: string, directory: string, lmdb = LMDB): Promise<string> {
   const input = fileURLToPath(new URL(`../children/${name}.ts`, import.meta.url));
   const bundle = await rolldown({ input, platform: 'node', external: ['lmdb'] });
@@ -43,7 +44,7 @@ export interface Child {
   readonly ended: Promise<ChildEnd>;
 }
 
-/** Ended by force after 30 s: nothing outlives a test run. */
+/** The child is killed after 30 s, so that it never outlives a test run. */
 export function startChild(
   command: readonly string[],
   environment: Readonly<Record<string, string>> = {},

@@ -1,6 +1,4 @@
-/**
- * Runs reading jobs over damaged copies of a data file in child processes: LMDB may take its process with it.
- */
+/** Reads damaged copies of a data file in child processes, because LMDB may crash. */
 
 import { writeFileSync } from 'node:fs';
 import { startChild } from './children.ts';
@@ -12,13 +10,16 @@ export interface Job {
 
 export interface Outcome {
   readonly job: number;
-  /** `error`: not one of ours. `died`: the process ended without an answer; `detail` is the signal. */
+  /**
+   * `error` is an unexpected error. `died` means that the process exited without a result; `detail`
+   * is the signal.
+   */
   readonly result: 'same' | 'refused' | 'wrong' | 'error' | 'died';
   readonly code?: string;
   readonly detail?: string;
 }
 
-/** One child after the other, each from the job on that its predecessor did not survive. */
+/** Runs children in sequence. When one crashes, the next continues with the remaining jobs. */
 export async function runJobs(
   reader: string,
   directory: string,

@@ -1,6 +1,4 @@
-/**
- * A store with known content: what block n holds can be said without having kept it.
- */
+/** A store with predictable content: block n can be computed from n. */
 
 import type { Index, MemberId, Term } from '@cairn/raft';
 import {
@@ -15,7 +13,10 @@ import { sourceOf } from './index-batch.ts';
 export const CHANNEL_ID = new Uint8Array(32).fill(0xab);
 export const CHANNEL = 'mychannel';
 
-/** Deterministic, different for every number, between 200 bytes and 20 KB: inside pages and in pages of their own. */
+/**
+ * Deterministic and different for every number. Sizes from 200 bytes to 20 KB cover both inline
+ * values and overflow pages.
+ */
 export function blockBytes(number: number): Uint8Array {
   const bytes = new Uint8Array(200 + ((number * 7919) % 20_000));
   for (let at = 0; at < bytes.length; at += 1)
@@ -29,7 +30,7 @@ export const transactionId = (block: number, index: number): string =>
 const leafOf = (block: number, index: number): Uint8Array =>
   new Uint8Array(32).fill((block * 5 + index) & 0xff);
 
-/** Ids of a block; every second lookup in tests asks for something that is not there. */
+/** The number of ids per block. Every second lookup in the tests is for a missing id. */
 export const TRANSACTIONS_PER_BLOCK = 4;
 
 export function openStore(disk: Disk): Promise<ChannelStore & { readonly store: Store }> {
@@ -42,8 +43,8 @@ export function openStore(disk: Disk): Promise<ChannelStore & { readonly store: 
 }
 
 /**
- * The next block and everything before it committed: one turn. With the ids of all blocks before it in the index, unless an
- * index batch is still on its way to the disk.
+ * One turn that appends the next block and commits everything before it. It also indexes the ids of
+ * all earlier blocks, unless an index batch is still in flight.
  */
 export function nextWrite(channel: ChannelStore, number: number, isIndexed = true): ChannelWrite {
   const index = (number + 1) as Index;
@@ -68,8 +69,7 @@ function indexOf(from: number, mark: number): IndexBatch {
 }
 
 /**
- * Null when all that the channel says is right; else what is wrong. Throws what the store throws. Blocks below `from`
- * are not looked at.
+ * Returns the first mismatch in the channel from block `from` on, or null. Store errors propagate.
  */
 export function firstWrong(channel: ChannelStore, blocks: number, from = 0): string | null {
   const { newestNumber, last, hard, indexMark, configBlocks } = channel.load();

@@ -1,6 +1,4 @@
-/**
- * Index batches from plain lists, and back: what a batch says, read the naive way.
- */
+/** Converts plain lists to index batches and back, in the naive way. */
 
 import type { IndexBatch, IndexSource } from '../../src/index.ts';
 
@@ -13,7 +11,7 @@ export interface Indexed {
   readonly leaf: Uint8Array;
 }
 
-/** The ids of one block by position, with other bytes between them. */
+/** One block's ids by position, with filler bytes between them. */
 export function sourceOf(
   block: number,
   ids: readonly string[],

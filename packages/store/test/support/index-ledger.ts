@@ -70,7 +70,7 @@ export class Ledger {
     this.open();
   }
 
-  /** Hands a committed block and its index batch to the disk. Returns the places of its ids. */
+  /** Writes a committed block and its index batch to the disk. Returns the positions of its ids. */
   issue(ids: readonly string[]): [string, string][] {
     const number = this.channel.load().newestNumber + 1;
     const index = (number + 1) as Index;
@@ -104,7 +104,7 @@ export class Ledger {
     this.store.maintainIndexes((_, error) => this.reported.push(error));
   }
 
-  /** Hands the next step of a rebuild to the disk. A step indexes one block. */
+  /** Writes the next rebuild step to the disk. A step indexes one block. */
   issueRebuildStep(): void {
     const { manifest, statistics } = this.channel.index;
     const mark = manifest.rebuild?.nextBlock ?? 0;

@@ -1,6 +1,4 @@
-/**
- * A naive store: one channel as plain arrays, every rule written the obvious way, nothing shared with the real code.
- */
+/** A naive model of the store: one channel as plain arrays, sharing no code with the real one. */
 
 import type { EntryKind, HardState, Index, MemberId, Term } from '@cairn/raft';
 import { expect } from 'vitest';
@@ -19,7 +17,7 @@ export interface ModelState {
   readonly term: number;
   readonly vote: number;
   readonly commit: number;
-  /** From index 1, block 0, on. */
+  /** Starts at index 1, which is block 0. */
   readonly log: readonly ModelEntry[];
   readonly mark: number;
   readonly indexed: ReadonlyMap<string, { block: number; index: number; leaf: Uint8Array }>;
@@ -43,7 +41,7 @@ export function modelAfterGenesis(genesis: Uint8Array): ModelState {
   return { term: 1, vote: 0, commit: 1, log: [entry], mark: -1, indexed: new Map() };
 }
 
-/** Newest block number in the log. */
+/** The newest block number in the log. */
 export const newestNumber = (log: readonly ModelEntry[]): number =>
   log.findLast(({ number }) => number !== null)!.number!;
 
@@ -69,7 +67,7 @@ export function modelAfter(state: ModelState, update: ChannelUpdate): ModelState
   };
 }
 
-/** Everything the store says must be what the model says. `readableLast`: reads end here for now. */
+/** Checks that the store matches the model. `readableLast` is where reads currently end. */
 export function expectSame(channel: ChannelStore, model: ModelState, readableLast?: number): void {
   const last = model.log.length;
   expect(channel.load()).toEqual({
@@ -104,7 +102,7 @@ function expectSameLog(channel: ChannelStore, log: readonly ModelEntry[]): void 
   expect(channel.numberAtIndex(beyond)).toBeNull();
 }
 
-/** One line an entry: all that the store says of it, by every way there is. */
+/** Everything that the store returns about one entry, through every accessor. */
 function toldOf(channel: ChannelStore, { index, number }: ModelEntry) {
   const at = index as Index;
   const block = number === null ? null : hexOf(channel.block(number));

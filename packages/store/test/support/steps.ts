@@ -1,6 +1,4 @@
-/**
- * Random but lawful updates: what a Raft member could ask its store to do.
- */
+/** Random but valid updates, such as a Raft member could issue to its store. */
 
 import type { EntryKind, Index, Term } from '@cairn/raft';
 import fc from 'fast-check';
@@ -8,7 +6,9 @@ import type { ChannelUpdate, EntryToWrite, IndexBatch } from '../../src/index.ts
 import { sourceOf } from './index-batch.ts';
 import { hardState, type ModelState, newestNumber } from './model.ts';
 
-/** Fractions of what is possible at the moment a step is taken: every draw is lawful in every state. */
+/**
+ * Fractions of what is possible when the step is taken, so that every draw is valid in every state.
+ */
 export interface StepDraw {
   readonly termStep: number;
   readonly vote: number;

@@ -111,7 +111,7 @@ async function openWorld(): Promise<BusWorld> {
 describeBus('NATS bus', openWorld);
 describeGate('NATS bus', openWorld);
 
-test('says why there is no connection: the login was removed', async () => {
+test('reports a removed login as the reason for a lost connection', async () => {
   const withUser = (user: string) => `authorization { users = [{ user: ${user}, password: p }] }`;
   const server = await startNatsServer({ configuration: withUser('billing') });
   const { port, url } = server;
@@ -124,7 +124,7 @@ test('says why there is no connection: the login was removed', async () => {
   await expect.poll(() => bus.problem, { timeout: 10_000 }).toContain('refuses this login');
 });
 
-/** With the library's own client, which checks neither reply subjects nor header blocks. */
+/** Uses the library's own client, which validates neither reply subjects nor header blocks. */
 async function sendHostile(url: string, messages: readonly HostileMessage[]): Promise<void> {
   const seed = bytesOf(keys.tester!.seed);
   const bare = await connectBare({ servers: url, authenticator: nkeyAuthenticator(seed) });
@@ -151,7 +151,7 @@ async function errorOf(attempt: Promise<unknown>): Promise<CairnError> {
 describe('connecting', () => {
   const options = { credentials: { kind: 'none' }, name: 'test' } as const;
 
-  test('says where nobody answers and what to do, without showing secrets', async () => {
+  test('reports an unreachable server with advice, and without secrets', async () => {
     const server = await startServer();
     await server.stop();
     const servers = [`nats://alice:secret@127.0.0.1:${server.port}`];
@@ -187,14 +187,14 @@ describe('connecting', () => {
     expect(missing.message).toMatch(/Cannot read \/none\.pem: no such file/);
   });
 
-  test('says what went wrong with the address', async () => {
+  test('reports what is wrong with an address', async () => {
     const attempt = (server: string) =>
       errorOf(connectNatsBus({ ...options, servers: [server], connectTimeoutMs: 1 }));
     expect((await attempt('nats://127.0.0.1:1')).message).toContain('(no process listens there)');
     expect((await attempt('nats://no.invalid:1')).message).toMatch(/\(the host name /);
   });
 
-  test('takes user and password from the address', async () => {
+  test('takes the user and password from the address', async () => {
     const server = await startServer('authorization: {user: alice, password: "p@ss"}');
     const bus = await connect(server, {
       servers: [`nats://alice:p%40ss@127.0.0.1:${server.port}`],
@@ -202,7 +202,7 @@ describe('connecting', () => {
     await settled(bus);
   });
 
-  test('waits for a server that comes later, and gives up when told to', async () => {
+  test('waits for a server that starts later, and can be cancelled', async () => {
     const server = await startServer();
     await server.stop();
     const errors: string[] = [];
@@ -225,7 +225,7 @@ describe('connecting', () => {
     expect((await connecting).connected).toBe(true);
   });
 
-  test('the last messages reach the server before close ends', async () => {
+  test('the last messages reach the server before close resolves', async () => {
     const server = await startServer();
     const [first, second] = [await connect(server), await connect(server)];
     const received: string[] = [];
@@ -238,8 +238,8 @@ describe('connecting', () => {
   });
 });
 
-describe('an unfriendly server or neighbour', () => {
-  test('a slow consumer that is cut off connects again by itself', async () => {
+describe('a misbehaving server or client', () => {
+  test('a slow consumer that is disconnected reconnects automatically', async () => {
     const server = await startServer('max_pending: 1100000\nwrite_deadline: "200ms"');
     const bus = await connect(server);
     let received = 0;
@@ -264,7 +264,7 @@ describe('an unfriendly server or neighbour', () => {
     expect(server.log()).toContain('Slow Consumer');
   });
 
-  test('a server that stands still is given up, and found again when it moves', async () => {
+  test('a stalled server is abandoned, and reconnected when it resumes', async () => {
     const server = await startServer();
     const bus = await connect(server);
     process.kill(server.pid, 'SIGSTOP');
@@ -278,7 +278,7 @@ describe('an unfriendly server or neighbour', () => {
     await settled(bus);
   });
 
-  test('publishing to a server that reads nothing is refused when the bound is reached', async () => {
+  test('publishing to a server that reads nothing is rejected at the buffer limit', async () => {
     const server = await startServer();
     const reasons: string[] = [];
     const bus = await connect(server, {
@@ -297,7 +297,7 @@ describe('an unfriendly server or neighbour', () => {
   });
 });
 
-test('an application hears of a bug in the library by a warning, and runs on', async () => {
+test('a bug in the library causes a warning, and the application keeps running', async () => {
   const server = await startServer();
   const bus = await connect(server);
   const warnings: Error[] = [];
@@ -314,7 +314,7 @@ test('an application hears of a bug in the library by a warning, and runs on', a
   await settled(bus);
 });
 
-test('where the next reply is awaited does not follow from earlier reply subjects', async () => {
+test('the next reply subject cannot be guessed from earlier ones', async () => {
   const server = await startServer();
   const [asker, stranger, service] = await Promise.all([1, 2, 3].map(() => connect(server)));
   const replySubjects: string[] = [];
@@ -324,7 +324,7 @@ test('where the next reply is awaited does not follow from earlier reply subject
         resolve(outcome.kind === 'reply' ? textOf(outcome.message) : outcome.kind),
       );
     });
-  // Answers after the stranger has written to every subject that counting on from the last one gives.
+  // Reply only after the attacker has written to every subject that counting up would give.
   service!.subscribe('question', ({ reply }) => {
     const inbox = reply!.slice(0, reply!.lastIndexOf('.'));
     const last = replySubjects.at(-1)?.slice(inbox.length + 1) ?? '0';
@@ -343,7 +343,7 @@ test('where the next reply is awaited does not follow from earlier reply subject
   for (const subject of replySubjects) expect(subject.split('.').at(-1)).toMatch(/^[\w-]{20}$/);
 });
 
-test('a bare client discovers the services with the tools of its library', async () => {
+test("a plain client discovers the services with its library's tools", async () => {
   const server = await startServer();
   const bus = await connect(server);
   bus.serve(serviceAt('door', (request) => request.respond(request.payload)));
@@ -367,7 +367,7 @@ test('a bare client discovers the services with the tools of its library', async
   expect(JSON.stringify(stats)).toContain('"num_errors":1');
 });
 
-test('what was published leaves with flush, not when the turn ends', async () => {
+test('flush sends published messages immediately, not at the end of the turn', async () => {
   const server = await startServer();
   const bus = await connect(server);
   const arrived = new Int32Array(new SharedArrayBuffer(4));
@@ -384,7 +384,7 @@ test('what was published leaves with flush, not when the turn ends', async () =>
   cleanups.push(() => worker.terminate());
   await new Promise((resolve) => worker.once('message', resolve));
   bus.publish('news', bytesOf('x'));
-  // This thread stands still: neither a microtask nor a timer of the library can send now.
+  // This thread is blocked, so neither a microtask nor a timer of the library can send.
   expect(Atomics.wait(arrived, 0, 0, 100)).toBe('timed-out');
   bus.flush();
   expect(Atomics.wait(arrived, 0, 0, 10_000)).not.toBe('timed-out');
