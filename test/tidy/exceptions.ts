@@ -30,6 +30,8 @@ export const otherReaders: Exceptions = {
   'packages/cluster/src/lifecycle/start.ts': 'the log of a process',
   'packages/importer/src/line-input.ts': 'bytes that `textParts` decodes',
   'packages/cli/src/verify/given-file.ts': 'bytes that `decodeText` decodes',
+  'packages/cluster/src/directory/move-directory.ts': 'the binary files of a backup',
+  'packages/fabric/src/adapter/block-store.ts': 'a block count that the store wrote',
   'packages/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
   'packages/orderer/src/process/run-orderer.ts': 'block 0, which is binary',
   'packages/orderer/src/version.ts': 'the manifest of the package',

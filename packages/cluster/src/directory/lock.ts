@@ -2,6 +2,7 @@
  * Locks that let only one command at a time modify a cluster directory. Starting processes can take
  * a minute, so it uses a separate lock.
  */
+
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { makeDirectory } from '@cairn/platform/files';
@@ -61,7 +62,6 @@ async function withLock<Result>(
   makeDirectory(directory);
   requireAccess(directory, top);
   const folder = join(directory, 'lock');
-  makeDirectory(folder, 0o700);
   // Imported lazily, because most commands do not take a lock.
   const { lockFolder } = await import('@cairn/store');
   const lock = await lockFolder(folder, patienceMs);

@@ -5,10 +5,19 @@
  * A check alone is not enough, because the user can swap a directory for a link after the check. On
  * Linux, root therefore opens the directory, and accesses its entries through `/proc/self/fd`.
  */
-import { closeSync, constants, lstatSync, openSync, readlinkSync, statSync } from 'node:fs';
+
+import {
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  readlinkSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { FileError } from '@cairn/platform/files';
 import { isLinux } from '../system.ts';
-import { FileError } from './errors.ts';
 
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
@@ -35,9 +44,20 @@ export const untrustedLink = (path: string): FileError =>
     `${path} is a link in a directory that another user can write to, so root does not follow it. Remove the link, or run the command as that user.`,
   );
 
+function mayFollow(directory: string, link: Stats, target: Stats | undefined): boolean {
+  const { uid, mode } = statSync(directory);
+  const controller = uid || ((mode & WRITABLE_BY_OTHERS) === 0 ? 0 : link.uid);
+  // In a user namespace, /proc appears to belong to another user.
+  if ((controller === 0 && !isShared(directory)) || directory === '/proc') return true;
+  // A data directory may be a link to another disk. Such a link gives the user nothing new if it
+  // leads to that user's directory, or if root created it.
+  if (target?.isDirectory() !== true) return false;
+  return controller === 0 || target.uid === controller || (link.uid === 0 && target.uid !== 0);
+}
+
 /**
  * Returns the absolute path without symbolic links. The path does not have to exist. For root,
- * throws at a link that another user controls, unless it leads to a directory of the same user.
+ * throws at a link that another user controls.
  */
 export function resolveLinks(path: string): string {
   if (dirname(path) === path) return resolve(path);
@@ -47,12 +67,7 @@ export function resolveLinks(path: string): string {
   if (own?.isSymbolicLink() !== true) return entry;
   // This also throws if the links form a loop.
   const target = statSync(entry, { throwIfNoEntry: false });
-  const { uid, mode } = statSync(directory);
-  const controller = uid || ((mode & WRITABLE_BY_OTHERS) === 0 ? 0 : own.uid);
-  const isHarmless = target?.isDirectory() === true && [0, target.uid].includes(controller);
-  if (isRoot() && (controller !== 0 || isShared(directory)) && !isHarmless) {
-    throw untrustedLink(entry);
-  }
+  if (isRoot() && !mayFollow(directory, own, target)) throw untrustedLink(entry);
   const text = readlinkSync(entry);
   // Links in /proc describe a pipe or socket with a text that is not a path.
   if (/^(pipe|socket):\[\d+\]$/.test(text)) return entry;
