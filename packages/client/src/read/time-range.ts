@@ -41,7 +41,16 @@ export async function findFirstSince(
   const firstOnDisk = Math.min(end, Math.max(from, kept));
   let first = await search(firstOnDisk, end);
   if (first === firstOnDisk) first = await search(from, firstOnDisk);
-  if (unreadable.has(first - 1)) throw unreadable.get(first - 1);
+  while (unreadable.has(first - 1)) {
+    const error = unreadable.get(first - 1);
+    if (!hasCode(error, 'ARCHIVE_DAMAGED')) throw error;
+    // The range may also start before a lost archive file, and end before reaching it.
+    const isLost = (back: number) =>
+      isInRange(first - back).then(() => unreadable.has(first - back));
+    const older = first - 1 - (await findLast(first - from, isLost));
+    if (older < from || !(await isInRange(older))) throw error;
+    first = await search(from, older);
+  }
   return { first, end };
 }
 

@@ -102,11 +102,11 @@ describe('a search in 900 blocks, of which 512 are pruned,', () => {
   });
 
   test('fails only if the range may start in a lost archive file', async () => {
-    const isLost = (number: number) => number < 300;
-    for (let since = 301; since < 520; since++) {
-      expect((await search(since, isLost)).first).toBe(since);
+    const isLost = (number: number) => number >= 100 && number < 300;
+    for (let since = 0; since < 520; since += 5) {
+      const found = await search(since, isLost).catch(({ code }) => ({ first: code }));
+      expect(found.first).toBe(since >= 100 && since <= 300 ? 'ARCHIVE_DAMAGED' : since);
     }
-    await expect(search(300, isLost)).rejects.toMatchObject({ code: 'ARCHIVE_DAMAGED' });
   });
 });
 
