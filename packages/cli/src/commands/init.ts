@@ -3,7 +3,7 @@
 import { prepareCluster, runningNames } from '@cairn/cluster';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand } from '../command.ts';
+import { defineCommand, shellWord } from '../command.ts';
 import { clusterOptions, dirDefault } from '../options.ts';
 import { paint } from '../terminal.ts';
 
@@ -34,7 +34,8 @@ export const initCommand = defineCommand({
     const report = await prepareCluster(clusterDir, input, { mustBeFree: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
     const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} created`;
-    const command = input.dir === dirDefault ? 'cairn up' : `cairn up --dir ${input.dir}`;
+    const command =
+      input.dir === dirDefault ? 'cairn up' : `cairn up --dir ${shellWord(input.dir)}`;
     const text = [
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
       `Next, on this machine: ${command}, which creates the channels`,

@@ -16,7 +16,7 @@ import {
 } from '@cairn/cluster';
 import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
-import type { Session } from '../command.ts';
+import { type Session, shellWord } from '../command.ts';
 import { statusOf, statusView } from '../commands/status.ts';
 import { addressLines, fact } from '../commands/up.ts';
 import { verifyMembers } from '../commands/verify.ts';
@@ -84,7 +84,9 @@ function showNext(
   leader: string,
 ): void {
   const dir =
-    clusterDir.directory === `${process.cwd()}/.cairn` ? '' : ` --dir ${clusterDir.directory}`;
+    clusterDir.directory === `${process.cwd()}/.cairn`
+      ? ''
+      : ` --dir ${shellWord(clusterDir.directory)}`;
   const reader = { environment: { ...terminal.environment } };
   const bin = join('node_modules', '.bin');
   const show = (command: string, meaning: string): void => {
