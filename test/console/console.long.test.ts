@@ -392,7 +392,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       ['maxTransactions: ', /orderer\d in term \d+, from block 1 onward/],
     ],
     ['/channels/mychannel/blocks/0', ['Verified by this browser', 'batch.timeoutMs']],
-    ['/channels/mychannel/blocks/2', ['to alice']],
+    ['/channels/mychannel/blocks/2', ['from alice']],
   ])(
     'opens %s directly, and is accessible',
     async (path, texts) => {
