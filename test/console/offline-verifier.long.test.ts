@@ -102,7 +102,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
 
   test.each([
     ['rent\t\t900\nfuel\t900\t\n', /^Payload, 20 B \(⇥ is a tab.*rent⇥⇥900↵\nfuel⇥900⇥↵$/s],
-    [`${'x'.repeat(797)}196379`, /^Only the start of the payload, which has 803 B\s+x+ …$/],
+    [`${'x'.repeat(797)}196379`, /^Only the start of the payload, which has 803 Bx+ …$/],
   ])(
     'prints a payload without changing its meaning: %#',
     async (payload, printed) => {
@@ -111,7 +111,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
       await chooseFile(page, 'Proof', 'payment-17.tlog-proof', proof);
       await chooseFile(page, 'Block 0', 'mychannel.genesis', channel.genesis);
       await page.emulateMedia({ media: 'print' });
-      expect(await page.locator('.report .print-only').innerText()).toMatch(printed);
+      expect(await page.locator('.report .print-only:visible').textContent()).toMatch(printed);
     },
     60_000,
   );

@@ -5,7 +5,7 @@
  * events instead of holding a connection open. It opens a stream only to read existing blocks.
  */
 import type { HeaderJson } from '@cairn/ledger';
-import { ApiError, ask, type ChannelInfo, channelPath, unreachable } from './api.ts';
+import { ApiError, ask, type ChannelInfo, channelPath, unanswered, unreachable } from './api.ts';
 import { resetApp } from './navigation.ts';
 
 export interface LiveHandlers {
@@ -52,7 +52,10 @@ export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => voi
   const poll = async (): Promise<void> => {
     const headers = { 'Last-Event-ID': lastId };
     const signal = AbortSignal.any([ended.signal, AbortSignal.timeout(timeoutMs)]);
-    const text = await (await ask(path, { headers, signal })).text();
+    const response = await ask(path, { headers, signal });
+    const text = await response.text().catch(() => {
+      throw signal.aborted ? unanswered() : unreachable();
+    });
     if (ended.signal.aborted) return;
     handlers.answered(isNew);
     isNew = false;

@@ -31,7 +31,7 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
             <td>{row.id !== null && <Time atMs={row.checked.header!.timestampMs} />}</td>
             <td>
               {row.id !== null && (
-                <a href={transactionHref(channel, row.id)} title={row.id}>
+                <a class="transaction-id" href={transactionHref(channel, row.id)}>
                   <code>{row.id}</code>
                 </a>
               )}

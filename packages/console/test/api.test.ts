@@ -1,5 +1,6 @@
 /** How the console reports a slow gateway and an unreachable one. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import type { ChannelInfo } from '../src/api.ts';
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -63,4 +64,22 @@ test.each([
   const { api, urls } = await withReply({ blocks: [] });
   await api.firstBlockSince({ channel: 'mychannel', channelId: 'a' }, Date.parse(time));
   expect(urls[0]?.searchParams.get('since')).toBe(expected);
+});
+
+test('a poll that times out while its body arrives is slow, not a failure', async () => {
+  vi.stubGlobal('sessionStorage', { getItem: () => null });
+  const timeout = new AbortController();
+  vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(timeout.signal);
+  const text = async (): Promise<never> => {
+    timeout.abort(new DOMException('The poll timed out.', 'TimeoutError'));
+    throw timeout.signal.reason;
+  };
+  vi.stubGlobal('fetch', async () => ({ ok: true, text }));
+  const { followLive } = await import('../src/event-stream.ts');
+  const info = { channel: 'mychannel', channelId: 'ab', height: 1 } as ChannelInfo;
+  vi.useFakeTimers();
+  const error = await new Promise((interrupted) => {
+    onTestFinished(followLive(info, { event: () => {}, answered: () => {}, interrupted }));
+  });
+  expect(error).toMatchObject({ code: 'SLOW' });
 });
