@@ -36,6 +36,7 @@ export const otherReaders: Exceptions = {
   'packages/orderer/src/process/run-orderer.ts': 'block 0, which is binary',
   'packages/orderer/src/version.ts': 'the manifest of the package',
   'packages/store/src/address-space.ts': 'what the kernel says of this process',
+  'packages/store/src/downgrade.ts': 'its own temporary files',
   'packages/store/src/first-release/lock.ts': 'the process id that the first release wrote',
   'packages/transport/src/nats/expiry.ts': 'PEM files, as the NATS library reads them',
   'packages/transport/src/nats/tls.ts': 'PEM files, which the NATS library reads itself',

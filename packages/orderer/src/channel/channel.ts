@@ -44,7 +44,6 @@ import type { OldBlocks } from '../archive/reading/old-blocks.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { Damage } from '../blocks/damage.ts';
-import { IndexRebuild } from '../blocks/index-rebuild.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import { BlockRepair } from '../blocks/repair.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
@@ -68,6 +67,7 @@ import {
 } from '../submissions/submissions.ts';
 import type { ChannelCounters } from '../telemetry.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
+import { IndexRebuild } from './index-rebuild.ts';
 import { JoiningNodes, type JoinRequest } from './joining.ts';
 import { Leadership } from './leadership.ts';
 import { Membership } from './membership.ts';

@@ -8,8 +8,8 @@
 import { leavesOf } from '@cairn/ledger';
 import type { IndexBatch, IndexSource } from '@cairn/store';
 import { STEP_MS } from '../background-work.ts';
+import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
 import type { ChannelRecord } from '../record/record.ts';
-import { prunedBlockIn } from './pruned-blocks.ts';
 
 const BATCH_IDS = 5_000;
 const BATCH_BYTES = 8 * 1024 * 1024;
