@@ -19,7 +19,9 @@ export interface Spill {
 export function memorySpill(): Spill {
   const groups: Uint8Array[][] = [];
   return {
-    append: (group, records) => void (groups[group] ??= []).push(records),
+    append(group, records) {
+      groups[group] = [...(groups[group] ?? []), records];
+    },
     take: (group) => Buffer.concat(groups[group]?.splice(0) ?? []),
   };
 }
