@@ -4,8 +4,9 @@
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@cairn/client';
-import type { InfoReply } from '@cairn/transport';
+import { type InfoReply, subjectsOf } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
@@ -17,10 +18,10 @@ import {
   seededBelow,
 } from '../support/bit-flips.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
-import { cairnHere } from '../support/command.ts';
 import { until } from '../support/until.ts';
 
 const VICTIM = 'orderer1';
+const POLL_MS = 250;
 const RECOVERY_MS = 120_000;
 const TIMEOUT_MS = 2 * RECOVERY_MS;
 
@@ -65,6 +66,7 @@ describe.each<{ orderers: number; cases: Case[] }>([
 ])('with $orderers voters, an orderer recovers from damage to', ({ orderers, cases }) => {
   let cluster: TestCluster;
   let nats: NatsConnection;
+  let admin: NatsConnection;
   let channel: ReturnType<Client['channel']>;
   const blocks = new Map<string, { readonly number: number; readonly hash: string }>();
   const payloadOf = (id: string): string => id.repeat(id.endsWith('0') ? 500 : 1);
@@ -78,27 +80,38 @@ describe.each<{ orderers: number; cases: Case[] }>([
   const fetchBlock = (number: number) =>
     ask<{ block?: { hash: string }; error?: { code: string } }>('fetch', `${number}`);
 
-  /** Also checks every answer that the orderer gives on the way. */
-  async function isAtFullStrength(): Promise<boolean> {
+  /** Returns why the orderer is not yet a healthy leader, or null. Throws at a false answer. */
+  async function findProblem(): Promise<string | null> {
     expect(cluster.isRunning(VICTIM), cluster.outputTail(VICTIM)).toBe(true);
-    if ((await cluster.readiness(VICTIM))?.ready !== true) return false;
+    const readiness = await cluster.readiness(VICTIM);
+    if (readiness?.ready !== true) return `not ready: ${JSON.stringify(readiness)}`;
     for (const { number, hash } of blocks.values()) {
-      const { block } = (await fetchBlock(number)) ?? {};
-      if (block === undefined) return false;
+      const { block, error } = (await fetchBlock(number)) ?? {};
+      if (block === undefined) return `block ${number}: ${error?.code}`;
       expect(block.hash).toBe(hash);
     }
     const info = await ask<InfoReply>('info', '');
-    if (info?.problem !== null || info.voters.length !== orderers) return false;
+    if (info?.problem !== null || info.voters.length !== orderers) return JSON.stringify(info);
     // Only the leader looks up ids.
-    if (info.leader === VICTIM) return true;
-    const transfer = ['member', 'transfer-leader', VICTIM, '-c', 'mychannel'];
-    await cairnHere([...transfer, '--dir', cluster.directory]);
-    return false;
+    if (info.leader === VICTIM) return null;
+    const request = JSON.stringify({ channel: 'mychannel', to: VICTIM });
+    const subject = subjectsOf('cairn').admin(`${info.leader}`, 'transfer');
+    const reply = await admin.request(subject, request, { timeout: 10_000 }).catch(() => null);
+    return `${info.leader} leads, and answered the transfer with ${reply?.string()}`;
+  }
+
+  async function waitForFullStrength(): Promise<void> {
+    const deadlineMs = performance.now() + RECOVERY_MS;
+    for (let problem = await findProblem(); problem !== null; problem = await findProblem()) {
+      if (performance.now() > deadlineMs) throw new Error(`${VICTIM} did not recover: ${problem}`);
+      await sleep(POLL_MS);
+    }
   }
 
   beforeAll(async () => {
     cluster = await startCluster({ orderers });
     nats = await cluster.bare();
+    admin = await cluster.bare('admin');
     channel = (await cluster.sdk()).channel('mychannel');
     for (let at = 0; at < 12; at++) {
       const id = `payment-${at}`;
@@ -122,13 +135,13 @@ describe.each<{ orderers: number; cases: Case[] }>([
       const path = join(data, 'data.mdb');
       flipBits(path, chooseBits(regionsOf(readDataFile(path))));
       await cluster.launch(VICTIM);
-      await until(`${VICTIM} leads`, isAtFullStrength, RECOVERY_MS);
+      await waitForFullStrength();
       for (const [id, { number }] of blocks) {
         const receipt = await channel.submit(payloadOf(id), { id });
         expect(receipt).toMatchObject({ block: number, duplicate: true });
       }
       await channel.submit('new');
-      await until(`${VICTIM} reports no damage`, isAtFullStrength, RECOVERY_MS);
+      await waitForFullStrength();
     },
     TIMEOUT_MS,
   );
