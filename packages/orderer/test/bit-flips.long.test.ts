@@ -26,6 +26,8 @@ const batch = { maxTransactions: 1 };
 const root = mkdtempSync(join(tmpdir(), 'cairn-bit-flips-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
+const report = (line: string): void => void process.stdout.write(`${line}\n`);
+
 interface Trial {
   readonly name: string;
   readonly bits: readonly number[];
@@ -62,7 +64,8 @@ async function run(scenario: Scenario, trialsIn: (regions: Region[]) => Trial[])
   const simulated = new Set<string>();
   const failures: string[] = [];
   for (const [at, { name, bits }] of trials.entries()) {
-    if (isFull && at % 500 === 0) console.log(`${at} of ${trials.length}: ${name}`, failures);
+    if (isFull && at % 500 === 0)
+      report(`${at} of ${trials.length}: ${name}, ${failures.length} failures`);
     let damage = '';
     try {
       const { outcome, content } = await openDamaged(join(root, 'damaged'), file, bits);
@@ -75,7 +78,8 @@ async function run(scenario: Scenario, trialsIn: (regions: Region[]) => Trial[])
       failures.push(`${name} (${damage.slice(0, 200)}): ${(error as Error).message}`);
     }
   }
-  if (isFull) console.log({ trials: trials.length, ...outcomes, simulated: simulated.size });
+  if (isFull)
+    report(JSON.stringify({ trials: trials.length, ...outcomes, simulated: simulated.size }));
   expect(failures).toEqual([]);
   expect(outcomes.salvaged).toBeGreaterThan(0);
 }

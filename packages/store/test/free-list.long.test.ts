@@ -5,14 +5,14 @@ import { type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { numberedKey, TABLES } from '../src/keys.ts';
 import { temporaryDirectory } from './support/children.ts';
 
-const BLOCKS = 16_000;
+const BLOCKS = 8_000;
 const BATCH = 250;
 const directory = temporaryDirectory(afterAll);
 const IO_COUNTERS = '/proc/self/io';
 const writtenBytes = (): number =>
   Number(/wchar: (\d+)/.exec(readFileSync(IO_COUNTERS, 'utf8'))![1]);
 
-test('a small commit does not rewrite the whole free list after a removal', async ({ skip }) => {
+test('a commit does not rewrite the whole free list after a removal', async ({ skip }) => {
   skip(!existsSync(IO_COUNTERS), 'only Linux counts the bytes that a process writes');
   const fatal = (error: Error): never => {
     throw error;
@@ -26,10 +26,10 @@ test('a small commit does not rewrite the whole free list after a removal', asyn
     return { type: 'put', key, value: new Uint8Array(bytes) };
   };
   const measureCommits = async (): Promise<number> => {
-    // A block that fits no gap makes LMDB load as much of the free list as it may.
-    for (let at = 0; at < 20; at++) await commit([append(0, 120_000)]);
     const start = writtenBytes();
-    for (let at = 0; at < 50; at++) await commit([append(0, 256)]);
+    // A block that fits no gap makes LMDB load and rewrite as much of the free list as it may. Later
+    // commits scan what it has loaded, so these bytes stand in for their CPU time.
+    for (let at = 0; at < 20; at++) await commit([append(0, 120_000)]);
     return writtenBytes() - start;
   };
   for (let first = 0; first < BLOCKS; first += BATCH) {
@@ -42,5 +42,5 @@ test('a small commit does not rewrite the whole free list after a removal', asyn
   }
   const after = await measureCommits();
   await disk.close();
-  expect(after).toBeLessThan(3 * before);
+  expect(after).toBeLessThan(1.5 * before);
 });
