@@ -24,6 +24,7 @@ import { countDown } from './read/deadline.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
 import { findLast } from './search.ts';
+import { throwIfAborted } from './signals.ts';
 import { checkSubmission } from './submit/transactions.ts';
 
 /** One version of a key. Decode its payload with `jsonOf` or `textOf`. */
@@ -151,6 +152,8 @@ export class ChannelKey {
         ahead.push(reading);
       }
       const found = await ahead.shift();
+      // An entry that was read ahead has not seen the signal.
+      throwIfAborted(signal);
       if (!found) return;
       yield { ...found, version };
     }

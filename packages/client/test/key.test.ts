@@ -214,3 +214,15 @@ test.each(['since', 'until', 'from', 'limit', 'afer'])(
     expect(() => account.history({ [name]: 1 })).toThrow(`history has no option "${name}"`);
   },
 );
+
+test('a history ends at its signal, even if later versions were read ahead', async () => {
+  for (const after of [0, 1, 2]) await account.append(event(`event-${after}`), { after });
+  const stop = new AbortController();
+  const reads = vi.spyOn(ChannelReader.prototype, 'knownBlock');
+  const history = account.history({ signal: stop.signal });
+  await history.next();
+  await history.next();
+  await vi.waitFor(() => expect(reads).toHaveResolvedTimes(3), { timeout: 10_000 });
+  stop.abort();
+  await expect(history.next()).rejects.toBe(stop.signal.reason);
+});
