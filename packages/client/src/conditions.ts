@@ -5,7 +5,7 @@
  * Other unknown options are allowed, because applications pass their own. For the same reason,
  * writes allow most filter names: `from` and `to` may describe a payment.
  */
-import { cairnError } from '@cairn/transport/errors';
+import { cairnError, isListOptionName, isVersionName } from '@cairn/transport/errors';
 import { findIntendedOption, lettersOf } from './typos.ts';
 
 const PINS = ['channelid', 'genesis'];
@@ -55,6 +55,17 @@ function findCondition(name: string, conditions: readonly string[]): string | nu
   return spelled ?? findIntendedOption(name, words);
 }
 
+/** Common in an application's own settings, but close to `channelId` and `from`. */
+const OWN_NAMES = ['channel', 'channels', 'format'];
+const LIST_CALLS = ['blocks', 'follow', 'followHeaders', 'firstBlockSince', 'newest'];
+
+/** Applies the REST API's vocabulary, except for names that are likely the application's data. */
+function isRestCondition(call: string, name: string, value: unknown): boolean {
+  if (!LIST_CALLS.includes(call)) return /^(?:if|expect)/i.test(name) && isVersionName(name);
+  const isAscending = typeof value === 'string' && /^asc/i.test(value);
+  return isListOptionName(name) && !isAscending;
+}
+
 /** Throws `MALFORMED_REQUEST` if `name`, which is not among `known`, is a condition or filter. */
 export function rejectCondition(
   call: string,
@@ -63,14 +74,14 @@ export function rejectCondition(
   known: readonly string[],
 ): void {
   const value: unknown = Reflect.get(options, name);
-  if (value === undefined || value === null || value === false) return;
+  if (value === undefined || value === null || value === false || OWN_NAMES.includes(name)) return;
   const condition = findCondition(name, namesByCall[call] ?? FILTERS);
-  if (condition === null) return;
+  if (condition === null && !isRestCondition(call, name, value)) return;
   // A wrapper may pass its own spelling along with the real option.
   const real = known.find((option) => lettersOf(option) === condition);
   if (real !== undefined && Reflect.get(options, real) === value) return;
   const advice =
-    known.includes('id') && /key|after|version|match/.test(condition)
+    known.includes('id') && (condition === null || /key|after|version|match/.test(condition))
       ? 'To write conditionally, use channel.key(name).append(payload, { after }).'
       : `It accepts ${known.join(', ')}.`;
   const message = `${call} does not support ${JSON.stringify(name)}, and will not ignore a condition or filter. ${advice}`;

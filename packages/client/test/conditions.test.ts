@@ -38,6 +38,9 @@ test.each<[keyof typeof calls, string[]]>([
   ['channel', ['kind', 'certified']],
   ['submit', ['key', 'after', 'AFTER', 'afer', 'after_version', 'expectedVersion', 'version']],
   ['submit', ['If-Match', 'ifNoneMatch', 'dryRun', 'channelId', 'settledBy']],
+  ['submit', ['expectedRevision', 'expectedHeight', 'ifNotExists']],
+  ['blocks', ['reverse', 'order', 'last', 'type', 'where', 'writer', 'maxBlocks']],
+  ['newest', ['asOf', 'atBlock']],
   ['submitMany', ['key', 'after', 'certified', 'author']],
   ['item', ['key', 'after', 'afterVersion', 'expected_version']],
   ['append', ['key', 'expectedVersion', 'before', 'dryRun']],
@@ -80,10 +83,12 @@ test('a channel that does not verify cannot return a certified block', async () 
 test('other unknown options, and conditions that have no effect, keep working', async () => {
   const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warning.mockRestore());
-  const own = { comment: 'a', userId: 7, batch: 1, status: 'new', amount: 5, retries: 3 };
+  const data = { comment: 'a', userId: 7, batch: 1, status: 'new', amount: 5, retries: 3 };
+  const own = { ...data, channel: 'mychannel', channels: ['mychannel'] };
   await calls.submit({ ...own, from: 'alice', to: 'bob', dryRun: false, after: undefined });
   await calls.item({ ...own, version: 1, certified: true, author: 'alice' });
   await calls.append({ ...own, key: 'seat', expectedVersion: undefined, afterVersion: 0 });
   await calls.block(own);
+  await calls.newest({ ...own, format: 'json', order: 'asc', reverse: false });
   expect((await ledger.channel.info()).height).toBe(4);
 });

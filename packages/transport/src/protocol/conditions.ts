@@ -25,13 +25,17 @@ export const isConditionName = spellingsOf(
 );
 
 /** Matches further names that a caller might use to make a write conditional. */
-export const isVersionName = spellingsOf('(current|previous|prev|base)?(version|revision)');
+export const isVersionName = spellingsOf(
+  '(current|previous|prev|base)?(version|revision)',
+  '(if|expect(ed)?)(height|seq(uence)?|(not)?exists|absent)',
+);
 
 /** Matches further names that a caller might use to filter, sort or page a list. */
 export const isListOptionName = spellingsOf(
   ...['date', 'offset', 'skip', 'count', 'page', 'cursor', 'kind', 'prefix', 'author', 'block'],
   ...['version', 'channel', 'filter', 'latest', 'last', 'order', 'sort', 'direction', 'reversed?'],
   ...['desc(ending)?', 'backwards?', 'timestamp[gl]te?'],
+  ...['type', 'writer', 'where', 'search', 'asof', 'atblock', 'tail', 'top', 'take', 'max', 'size'],
 );
 
 /** Excludes names that have other uses as headers, such as `From`, `X-Key` and `X-Version`. */
