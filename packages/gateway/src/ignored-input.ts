@@ -58,10 +58,15 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
 }
 
 function isDroppedHeader(route: Route, request: RouteRequest, name: string): boolean {
+  // A batch would otherwise be committed without the signature that the caller sent.
+  if (route.method === 'POST' && signatureHeaders.includes(name)) {
+    return !route.parameters?.some((each) => each.name.toLowerCase() === name);
+  }
   if (!isIdHeader(name)) return isConditionHeader(name) && name !== channelIdHeader;
   return route.transactionIdOf !== undefined && route.transactionIdOf(request) === undefined;
 }
 
+const signatureHeaders = [headerNames.author.toLowerCase(), headerNames.signature.toLowerCase()];
 const channelIdHeader = headerNames.channelId.toLowerCase();
 
 const quote = (name: string): string => JSON.stringify(name.slice(0, 64));

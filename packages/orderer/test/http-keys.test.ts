@@ -147,6 +147,9 @@ describe('a page of blocks', () => {
     '/blocks?since=2026-12-24T00:00:00Z&until=0',
     '/blocks?limit=0',
     '/blocks?kind=data',
+    '/blocks?type=data',
+    '/blocks?$top=2',
+    '/keys/account-2?newest&asOf=0',
     '/blocks?snice=0',
     '/events?since=0',
     '/keys/account-2?until=0',
@@ -180,6 +183,19 @@ test('an invalid id gets advice that fits HTTP, alone and in a batch', async () 
   expect(outcome.error).toEqual(json.error);
   const page = readFileSync(new URL('../../../docs/reference/http.md', import.meta.url), 'utf8');
   expect(page).toContain(JSON.stringify(outcome.error));
+});
+
+test('a write with a signature or condition that its route would drop is rejected', async () => {
+  const batch = JSON.stringify({ transactions: [{ id: 'dropped-1', text: 'x' }] });
+  for (const name of ['Cairn-Author', 'Cairn-Signature']) {
+    const reply = await post('/batches', batch, { [name]: '00' });
+    expect(reply).toMatchObject(rejected(400, 'BAD_HEADER'));
+  }
+  for (const name of ['ifNotExists', 'expectedHeight']) {
+    const reply = await post(`/transactions?id=dropped-1&${name}=1`, 'x');
+    expect(reply).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
+  }
+  expect((await get('/transactions/dropped-1')).json.state).toBe('unknown');
 });
 
 test('/openapi.json names its schemas, and describes every body', async () => {
