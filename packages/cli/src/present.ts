@@ -53,11 +53,15 @@ export function readableText(bytes: Uint8Array): string | null {
   return text === null || /[\p{Cc}\p{Cf}]/u.test(text.replace(/[\t\n\r]/g, '')) ? null : text;
 }
 
+/** The label tells the bytes 0x10 0x00 apart from the text "1000". */
+const hexText = (bytes: Uint8Array, width = Number.POSITIVE_INFINITY): string =>
+  `(hex) ${clip(Buffer.from(bytes.subarray(0, width)).toString('hex'), width)}`;
+
 /** Returns the payload as one line of text, or its first bytes in hex. */
 export function payloadPreview(payload: Uint8Array, width: number): string {
   const text = readableText(payload);
   return text === null
-    ? clip(Buffer.from(payload.subarray(0, width)).toString('hex'), width)
+    ? hexText(payload, width)
     : showSeparators(abbreviate(text.replace(/\r?\n$/, ''), width));
 }
 
@@ -109,9 +113,8 @@ export function transactionView(transaction: Transaction, place: Place): string 
     ['time', place.timestamp],
     ...(author === undefined ? [] : [['author', encodeKey(author)]]),
   ].map(([name = '', value = '']) => [paint('dim', name), value]);
-  const hex = () => Buffer.from(payload).toString('hex');
   const heading = `${paint('bold', `${id} of ${place.channel}`)}\n${columns(rows)}`;
-  return `${heading}\n\n${readableText(payload) ?? hex()}`;
+  return `${heading}\n\n${readableText(payload) ?? hexText(payload)}`;
 }
 
 /** Formats a config block's document as YAML, with its approvals last. */

@@ -1,15 +1,18 @@
 import { formatCount, formatNumber } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
-import { clip, columns, payloadPreview } from '../src/present.ts';
+import { clip, columns, payloadPreview, transactionView } from '../src/present.ts';
 
 describe('a payload', () => {
   test('that is text is shown as text on one line', () => {
     expect(payloadPreview(Buffer.from('rent\t\t9\nfuel\n'), 40)).toBe('rent⇥⇥9↵fuel');
   });
 
-  test('that is binary or contains control characters is shown in hex', () => {
-    expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('ff0010');
-    expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('1b5b324a676f6e65');
+  test('that is binary or contains control characters is labeled as hex', () => {
+    expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('(hex) ff0010');
+    expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('(hex) 1b5b324a676f6e65');
+    const place = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
+    const view = transactionView({ id: 'a', payload: Uint8Array.of(0x10, 0x00) }, place);
+    expect(view).toMatch(/\n\(hex\) 1000$/);
   });
 
   test('that is long is truncated', () => {
