@@ -16,14 +16,19 @@ interface Copy {
   readonly handovers: readonly Handover[];
 }
 
-/** Copies the first `size` blocks, although the voters have certified all of them. */
-async function copyOf(channel: ModelChannel, size = channel.size): Promise<Copy> {
+function lightOf(channel: ModelChannel): LightClient {
   const serve = answersOf(channel);
   const fetch = async (request: string) => {
     const answer = serve(request);
     return typeof answer === 'string' ? utf8(answer) : answer;
   };
-  const light = new LightClient({ genesis: channel.genesis, fetch, crypto });
+  return new LightClient({ genesis: channel.genesis, fetch, crypto });
+}
+
+/** Copies the first `size` blocks, although the voters have certified all of them. */
+async function copyOf(channel: ModelChannel, size = channel.size): Promise<Copy> {
+  const serve = answersOf(channel);
+  const light = lightOf(channel);
   const { hash } = channel.blocks[size - 1]!;
   const last = { number: size - 1, hash: toHex(hash) };
   const certified = await certifyCopy(light, last, String(serve(`proof ${size - 1}`)), 1);
@@ -148,4 +153,31 @@ describe('a copy', () => {
     );
     expect(faults).toEqual([null, null, null, null]);
   });
+});
+
+test('overlapping calls of certifyCopy can share a light client across a change of voters', async () => {
+  const channel = new ModelChannel();
+  const serve = answersOf(channel);
+  const certify = (light: LightClient, number: number, proof: string) =>
+    certifyCopy(light, { number, hash: toHex(channel.blocks[number]!.hash) }, proof, 1);
+  channel.grow(3);
+  const proofs = new Map([[2, String(serve('proof 2'))]]);
+  channel.exchange([
+    [1, 0],
+    [4, 0],
+    [5, 0],
+  ]);
+  channel.grow(3);
+  for (const number of [channel.size - 1, 1]) proofs.set(number, String(serve(`proof ${number}`)));
+
+  const light = lightOf(channel);
+  const certificates = await Promise.all([...proofs].map((each) => certify(light, ...each)));
+
+  for (const [at, [number, proof]] of [...proofs].entries()) {
+    const { text, handovers } = certificates[at]!;
+    expect(certificates[at]).toEqual(await certify(lightOf(channel), number, proof));
+    const blocks = channel.blocks.slice(0, number + 1).map(({ bytes }) => bytes);
+    const verdict = await judge(channel, { blocks, certificate: text, handovers });
+    expect(verdict).toEqual({ ...whole, blocks: number + 1 });
+  }
 });
