@@ -1,4 +1,6 @@
 /** The configuration for all tests. Packages are imported from source, without a build. */
+import { realpathSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
@@ -25,8 +27,10 @@ export default defineConfig({
   ssr: { resolve: { conditions: ['cairn-source'], externalConditions: ['cairn-source'] } },
   test: {
     setupFiles: ['test/runner/setup.ts'],
-    // Messages spell commands as they do for a user who has `cairn` on the PATH.
     env: {
+      // The temporary directory is behind a symbolic link on macOS, and tests compare paths.
+      TMPDIR: realpathSync(tmpdir()),
+      // Messages spell commands as they do for a user who has `cairn` on the PATH.
       npm_command: '',
       PATH: [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter),
     },
