@@ -21,7 +21,7 @@ import {
 import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import { readTextOrFail, usageError, writeSecret } from '@cairn/toolkit';
+import { listFileStems, readTextOrFail, usageError, writeSecret } from '@cairn/toolkit';
 
 export interface WitnessKey {
   readonly name: string;
@@ -49,6 +49,10 @@ export function openWitnessKey(directory: string, requested: string | undefined)
     throw usageError(
       `${seedFile} is missing, but clients know its key. Restore the file, or start a new witness with a different --data directory.`,
     );
+  }
+  const hasSigned = existsSync(seedFile) && listFileStems(directory, '.json').length > 0;
+  if (known === null && requested === undefined && hasSigned) {
+    throw usageError(`${publicFile} is missing. Pass the witness's name with --name.`);
   }
   const name = known === null ? (requested ?? hostname()) : known.split('+')[0]!;
   if (requested !== undefined && requested !== name) {

@@ -2,6 +2,7 @@
  * Witnesses one channel: a light client that cosigns the checkpoints it has verified.
  *
  *   <channel>-<channel id>.json       light client state and the latest cosigned checkpoint
+ *   <channel>-<channel id>.signed     marks that the state was saved, so that its loss is noticed
  *   <channel>-<channel id>.evidence   evidence of a fork; nothing is signed while it exists
  *
  * Invariants: a signature is served only after it is on disk. A later signature never has a smaller
@@ -75,6 +76,7 @@ export class WitnessedChannel {
   readonly #options: WitnessedChannelOptions;
   readonly #light: LightClient;
   readonly #stateFile: string;
+  readonly #markerFile: string;
   readonly #evidenceFile: string;
   /** Null until a checkpoint has been signed with this key. */
   #signed: Signed | null = null;
@@ -91,6 +93,7 @@ export class WitnessedChannel {
     this.#options = options;
     this.#light = light;
     this.#stateFile = `${files}.json`;
+    this.#markerFile = `${files}.signed`;
     this.#evidenceFile = `${files}.evidence`;
   }
 
@@ -99,6 +102,7 @@ export class WitnessedChannel {
     const files = join(directory, `${channel}-${channelId}`);
     const path = `${files}.json`;
     if (!existsSync(path)) {
+      if (existsSync(`${files}.signed`)) throw damaged(`${path} is missing.`);
       const light = await openLight(null);
       const begun = new WitnessedChannel(options, light, files);
       if (options.beginsAtGenesis) begun.#firstKeys = keysOf(light);
@@ -177,6 +181,7 @@ export class WitnessedChannel {
     writeFile(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };
+    if (!existsSync(this.#markerFile)) writeFile(this.#markerFile, `${key.vkey}\n`);
   }
 
   /**
@@ -237,5 +242,5 @@ function cosignatureOf(cosigner: Cosigner, checkpoint: SignedCheckpoint): Cosign
 
 const damaged = (fault: string): CommandError =>
   verificationFailed(
-    `${fault} The witness cannot tell what it has already signed. Restore the file, or start over with a different --data directory, which generates a new key.`,
+    `${fault} The witness cannot tell what it has already signed. Start over with a different --data directory, which generates a new key.`,
   );

@@ -338,6 +338,10 @@ describe('cairn witness', () => {
     writeFileSync(join(directory, state), readFileSync(join(directory, state)).subarray(0, 99));
     const damaged = await cairn([...base, '--data', directory]);
     expect(damaged).toMatchObject({ exitCode: 5, notes: expect.stringContaining('is truncated') });
+    for (const file of ['witness.vkey', state]) {
+      rmSync(join(directory, file));
+      expect((await cairn([...base, '--data', directory])).notes).toContain(`${file} is missing`);
+    }
     const unusable = join(folder, 'new');
     const named = await cairn([...base, '--data', unusable, '--name', 'cairn/orderer1']);
     expect(named).toMatchObject({ exitCode: 2, notes: expect.stringContaining('--name') });
