@@ -3,14 +3,14 @@
  * pid and start time, because pids are reused. A new process also records itself, in case the
  * command that starts it is killed.
  */
-import { execFileSync, spawn } from 'node:child_process';
-import { closeSync, existsSync, readFileSync } from 'node:fs';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { closeSync, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeDirectory, openFile, removeFile, writeFile } from '@cairn/platform/files';
 import { isLinux } from '@cairn/platform/system';
 import { listFileStems, unavailable, until } from '@cairn/toolkit';
 import { requireOwnDirectory } from './cluster-file.ts';
-import type { ClusterDirectory } from './paths.ts';
+import { type ClusterDirectory, consoleName, natsServerName } from './paths.ts';
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -82,7 +82,6 @@ export function isRunning({ pid, startTime }: ProcessIdentity): boolean {
 }
 
 function readIdentity(path: string): ProcessIdentity | null {
-  if (!existsSync(path)) return null;
   try {
     const { pid, startTime = UNKNOWN } = JSON.parse(readFileSync(path, 'utf8')) as ProcessIdentity;
     return Number.isInteger(pid) && typeof startTime === 'string' ? { pid, startTime } : null;
@@ -91,12 +90,35 @@ function readIdentity(path: string): ProcessIdentity | null {
   }
 }
 
+/** Matches the pid and the path in the command line of a NATS server, an orderer or a console. */
+const COMMAND_LINE =
+  /^ *(\d+) \S+ (?:--config|\S+ orderer --config|\S+ gateway --controls --dir) (\/.+?)(?: --port \d+)?$/gm;
+
+/** Finds one of this user's processes by its command line, for when its record is lost. */
+export function findProcess(clusterDir: ClusterDirectory, name: string): ProcessIdentity | null {
+  const paths = {
+    [natsServerName]: clusterDir.natsConfiguration,
+    [consoleName]: clusterDir.directory,
+  };
+  const own = new Map(Object.entries(paths)).get(name) ?? clusterDir.ordererFile(name);
+  if (!existsSync(own)) return null;
+  const options = ['-ww', '-U', `${process.geteuid?.()}`, '-o', 'pid=', '-o', 'args='];
+  const { stdout } = spawnSync('ps', options, { encoding: 'utf8', maxBuffer: Infinity });
+  for (const [, pid, path] of (stdout ?? '').matchAll(COMMAND_LINE)) {
+    const status =
+      existsSync(path!) && realpathSync(path!) === realpathSync(own) && statusOf(Number(pid));
+    if (status) return { pid: Number(pid), startTime: status.startTime };
+  }
+  return null;
+}
+
 /**
  * Returns the running process with this name, or null. Deletes the record of a process that has
  * exited.
  */
 export function runningProcess(clusterDir: ClusterDirectory, name: string): ProcessIdentity | null {
-  const identity = readIdentity(clusterDir.run(name));
+  if (!existsSync(clusterDir.run(name))) return null;
+  const identity = readIdentity(clusterDir.run(name)) ?? findProcess(clusterDir, name);
   if (identity !== null && isRunning(identity)) return identity;
   removeFile(clusterDir.run(name), UNSYNCED);
   return null;

@@ -35,7 +35,7 @@ import {
   clientName,
   natsServerName,
 } from '../directory/paths.ts';
-import { runningProcess } from '../directory/processes.ts';
+import { findProcess, runningProcess } from '../directory/processes.ts';
 import {
   deleteNatsEntry,
   listUsers,
@@ -149,7 +149,7 @@ export async function removeUser(
   });
   const warnings = damage.map((error) => describeFailure(error).message);
   if (removed.kind === 'http') return { ...removed, warnings, isCutOff: true };
-  const isRunning = runningProcess(clusterDir, natsServerName) !== null;
+  const isRunning = natsServerOf(clusterDir) !== null;
   if (isRunning && seed !== undefined && nats !== undefined) {
     await waitForReload(clusterDir, { name, seed, isWanted: false });
   }
@@ -188,7 +188,7 @@ function removeNatsUser(
     (!isBuiltIn && deleteNatsEntry(clusterDir, name));
   if (!isListed && !isRevoked) throw damage[0] ?? noSuchUser(clusterDir, name);
   // A server that reloads an empty configuration would accept everyone.
-  if (runningProcess(clusterDir, natsServerName) !== null) {
+  if (natsServerOf(clusterDir) !== null) {
     readKeyFile(clusterDir.natsConfiguration, 'Run "cairn down", and remove the user again.');
   }
   signalNatsReload(clusterDir);
@@ -248,9 +248,13 @@ function requireUser(
   );
 }
 
+/** A server whose record is missing must still reload, or a removed user would keep access. */
+const natsServerOf = (clusterDir: ClusterDirectory) =>
+  runningProcess(clusterDir, natsServerName) ?? findProcess(clusterDir, natsServerName);
+
 /** Tells the cluster's NATS server to reload its users. Returns false if it is not running. */
 export function signalNatsReload(clusterDir: ClusterDirectory): boolean {
-  const server = runningProcess(clusterDir, natsServerName);
+  const server = natsServerOf(clusterDir);
   if (server !== null) process.kill(server.pid, 'SIGHUP');
   return server !== null;
 }

@@ -1,4 +1,5 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { pretendPlatform } from '../../../../test/support/pretend-platform.ts';
@@ -74,7 +75,31 @@ test('an unrelated process with a reused id is left alone', async () => {
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('notRunning');
 });
 
-test('a damaged record means that no process is running', () => {
+test('a process whose record is damaged is found by its command line', async () => {
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
+  const [script, config] = [
+    join(clusterDir.directory, 'stay.js'),
+    clusterDir.ordererFile('orderer1'),
+  ];
+  writeFileSync(script, STAYS);
+  mkdirSync(dirname(config));
+  writeFileSync(config, '');
+  const parameters = [script, 'orderer', '--config', config];
+  const name = 'orderer1';
+  const identity = launch(clusterDir, {
+    name,
+    command: process.execPath,
+    parameters,
+    environment: {},
+  });
+  onTestFinished(async () => void (await stopProcess(clusterDir, name, { identity })));
+  await expect.poll(() => readFileSync(clusterDir.log(name), 'utf8')).toBe('here\n');
+  writeFileSync(clusterDir.run(name), '');
+  expect(await stopProcess(clusterDir, name)).toBe('stopped');
+  expect(isRunning(identity)).toBe(false);
+});
+
+test('a damaged record is ignored if no such process is running', () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   mkdirSync(clusterDir.runDirectory);
   writeFileSync(clusterDir.run('orderer1'), '{');
