@@ -298,3 +298,37 @@ describe.runIf(process.getuid?.() === 0)("root, in another user's data directory
     expect(ofRoot.trim().split('\n').sort()).toEqual(['./backups', './notes']);
   });
 });
+
+test.each(damages)('a removed user is cut off if the record of NATS is %s', async (_, damage) => {
+  const { done } = commandsIn(cluster.dir);
+  const record = join(cluster.dir, 'run/nats-server.json');
+  const intact = fs.readFileSync(record);
+  onTestFinished(() => fs.writeFileSync(record, intact));
+  await done('user', 'add', 'leaver');
+  const seed = join(temporaryFolder(), 'leaver.nk');
+  fs.copyFileSync(join(cluster.dir, 'keys/leaver.nk'), seed);
+  damage(record);
+  await done('user', 'remove', 'leaver');
+  const words = ['submit', ...channel, '--user', 'leaver', '--nkey', seed, 'hello'];
+  expect((await cluster.run(words)).stderr).toContain('refuses this login');
+});
+
+test.runIf(process.getuid?.() === 0)(
+  "root does not submit its file through a user's link",
+  async () => {
+    const [secret, shared] = [join(temporaryFolder(), 'secret'), temporaryFolder()];
+    const link = join(shared, 'input');
+    fs.writeFileSync(secret, 'secret\n');
+    fs.chmodSync(shared, 0o777);
+    fs.symlinkSync(secret, link);
+    const submit = ['submit', ...channel, '--lines', link];
+    // Kubernetes mounts files as root's links in a directory that everyone can write to.
+    expect(await cluster.run(submit)).toMatchObject({ exitCode: 0 });
+    fs.lchownSync(link, 65_534, 65_534);
+    for (const words of [submit, ['verify', '--receipt', link]]) {
+      expect((await cluster.run(words)).stderr).toContain('root does not follow it');
+    }
+    fs.chownSync(secret, 65_534, 65_534);
+    expect(await cluster.run(submit)).toMatchObject({ exitCode: 0 });
+  },
+);

@@ -5,10 +5,11 @@
  * A pipe can be read only once and may never end.
  */
 import { randomBytes } from 'node:crypto';
-import { createReadStream, fstatSync, openSync, read } from 'node:fs';
+import { createReadStream, fstatSync, read } from 'node:fs';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
+import { openInput } from '@cairn/platform/files';
 import { CommandError, readError, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { isJson, separatorIn } from './cells.ts';
@@ -91,7 +92,7 @@ async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
 function openOrFail(path: string): number {
   if (path === '-') return STANDARD_INPUT;
   try {
-    return openSync(path, 'r');
+    return openInput(path);
   } catch (error) {
     throw readError(path, error);
   }

@@ -1,12 +1,21 @@
 /** Reads files with user-friendly errors, and defines how the tools write secrets and lists. */
 
 import { randomBytes } from 'node:crypto';
-import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  closeSync,
+  constants,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { decodeText, shownPath, TextError } from '@cairn/platform';
 import {
   makeDirectory,
+  openInput,
   overwriteFile,
   removeFile,
   systemReason,
@@ -22,15 +31,19 @@ export function readError(path: string, error: unknown): CommandError {
   }
   const missing = (error as NodeJS.ErrnoException).code === 'ENOENT';
   const exitCode = missing ? exitCodes.notFound : exitCodes.refused;
-  const sentence = `Cannot read ${shownPath(path)}: ${systemReason(error)}.`;
+  const sentence = `Cannot read ${shownPath(path)}: ${systemReason(error).replace(/\.$/, '')}.`;
   return new CommandError('FILE_UNREADABLE', exitCode, sentence);
 }
 
 export function readFileOrFail(path: string): Buffer {
+  let descriptor: number | undefined;
   try {
-    return readFileSync(path);
+    descriptor = openInput(path);
+    return readFileSync(descriptor);
   } catch (error) {
     throw readError(path, error);
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 

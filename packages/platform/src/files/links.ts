@@ -16,8 +16,8 @@ import {
   statSync,
 } from 'node:fs';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
-import { FileError } from '@cairn/platform/files';
 import { isLinux } from '../system.ts';
+import { FileError } from './errors.ts';
 
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
@@ -57,21 +57,24 @@ function mayFollow(directory: string, link: Stats, target: Stats | undefined): b
 
 /**
  * Returns the absolute path without symbolic links. The path does not have to exist. For root,
- * throws at a link that another user controls.
+ * throws at a link that another user controls. An input may also be a link that root created, as in
+ * a Kubernetes volume, or a user's link to a file of that user.
  */
-export function resolveLinks(path: string): string {
+export function resolveLinks(path: string, { isInput = false } = {}): string {
   if (dirname(path) === path) return resolve(path);
-  const directory = resolveLinks(dirname(path));
+  const directory = resolveLinks(dirname(path), { isInput });
   const entry = join(directory, basename(path));
   const own = lstatSync(entry, { throwIfNoEntry: false });
   if (own?.isSymbolicLink() !== true) return entry;
   // This also throws if the links form a loop.
   const target = statSync(entry, { throwIfNoEntry: false });
-  if (isRoot() && !mayFollow(directory, own, target)) throw untrustedLink(entry);
+  const isHarmless = isInput && (own.uid === 0 || own.uid === target?.uid);
+  if (isRoot() && !isHarmless && !mayFollow(directory, own, target)) throw untrustedLink(entry);
   const text = readlinkSync(entry);
-  // Links in /proc describe a pipe or socket with a text that is not a path.
-  if (/^(pipe|socket):\[\d+\]$/.test(text)) return entry;
-  return resolveLinks(isAbsolute(text) ? text : `${directory}/${text}`);
+  // Links in /proc describe a pipe, socket or deleted file with a text that is not a path.
+  if (entry.startsWith('/proc/') && /^(pipe|socket):\[\d+\]$| \(deleted\)$/.test(text))
+    return entry;
+  return resolveLinks(isAbsolute(text) ? text : `${directory}/${text}`, { isInput });
 }
 
 export interface PinnedEntry {

@@ -81,6 +81,10 @@ export function openFile(path: string, flags: keyof typeof FLAGS, mode = 0o666):
   return attempt(verb, path, () => openWithFlags(path, FLAGS[flags], mode));
 }
 
+/** Opens a file that a command reads. Throws the system's error unchanged. */
+export const openInput = (path: string): number =>
+  openWithFlags(isRoot() ? resolveLinks(path, { isInput: true }) : path, O_RDONLY, 0);
+
 function openWithFlags(path: string, flags: number, mode: number): number {
   if (!isRoot()) return openSync(path, flags, mode);
   const target = resolveLinks(path);
