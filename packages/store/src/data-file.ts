@@ -91,10 +91,13 @@ function checkContent(path: string, file: number): DataSizes {
   }
   const bytesOf = (pagesOf: (tree: TreeMeta) => number): number =>
     newest.trees.reduce((sum, tree) => sum + pagesOf(tree), 0) * newest.pageBytes;
-  return {
-    treeBytes: bytesOf((tree) => tree.branchPages + tree.leafPages),
-    valueBytes: bytesOf((tree) => tree.overflowPages),
-  };
+  const treeBytes = bytesOf((tree) => tree.branchPages + tree.leafPages);
+  const valueBytes = bytesOf((tree) => tree.overflowPages);
+  // A damaged count could otherwise make a small file look too large to check.
+  if (treeBytes + valueBytes > newest.lastPage * pageBytes) {
+    throw damagedFile(path, 'its header counts more pages than it has');
+  }
+  return { treeBytes, valueBytes };
 }
 
 /** Checks I2 to I4, without which the data cannot be found, and returns the newer meta page. */

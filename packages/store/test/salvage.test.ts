@@ -49,6 +49,7 @@ describe('a damaged data file', () => {
   test.each([
     ['a page flag', 'header of leaf page', 18, 6],
     ['the flags of the data tree', 'newer meta page', 100, 1],
+    ['a page count', 'newer meta page', 106, 0],
     ['a magic number', 'older meta page', 24, 0],
   ])('loses no record to a flip in %s, and is kept', async (name, region, byte, bit) => {
     const { directory, path, startOf } = await createLedger(name);
