@@ -58,6 +58,7 @@ export const startedByName: Exceptions = {
   'deploy/release/release.js': 'npm run release',
   'test/run.js': 'npm test',
   'test/runner/setup.ts': 'named in vitest.config.ts',
+  'test/runner/stuck.js': 'named on the command line of vitest',
   'test/releases/write-data.js': 'writes what a release stores, for test/releases',
   'test/releases/propose-config.js': 'loaded by write-data.js into orderers of the first release',
   'test/vitest.config.ts': 'named on the command line of vitest',
