@@ -164,9 +164,10 @@ export const elsewhere: readonly Elsewhere[] = [
     commands: [/^cairn recover /, /^cairn orderer restore PATH orderer4/],
   },
   { where: 'test/cli/lost-disks.long.test.ts', commands: [/^cairn .*--state/] },
-  { where: 'test/cli/local-cluster.test.ts', commands: [/^cairn bench /, /^nats /] },
+  { where: 'test/cli/local-cluster.long.test.ts', commands: [/^cairn bench /, /^nats /] },
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
-  { where: 'test/cli/languages.test.ts', commands: [/languages\/cairn/] },
+  { where: 'test/cli/languages.test.ts', commands: [/languages\/(cairn|submit)/] },
+  { where: 'test/cluster/bit-flips.long.test.ts', commands: [/^CAIRN_CAMPAIGN=full /] },
   {
     where: 'packages/witness/test/witness.test.ts',
     commands: [/^cairn witness |--witness/],
