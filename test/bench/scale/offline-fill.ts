@@ -59,7 +59,9 @@ export async function fillOffline(
     const own = Array.from({ length: BLOCK_IDS }, () => parseTxId(randomUUID()));
     positions.set(own[number % BLOCK_IDS]!, `${number}/${number % BLOCK_IDS}`);
     const header = { ...latest.header, number, previousHash: latest.hash };
-    const parts = own.map((id) => encodeBodyTransaction({ id, payload: positions.has(id) ? Buffer.from(id) : payload }));
+    const parts = own.map((id) =>
+      encodeBodyTransaction({ id, payload: positions.has(id) ? Buffer.from(id) : payload }),
+    );
     latest = buildBlock({ crypto, signer, header, parts });
     return latest;
   };
