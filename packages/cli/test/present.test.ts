@@ -1,3 +1,4 @@
+import type { TxId } from '@cairn/ledger';
 import { formatCount, formatNumber } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
 import { clip, columns, payloadPreview, transactionView } from '../src/present.ts';
@@ -11,7 +12,7 @@ describe('a payload', () => {
     expect(payloadPreview(Uint8Array.of(0xff, 0x00, 0x10), 40)).toBe('(hex) ff0010');
     expect(payloadPreview(Buffer.from('\u001b[2Jgone'), 40)).toBe('(hex) 1b5b324a676f6e65');
     const place = { channel: 'mychannel', block: 1, index: 0, timestamp: '' };
-    const view = transactionView({ id: 'a', payload: Uint8Array.of(0x10, 0x00) }, place);
+    const view = transactionView({ id: 'a' as TxId, payload: Uint8Array.of(0x10, 0x00) }, place);
     expect(view).toMatch(/\n\(hex\) 1000$/);
   });
 

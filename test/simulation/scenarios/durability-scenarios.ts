@@ -344,6 +344,11 @@ export const durabilityScenarios: readonly Scenario[] = [
       harness.node('orderer3').disk.wipe();
       harness.start('orderer3');
       const isInvited = () => harness.node('orderer3').channel(CHANNEL) !== undefined;
+      harness.run(3_000);
+      harness.check(!isInvited(), 'no invitation is sent until a quorum has every committed block');
+      // A leader of release 0.6 invites regardless, so the new directory must still not vote.
+      const { leadership } = harness.channel('orderer1');
+      Object.defineProperty(leadership, 'isSafeWithoutSilentMembers', { value: true });
       harness.until('the leader has invited it', isInvited);
       harness.crash('orderer1', 'orderer2');
       harness.pass();
