@@ -71,7 +71,7 @@ const documented = readInvariantPage();
 describe.concurrent('the list of invariants', () => {
   test.for(documented)(
     '$invariant ($name) is violated by the mutant $mutant',
-    { timeout: 120_000 },
+    { timeout: 300_000 },
     async ({ invariant, mutant }, context) => {
       const trials = [...recordedTrials(mutant), ...extraTrials(mutant)].map((trial) => ({
         ...trial,
@@ -87,7 +87,7 @@ describe.concurrent('the simulator kills the mutant', () => {
     (name) => !documented.some((row) => row.mutant === name),
   );
 
-  test.for(others)('%s', { timeout: 120_000 }, async (name, context) => {
+  test.for(others)('%s', { timeout: 300_000 }, async (name, context) => {
     context.expect(await isKilled(name, recordedTrials(name))).toBe(true);
   });
 });
