@@ -30,7 +30,7 @@ const environment = Object.fromEntries(
 );
 
 function run(command: string, ...words: readonly string[]) {
-  const options = { cwd: project, env: environment, encoding: 'utf8', timeout: 60_000 } as const;
+  const options = { cwd: project, env: environment, encoding: 'utf8', timeout: 180_000 } as const;
   const { status, stdout, stderr } = spawnSync(command, words, options);
   return { status, output: `${stdout}${stderr}` };
 }

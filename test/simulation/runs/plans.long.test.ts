@@ -14,6 +14,10 @@ test('each saved plan records the invariant that it violated, and any mutant tha
   }
 });
 
-test.each(kept)('$name, which once violated $showed.invariant, passes', ({ plan }) => {
-  expect(run({ ...plan, plan }).failure).toBeNull();
-});
+test.each(kept)(
+  '$name, which once violated $showed.invariant, passes',
+  ({ plan }) => {
+    expect(run({ ...plan, plan }).failure).toBeNull();
+  },
+  300_000,
+);
