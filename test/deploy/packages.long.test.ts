@@ -83,7 +83,7 @@ beforeAll(async () => {
     const here = code.replace('nats://127.0.0.1:4222', nats);
     for (const end of ['ts', 'js']) writeFileSync(join(project, `snippet${i}.${end}`), here);
   }
-});
+}, 400_000);
 
 afterAll(async () => {
   up?.signal('SIGTERM');
