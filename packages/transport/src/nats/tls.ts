@@ -1,8 +1,7 @@
 /** Validates the certificate files and builds the TLS options for connecting to NATS. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { isIP, type Socket } from 'node:net';
-import { finished } from 'node:stream/promises';
+import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import { shownPath } from '@cairn/platform';
 import { cairnError } from '../protocol/refusals.ts';
@@ -44,12 +43,6 @@ export function tlsOptionsOf(servers: readonly string[], tls: NatsTls = {}): Tls
     ...identityCheck(servers.map(hostOf).filter((host) => isIP(host) !== 0)),
   };
 }
-
-const END_TIMEOUT_MS = 500;
-
-/** Lets the server finish a probe's TLS handshake, because it logs an error if that is cut short. */
-export const endGracefully = (socket: Socket): Promise<void> =>
-  finished(socket.end().resume(), { signal: AbortSignal.timeout(END_TIMEOUT_MS) }).catch(() => {});
 
 /** The host in an address, without scheme, login and port. */
 export const hostOf = (server: string): string =>
