@@ -9,7 +9,16 @@ import { parseAst } from 'rolldown/parseAst';
 import { checkout } from '../docs/checkout.ts';
 
 /** Generated files and third-party data. */
-const skipped = new Set(['node_modules', 'dist', '.git', '.turbo', '.cairn', 'coverage', 'data']);
+const skipped = new Set([
+  'node_modules',
+  'dist',
+  '.git',
+  '.turbo',
+  '.cairn',
+  'coverage',
+  'data',
+  'test-results',
+]);
 
 function walk(folder: string): string[] {
   return readdirSync(join(checkout, folder), { withFileTypes: true }).flatMap((entry) => {
