@@ -274,7 +274,7 @@ test('the files are served while NATS is unavailable', async () => {
   const { port } = closing.address() as AddressInfo;
   const to = ['archive', '-c', 'mychannel', '--to', folder.path, '--serve', '127.0.0.1:0'];
   const { exitCode, stderr } = await cairnHere([...to, '--server', `nats://127.0.0.1:${port}`], {
-    signal: AbortSignal.timeout(8_000),
+    interruptAfter: 'Retrying.',
   });
   expect(exitCode).toBe(130);
   expect(stderr).toContain('Retrying.');
@@ -316,7 +316,7 @@ test('valid blocks of a different history stop the archiver, and are not overwri
   // The archive is still served, because orderers read pruned blocks from it.
   const to = ['--to', join(folder.path, 'archive'), '--serve', '127.0.0.1:0', '--server', nats.url];
   const { exitCode, stderr } = await cairnHere(['archive', '-c', 'mychannel', ...to], {
-    signal: AbortSignal.timeout(5_000),
+    interruptAfter: 'the files are still being served',
   });
   expect(exitCode).toBe(130);
   expect(stderr).toContain('Archiving has stopped, but the files are still being served.');

@@ -70,6 +70,8 @@ export function cairn(
 export interface CallOptions {
   readonly environment?: NodeJS.ProcessEnv;
   readonly signal?: AbortSignal;
+  /** Without a `signal`, interrupts the command once it has written this text to stderr. */
+  readonly interruptAfter?: string;
 }
 
 /** Runs the CLI in this process, with the same arguments and result as `cairn`. */
@@ -77,14 +79,19 @@ export async function cairnHere(
   words: readonly string[],
   options: CallOptions = {},
 ): Promise<CommandResult> {
-  const { environment = {}, signal = new AbortController().signal } = options;
+  const { environment = {}, interruptAfter } = options;
+  const interruption = new AbortController();
+  const { signal = interruption.signal } = options;
   const stdout: string[] = [];
   const stderr: string[] = [];
   const keep = (kept: string[]) => ({
     isTTY: false,
     columns: 100,
-    write: (text: string | Uint8Array) =>
-      kept.push(typeof text === 'string' ? text : Buffer.from(text).toString('latin1')) > 0,
+    write: (text: string | Uint8Array) => {
+      kept.push(typeof text === 'string' ? text : Buffer.from(text).toString('latin1'));
+      if (interruptAfter && stderr.join('').includes(interruptAfter)) interruption.abort();
+      return true;
+    },
   });
   const streams = { stdout: keep(stdout), stderr: keep(stderr), env: environment };
   const terminal = terminalOn(streams);
