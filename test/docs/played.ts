@@ -166,10 +166,10 @@ export const elsewhere: readonly Elsewhere[] = [
   { where: 'test/cli/lost-disks.long.test.ts', commands: [/^cairn .*--state/] },
   { where: 'test/cli/local-cluster.long.test.ts', commands: [/^cairn bench /, /^nats /] },
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
-  { where: 'test/cli/languages.test.ts', commands: [/languages\/(cairn|submit)/] },
+  { where: 'test/cli/languages.long.test.ts', commands: [/languages\/(cairn|submit)/] },
   { where: 'test/cluster/bit-flips.long.test.ts', commands: [/^CAIRN_CAMPAIGN=full /] },
   {
-    where: 'packages/witness/test/witness.test.ts',
+    where: 'packages/witness/test/witness.long.test.ts',
     commands: [/^cairn witness |--witness/],
   },
   { where: 'test/cluster/gateway.test.ts', commands: [/\bcairn gateway/] },

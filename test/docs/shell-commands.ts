@@ -1,8 +1,8 @@
 /**
  * The shell commands of the manual, as a reader copies them.
  *
- * Each line of a block is a command, without the remark behind it; a block with a loop or a line that
- * goes on, and one for several machines, is one command.
+ * Each line of a code block is one command, without its trailing comment. A block counts as a single
+ * command if it has a loop or a continuation line, or if it is meant for several machines.
  */
 
 interface Block {

@@ -66,7 +66,7 @@ test.each<[keyof typeof calls, string[]]>([
   expect((await ledger.channel.info()).height).toBe(1);
 });
 
-test('a condition on submit points to append, also if a class defines it', async () => {
+test('a condition on submit points to append, even if a class defines it', async () => {
   class Reservation {
     get after(): number {
       return 0;

@@ -1,6 +1,6 @@
 /**
  * Tests an orderer that starts with another orderer's data directory. See also
- * removed-orderer.test.ts.
+ * removed-orderer.long.test.ts.
  */
 import { expect, test } from 'vitest';
 import { MemoryCluster } from './support/memory-cluster.ts';

@@ -1,4 +1,4 @@
-/** Witness bugs. The simulator has no witnesses, so `witness.test.ts` detects these. */
+/** Witness bugs. The simulator has no witnesses, so `witness.long.test.ts` detects these. */
 import type { Mutant } from './mutant.ts';
 
 export const witnessMutants: readonly Mutant[] = [

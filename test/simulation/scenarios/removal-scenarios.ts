@@ -100,7 +100,7 @@ export const removalScenarios: readonly Scenario[] = [
         const channel = leads();
         return channel !== null && propose(channel, changedBatch(channel.config, 7, 50)!);
       };
-      harness.until('somebody leads the other channel', isProposed);
+      harness.until('the other channel has a leader', isProposed);
       harness.until('three of four commit there', () => {
         const own = harness.node('orderer4').channel(OTHER);
         return own?.config.batch.maxTransactions === 7;

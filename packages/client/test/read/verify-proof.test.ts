@@ -40,7 +40,7 @@ test('a corrupt block 0 is not reported as a false proof', () => {
   }
 });
 
-test('an edited proof is reported as altered, also if its checksum was recomputed', () => {
+test('an edited proof is reported as altered, even if its checksum was recomputed', () => {
   const channel = new ModelChannel();
   channel.grow(3);
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };

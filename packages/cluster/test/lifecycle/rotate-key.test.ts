@@ -19,7 +19,7 @@ const fatal = (error: unknown): never => {
   throw error;
 };
 
-/** Opens a data directory to read its number, and leaves the disk open. */
+/** Opens a data directory and reads its number. The caller must close the disk. */
 async function opened(directory: string) {
   const disk = await openLmdbDisk({ directory, mapBytes: 1024 ** 3, fatal });
   return { disk, number: Store.open(disk, { directory: () => 5 }).directory };

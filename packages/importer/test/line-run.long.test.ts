@@ -1,4 +1,4 @@
-/** Complete imports into an in-memory channel. `test/cli/submit-input.test.ts` uses a real one. */
+/** Complete imports into an in-memory channel. `test/cli/submit-input.long.test.ts` uses a real one. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChannelClient, Outcome, Submission } from '@cairn/client';
