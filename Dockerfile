@@ -18,6 +18,9 @@ COPY packages/raft/package.json packages/raft/
 COPY packages/store/package.json packages/store/
 COPY packages/transport/package.json packages/transport/
 COPY packages/orderer/package.json packages/orderer/
+COPY packages/daemon/package.json packages/daemon/
+COPY packages/http/package.json packages/http/
+COPY packages/settings/package.json packages/settings/
 COPY packages/client/package.json packages/client/
 COPY packages/console/package.json packages/console/
 COPY packages/gateway/package.json packages/gateway/

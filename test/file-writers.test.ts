@@ -21,7 +21,7 @@ const allowed = {
   // Probes whether standard output is still open.
   'packages/cli/src/output-reader.ts': ['writeSync'],
   // Creates a short alias for a socket in a private temporary directory.
-  'packages/store/src/folder-lock.ts': ['mkdtempSync', 'rmSync', 'symlinkSync'],
+  'packages/platform/src/folder-lock.ts': ['mkdtempSync', 'rmSync', 'symlinkSync'],
   // Extends LMDB's own file.
   'packages/store/src/lmdb-disk.ts': ['ftruncateSync'],
 };

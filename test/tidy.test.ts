@@ -5,21 +5,22 @@
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { commands } from '@cairn/cli';
-import { metricNames, ordererSettings } from '@cairn/orderer/settings';
+import { ordererSettings } from '@cairn/daemon/config';
+import { metricNames } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
 import { errorCodes } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { checkout } from './docs/checkout.ts';
 import * as exceptions from './tidy/exceptions.ts';
 import {
-  circles,
-  importLaw,
-  importsThatRunBack,
-  roomOf,
+  importCycles,
+  packageOf,
   specifiersIn,
   stringsIn,
   unreachable,
+  upwardImports,
 } from './tidy/imports.ts';
+import { allowedImports, arrows, packageNames, packagesAt } from './tidy/layers.ts';
 import {
   allFiles,
   isPackageSource,
@@ -120,32 +121,46 @@ test('every exception is for a file that exists', () => {
 });
 
 describe('packages', () => {
-  const sourcesOf = (room: string): SourceFile[] =>
-    packageSources.filter(({ path }) => path.startsWith(`packages/${room}/`));
+  const sourcesOf = (packageName: string): SourceFile[] =>
+    packageSources.filter(({ path }) => path.startsWith(`packages/${packageName}/`));
 
-  test.each(Object.entries(importLaw))('%s imports only %j', (room, allowed) => {
-    for (const source of sourcesOf(room)) {
-      const imported = specifiersIn(source).flatMap((specifier) => roomOf(specifier) ?? []);
-      expect(
-        imported.filter((name) => !allowed.includes(name)),
-        source.path,
-      ).toEqual([]);
-    }
-    const manifest = JSON.parse(textOf(`packages/${room}/package.json`));
+  const cairnPackagesIn = (specifiers: readonly string[]): string[] =>
+    [...new Set(specifiers.flatMap((specifier) => packageOf(specifier) ?? []))].sort();
+
+  test.each(packageNames)('%s declares its imports, and they follow the layers', (name) => {
+    const imported = cairnPackagesIn(sourcesOf(name).flatMap(specifiersIn));
+    const allowed = allowedImports(name);
+    expect(imported.filter((target) => !allowed.includes(target))).toEqual([]);
     // A bundled package is a development dependency, not a runtime one.
-    const { dependencies = {}, devDependencies = {} } = manifest;
-    const declared = Object.keys({ ...dependencies, ...devDependencies }).flatMap(
-      (name) => roomOf(name) ?? [],
+    const { dependencies, devDependencies } = JSON.parse(textOf(`packages/${name}/package.json`));
+    const declared = cairnPackagesIn(Object.keys({ ...dependencies, ...devDependencies }));
+    expect(declared).toEqual(imported);
+  });
+
+  test('are all in the diagram in the README, which has at most 20 arrows and no cycle', () => {
+    const drawn = new Set(arrows.flatMap(({ from, to }) => [from, to]).flatMap(packagesAt));
+    expect([...drawn].sort()).toEqual(packageNames.toSorted());
+    expect(arrows.length).toBeLessThanOrEqual(20);
+    const inCycles = packageNames.filter((name) =>
+      allowedImports(name).some((target) => allowedImports(target).includes(name)),
     );
-    expect(declared.toSorted()).toEqual([...allowed].sort());
+    expect(inCycles).toEqual([]);
+  });
+
+  test('in the core depend on nothing outside it', () => {
+    const core = packagesAt('Core');
+    expect(core.flatMap(allowedImports).filter((name) => !core.includes(name))).toEqual([]);
+    expect(allowedImports('orderer')).toEqual(['ledger', 'platform', 'raft', 'store', 'transport']);
   });
 
   test('import each other only through their exports', () => {
     const inside = sources.flatMap((source) => {
-      const room = source.path.split('/').slice(0, 2).join('/');
+      const packageName = source.path.split('/').slice(0, 2).join('/');
       const leaving = specifiersIn(source).filter((specifier) => {
         const target = posix.join(posix.dirname(source.path), specifier);
-        return specifier.startsWith('.') && /^packages\//.test(target) && !target.startsWith(room);
+        return (
+          specifier.startsWith('.') && /^packages\//.test(target) && !target.startsWith(packageName)
+        );
       });
       return leaving.map((specifier) => `${source.path} imports ${specifier}`);
     });
@@ -154,30 +169,11 @@ describe('packages', () => {
   });
 
   test('have no import cycles', () => {
-    expect(circles()).toEqual([]);
+    expect(importCycles()).toEqual([]);
   });
 
   test('have layered directories that import only downward', () => {
-    expect(importsThatRunBack()).toEqual([]);
-  });
-
-  test('match the dependency diagram in the README', () => {
-    const picture = /```mermaid\n([\s\S]*?)```/.exec(textOf('README.md'))?.[1] ?? '';
-    const drawn = [...picture.matchAll(/^ *(\w+) --> (.+)$/gm)].map(([, from, to = '']) => [
-      from,
-      to.split(/ *& */).sort(),
-    ]);
-    const law = Object.entries(importLaw).filter(([, to]) => to.length > 0);
-    const expected = law.map(([from, to]) => [from, [...to].sort()]);
-    expect(Object.fromEntries(drawn)).toEqual(Object.fromEntries(expected));
-  });
-
-  test('use gateway and client only in the process directory of the orderer', () => {
-    const users = sourcesOf('orderer').filter((source) =>
-      specifiersIn(source).some((specifier) => /^@cairn\/(client|gateway)\b/.test(specifier)),
-    );
-    const paths = users.map(({ path }) => path);
-    expect(paths.filter((path) => !path.startsWith('packages/orderer/src/process/'))).toEqual([]);
+    expect(upwardImports()).toEqual([]);
   });
 
   test('import the NATS client in only one file', () => {
@@ -190,8 +186,8 @@ describe('packages', () => {
 
   test.each(['ledger', 'raft'])(
     '%s is pure: it uses no clock, randomness, timers or I/O',
-    (room) => {
-      const own = sourcesOf(room);
+    (packageName) => {
+      const own = sourcesOf(packageName);
       const imported = own.flatMap(specifiersIn).filter((specifier) => /^node:/.test(specifier));
       expect(imported).toEqual([]);
       const found = placesOf(own, (node, source) => {

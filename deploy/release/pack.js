@@ -63,7 +63,7 @@ export function libraryFiles(workspace) {
 
 /** Rewrites imports of Cairn packages to relative paths. */
 export function withRelativeImports(path, text) {
-  return text.replace(/(['"])@cairn\/(\w+)(\/\w+)?\1/g, (_, quote, workspace, part = '') => {
+  return text.replace(/(['"])@cairn\/(\w+)(\/[\w-]+)?\1/g, (_, quote, workspace, part = '') => {
     const file = posix.join(
       'packages',
       workspace,
@@ -175,7 +175,7 @@ function commandPackage() {
     files: [
       ...bundledFiles(),
       ...filesIn('packages/cli/bin'),
-      ...['packages/cli/package.json', 'packages/orderer/package.json'],
+      ...['packages/cli/package.json', 'packages/platform/package.json'],
       ...['packages/cli/dist/bundle/LICENSES.txt', 'deploy/local/sample.txt'],
       ...filesIn('channels'),
     ],

@@ -3,7 +3,7 @@
  *
  * Metric names are typed, so an unknown metric is a compile error instead of an empty panel.
  */
-import type { metricNames } from '@cairn/orderer/settings';
+import type { metricNames } from '@cairn/orderer/metrics';
 
 export type MetricName = (typeof metricNames)[number];
 

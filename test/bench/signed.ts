@@ -4,8 +4,8 @@
  * Rounds are interleaved, because machine speed drifts.
  */
 import { randomBytes } from 'node:crypto';
+import { SignatureThreads } from '@cairn/daemon';
 import { decodeSeed, encodeKey, encodeSeed, orThrow, type SignedMessage } from '@cairn/ledger';
-import { SignatureThreads } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 import { type Bench, say } from './bench.ts';
 import { dataFolder, readFlags, type Values } from './options.ts';

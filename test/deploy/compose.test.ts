@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { loadOrdererConfig, ordererSettings } from '@cairn/orderer/settings';
+import { loadOrdererConfig, ordererSettings } from '@cairn/daemon/config';
 import { inboxPrefixOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { loadOrdererConfig, type OrdererConfig } from '@cairn/orderer/settings';
+import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { cairnHere } from '../support/command.ts';

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { loadOrdererConfig } from '@cairn/orderer/settings';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { cairnHere } from '../support/command.ts';

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ordererFileSchema, variableName } from '@cairn/orderer/settings';
+import { ordererFileSchema, variableName } from '@cairn/daemon/config';
 import { z } from 'zod';
 import { checkout } from './checkout.ts';
 import { code, generatedNote, sentence, table } from './markdown.ts';
@@ -128,7 +128,7 @@ export function configurationPage(): string {
   const channelSchema = join(checkout, 'channels', 'channel.schema.json');
   const channel = JSON.parse(readFileSync(channelSchema, 'utf8')) as Node;
   const note = generatedNote(
-    'packages/orderer/src/process/config-schema.ts and channels/channel.schema.json',
+    'packages/daemon/src/config-schema.ts and channels/channel.schema.json',
   );
   const ordererTable = table(
     ['Key', 'Environment variable', 'Type', 'Default', 'Description'],

@@ -1,6 +1,6 @@
 /** Generates `docs/reference/metrics.md` from the table of metrics. */
 
-import { metricNames, metricTable, metricType } from '@cairn/orderer/settings';
+import { metricNames, metricTable, metricType } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
 
 const introduction = `# Metrics

@@ -11,7 +11,7 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { loadOrdererConfig } from '@cairn/orderer/settings';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';

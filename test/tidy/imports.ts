@@ -1,48 +1,12 @@
 /**
- * Defines which packages may import which, and finds unreachable files.
+ * Finds import cycles, imports that violate the layers within a package, and unreachable files.
  *
  * Any string that is a relative path to a source file counts as a reference, because child
  * processes are started by path.
  */
 import { posix } from 'node:path';
+import { packageNames } from './layers.ts';
 import { allFiles, type SourceFile, sources, textOf, visit } from './sources.ts';
-
-/** The packages that each package may import directly. The graph has no cycles. */
-export const importLaw: Readonly<Record<string, readonly string[]>> = {
-  ledger: [],
-  raft: [],
-  platform: ['ledger'],
-  store: ['ledger', 'platform', 'raft'],
-  transport: ['ledger', 'platform'],
-  client: ['ledger', 'platform', 'transport'],
-  orderer: ['client', 'gateway', 'ledger', 'platform', 'raft', 'store', 'transport'],
-  console: ['client', 'ledger', 'transport'],
-  gateway: ['client', 'console', 'ledger', 'platform', 'transport'],
-  fabric: ['client', 'gateway', 'platform'],
-  postgres: ['client', 'gateway', 'platform', 'toolkit'],
-  toolkit: ['ledger', 'orderer', 'platform', 'store', 'transport'],
-  archiver: ['client', 'gateway', 'ledger', 'platform', 'toolkit', 'transport'],
-  witness: ['client', 'ledger', 'orderer', 'platform', 'toolkit', 'transport'],
-  importer: ['client', 'ledger', 'platform', 'toolkit', 'transport'],
-  cluster: ['client', 'gateway', 'ledger', 'orderer', 'platform', 'store', 'toolkit', 'transport'],
-  testing: ['client', 'ledger', 'orderer', 'platform', 'store', 'transport'],
-  cli: [
-    'archiver',
-    'client',
-    'cluster',
-    'fabric',
-    'gateway',
-    'importer',
-    'ledger',
-    'orderer',
-    'platform',
-    'postgres',
-    'store',
-    'toolkit',
-    'transport',
-    'witness',
-  ],
-};
 
 const strings = new Map<string, readonly string[]>();
 
@@ -75,7 +39,7 @@ export function specifiersIn(source: SourceFile): readonly string[] {
 }
 
 /** Returns `ledger` for `@cairn/ledger` and its subpaths. */
-export const roomOf = (specifier: string): string | null =>
+export const packageOf = (specifier: string): string | null =>
   /^@cairn\/([a-z]+)/.exec(specifier)?.[1] ?? null;
 
 const known = new Set(allFiles);
@@ -93,12 +57,12 @@ function resolveIn(from: string, reference: string): string | null {
   return candidates.find((candidate) => known.has(candidate)) ?? null;
 }
 
-function entriesOf(room: string): string[] {
-  const { exports = {} } = JSON.parse(textOf(`packages/${room}/package.json`)) as {
+function entriesOf(packageName: string): string[] {
+  const { exports = {} } = JSON.parse(textOf(`packages/${packageName}/package.json`)) as {
     exports?: Readonly<Record<string, { readonly 'cairn-source'?: string }>>;
   };
   return Object.values(exports).flatMap(({ 'cairn-source': source }) =>
-    source === undefined ? [] : [posix.join('packages', room, source)],
+    source === undefined ? [] : [posix.join('packages', packageName, source)],
   );
 }
 
@@ -115,7 +79,7 @@ function isStart(path: string, entries: ReadonlySet<string>): boolean {
 
 /** Returns the sources that no entry point reaches. `scripts` lists additional entry points. */
 export function unreachable(scripts: readonly string[]): string[] {
-  const entries = new Set([...Object.keys(importLaw).flatMap(entriesOf), ...scripts]);
+  const entries = new Set([...packageNames.flatMap(entriesOf), ...scripts]);
   const byPath = new Map(sources.map((source) => [source.path, source]));
   const reached = new Set<string>();
   const open = sources.map(({ path }) => path).filter((path) => isStart(path, entries));
@@ -132,7 +96,7 @@ export function unreachable(scripts: readonly string[]): string[] {
 }
 
 /** Returns one line for each import cycle within a package. */
-export function circles(): string[] {
+export function importCycles(): string[] {
   const targets = importsWithin();
   const state = new Map<string, 'open' | 'done'>();
   const found: string[] = [];
@@ -165,9 +129,9 @@ function importsWithin(): ReadonlyMap<string, readonly string[]> {
  * The layers within each package, from the entry points down to the shared code. A file may import
  * only from its own layer and from later ones.
  */
-const partsOf: Readonly<Record<string, readonly RegExp[]>> = {
+const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
   orderer: [
-    /^(index\.ts|process\/)/,
+    /^(index|readiness)\.ts$/,
     /^metrics\//,
     /^(orderer|hosted-channel|leader-transfers|group-commit|ticker|stall-watch)\.ts$/,
     /^archive\/pruning\//,
@@ -210,15 +174,15 @@ const partsOf: Readonly<Record<string, readonly RegExp[]>> = {
 };
 
 /** Returns the imports from a lower layer to a higher one. */
-export function importsThatRunBack(): string[] {
-  return Object.entries(partsOf).flatMap(([room, parts]) => {
-    const folder = `packages/${room}/src/`;
-    const partOf = (path: string): number =>
-      parts.findIndex((part) => part.test(path.slice(folder.length)));
+export function upwardImports(): string[] {
+  return Object.entries(layersWithin).flatMap(([packageName, layers]) => {
+    const folder = `packages/${packageName}/src/`;
+    const layerOf = (path: string): number =>
+      layers.findIndex((layer) => layer.test(path.slice(folder.length)));
     return [...importsWithin()].flatMap(([path, targets]) => {
       if (!path.startsWith(folder)) return [];
-      const back = targets.filter((target) => partOf(target) < partOf(path));
-      return back.map((target) => `${path} imports ${target}`);
+      const upward = targets.filter((target) => layerOf(target) < layerOf(path));
+      return upward.map((target) => `${path} imports ${target}`);
     });
   });
 }

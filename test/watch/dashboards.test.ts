@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { adapterMetricNames } from '@cairn/fabric';
 import { dashboardFiles } from '@cairn/grafana';
-import { metricNames } from '@cairn/orderer/settings';
+import { metricNames } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
 import { describe, expect, test } from 'vitest';
 import {

@@ -1,6 +1,6 @@
 /** Serves an archive directory over HTTP, for `cairn archive --serve`. */
 import { statSync } from 'node:fs';
-import type { RunningServer } from '@cairn/gateway';
+import type { RunningServer } from '@cairn/http';
 import { usageError } from '@cairn/toolkit';
 
 /** Starts the server. `at` is the address and port, such as `0.0.0.0:8000`. */
@@ -15,7 +15,8 @@ export async function serveArchive(
     );
   }
   // Imported lazily, because copying blocks does not need an HTTP server.
-  const { AllowedHosts, archiveFiles, startServer } = await import('@cairn/gateway');
+  const { AllowedHosts, startServer } = await import('@cairn/http');
+  const { archiveFiles } = await import('./archive-files.ts');
   const colon = at.lastIndexOf(':');
   const host = at.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
   const port = Number(at.slice(colon + 1));

@@ -3,7 +3,7 @@
  * variables, help and validation, and a function that does the work and returns a result.
  */
 import { type ClusterDirectory, clusterDirectoryAt, type Observer } from '@cairn/cluster';
-import { unwrapSchema, variableName } from '@cairn/orderer/settings';
+import { unwrapSchema, variableName } from '@cairn/daemon/config';
 import { variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';

@@ -1,8 +1,8 @@
 /** Option builders, and the options that several commands share. */
 import { localClusterDirectory, targetVariables } from '@cairn/client';
 import { administratorName, defaultPortBases } from '@cairn/cluster';
-import { hostNamesSchema } from '@cairn/gateway/settings';
-import { nameSchema } from '@cairn/orderer/settings';
+import { hostNamesSchema } from '@cairn/http/settings';
+import { nameSchema } from '@cairn/settings';
 import { z } from 'zod';
 import type { OptionMeta } from './command.ts';
 

@@ -16,9 +16,9 @@ import {
   readHttpUsers,
   readUsers,
 } from '@cairn/cluster';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 import { openLines } from '@cairn/importer';
 import { encodeSeed, formatNote, proveTransaction, settingsOf } from '@cairn/ledger';
-import { loadOrdererConfig } from '@cairn/orderer/settings';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { readTextOrFail } from '@cairn/toolkit';
 import { beforeAll, describe, expect, test } from 'vitest';

@@ -8,8 +8,8 @@ import {
   type Target as ServerTarget,
   type SurveyPorts,
 } from '@cairn/client';
-import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
+import { readSeedFile } from '@cairn/settings';
 import {
   type Bus,
   connectNatsBus,

@@ -3,11 +3,10 @@
  * has its own id and its own outcome, so the whole request is safe to retry.
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
+import { json, throttled, withHttpAdvice } from '@cairn/http';
 import { CairnError, cairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
-import { throttled } from './callers.ts';
 import { channelParameters, parseChannel, parseTimeoutMs, timeoutParameter } from './parameters.ts';
-import { json, withHttpAdvice } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { batchReplySchema } from './schemas.ts';
 import { isInconclusive } from './submit-route.ts';

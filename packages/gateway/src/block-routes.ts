@@ -1,11 +1,10 @@
 /** Routes that read a single block or a page of blocks. */
 import type { BlockName, ChannelClient } from '@cairn/client';
+import { bytesResponse, jsonText, revalidationHeaders, throttled, unchanged } from '@cairn/http';
 import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes } from '@cairn/transport';
 import { parseAccept } from 'hono/utils/accept';
 import { z } from 'zod';
-import { revalidationHeaders, unchanged } from './caching.ts';
-import { throttled } from './callers.ts';
 import {
   channelIdHeader,
   channelIdQuery,
@@ -22,7 +21,6 @@ import {
   parseWaitMs,
   waitParameter,
 } from './parameters.ts';
-import { bytesResponse, jsonText } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { blockReplySchema, pageSchema } from './schemas.ts';
 

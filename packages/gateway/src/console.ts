@@ -2,11 +2,10 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import type { ConsoleFile } from '@cairn/console';
+import type { ServerEnvironment } from '@cairn/http';
+import { forwardedPrefix, plainText, refuseWith, rootFrom } from '@cairn/http';
 import type { Context, Hono } from 'hono';
-import { forwardedPrefix, rootFrom } from './forwarded.ts';
 import { acceptsGzip, prefersHtml } from './negotiation.ts';
-import { plainText, refuseWith } from './replies.ts';
-import type { ServerEnvironment } from './server.ts';
 
 /**
  * Behind `location /ledger { proxy_pass http://gateway/; }`, a browser can load the front page at

@@ -6,6 +6,8 @@
  * Cross-origin reads and writes are rejected.
  */
 import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
+import type { ServerEnvironment } from '@cairn/http';
+import { allowMethods, healthResponse, json, readBody, refuse, refuseWith } from '@cairn/http';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import {
   type Bus,
@@ -21,7 +23,6 @@ import {
 import { type Context, Hono, type HonoRequest, type MiddlewareHandler } from 'hono';
 import { batchRoute } from './batch-route.ts';
 import { blockRoutes } from './block-routes.ts';
-import { readBody } from './body.ts';
 import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { HttpUsers, refusalFor } from './http-users.ts';
@@ -31,12 +32,9 @@ import { appendRoute, historyRoute } from './key-routes.ts';
 import { LiveStates } from './live-states.ts';
 import { type LocalControls, localRoutes } from './local-routes.ts';
 import { logRoutes, proofRoutes } from './log-routes.ts';
-import { allowMethods } from './methods.ts';
 import { openapiOf } from './openapi.ts';
 import { soleValueOf } from './parameters.ts';
-import { healthResponse, json, refuse, refuseWith } from './replies.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
-import type { ServerEnvironment } from './server.ts';
 import { streamRoutes } from './stream-routes.ts';
 import { submitRoute } from './submit-route.ts';
 

@@ -6,10 +6,11 @@
  */
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { parseEditedJson } from '@cairn/ledger';
 import { readTextFile } from '@cairn/platform';
+import { parseEditedJson } from '@cairn/platform/edited-json';
+import { describeIssues, parseAsMeant } from '@cairn/settings';
 import { fullAccess, type Refusal, refusal, type UserAccess } from '@cairn/transport';
-import { describeIssues, httpUsersSchema, parseAsMeant } from './settings.ts';
+import { httpUsersSchema } from './settings.ts';
 
 /** A longer header cannot hold a valid token, so it is rejected without being hashed. */
 const HEADER_LENGTH_MAX = 200;

@@ -1,9 +1,9 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
 import { type ChannelClient, jsonOfCommitted } from '@cairn/client';
+import { json, throttled } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
-import { throttled } from './callers.ts';
 import { mayUse } from './http-users.ts';
 import {
   channelParameters,
@@ -13,7 +13,6 @@ import {
   parseFlag,
   parseId,
 } from './parameters.ts';
-import { json } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { channelsSchema, clusterSchema, infoSchema, transactionReplySchema } from './schemas.ts';
 

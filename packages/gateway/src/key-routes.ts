@@ -1,9 +1,9 @@
 /** Routes that append to a key and read its history. The client library implements keys. */
 import { type ChannelClient, jsonOfCommitted, KEY_PATTERN, type KeyEntry } from '@cairn/client';
+import { json, refuse, throttled } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
-import { throttled } from './callers.ts';
 import {
   badHeader,
   channelParameters,
@@ -16,7 +16,6 @@ import {
   parseFlag,
   parseLimit,
 } from './parameters.ts';
-import { json, refuse } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { historySchema, keyEventSchema, keyReceiptSchema } from './schemas.ts';
 import {

@@ -1,10 +1,10 @@
 /** Process control routes for a local cluster, used by the console that `cairn up` starts. */
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { json } from '@cairn/http';
 import { isName } from '@cairn/ledger';
 import { cairnError, contentTypes } from '@cairn/transport';
 import { z } from 'zod';
 import { channelParameter, parameter } from './parameters.ts';
-import { json } from './replies.ts';
 import type { Route, RouteRequest } from './route.ts';
 
 export const processActions = ['start', 'stop', 'kill', 'pause', 'resume'] as const;

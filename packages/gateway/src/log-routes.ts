@@ -1,9 +1,10 @@
 /** Serves a channel as a transparency log (C2SP `tlog-tiles`). Clients verify every response. */
+
+import { bytesResponse, isPersonal, revalidationHeaders, unchanged } from '@cairn/http';
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError, contentTypes } from '@cairn/transport';
 import { z } from 'zod';
-import { isPersonal, revalidationHeaders, unchanged } from './caching.ts';
 import {
   channelParameter,
   channelParameters,
@@ -15,7 +16,6 @@ import {
   parseWaitMs,
   waitParameter,
 } from './parameters.ts';
-import { bytesResponse } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 
 const textType = 'text/plain';

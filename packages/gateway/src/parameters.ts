@@ -1,6 +1,7 @@
 /** Parameters shared by several routes, and their parsers, which throw `CairnError`. */
 import type { ChannelClient } from '@cairn/client';
 import { checkTxId, numberIn, parseUrlTime, URL_TIME_RULE } from '@cairn/ledger';
+import { nameSchema } from '@cairn/settings';
 import {
   CairnError,
   cairnError,
@@ -14,7 +15,6 @@ import { z } from 'zod';
 import type { ChannelSelector } from './channels.ts';
 import { resolveQuotedId } from './quoted-ids.ts';
 import type { RouteParameter, RouteRequest } from './route.ts';
-import { nameSchema } from './settings.ts';
 
 export const badHeader = (message: string): CairnError => cairnError('BAD_HEADER', { message });
 

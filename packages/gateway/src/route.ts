@@ -1,8 +1,8 @@
 /** Types for REST API routes: their OpenAPI description and the arguments that handlers receive. */
 import type { Client, ClusterStatus } from '@cairn/client';
+import type { Caller } from '@cairn/http';
 import type { InfoReply, Shares, UserAccess } from '@cairn/transport';
 import type { z } from 'zod';
-import type { Caller } from './callers.ts';
 import type { Channels } from './channels.ts';
 import type { HttpUsers } from './http-users.ts';
 import type { LiveStates } from './live-states.ts';

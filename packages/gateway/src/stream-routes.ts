@@ -1,8 +1,8 @@
 /** Routes that stream blocks, and optionally elections, as Server-Sent Events. */
 import type { ChannelClient } from '@cairn/client';
+import { throttled } from '@cairn/http';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { throttled } from './callers.ts';
 import type { ChannelSelector } from './channels.ts';
 import {
   blockEvent,

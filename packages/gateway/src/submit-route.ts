@@ -1,5 +1,6 @@
 /** The route that submits one transaction. The client library handles retries. */
 import type { ChannelClient, SubmitOptions } from '@cairn/client';
+import { json, refuse, throttled } from '@cairn/http';
 import { isName, TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import {
   authorshipOf,
@@ -16,7 +17,6 @@ import {
   tracestateOf,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { throttled } from './callers.ts';
 import {
   badHeader,
   channelParameters,
@@ -26,7 +26,6 @@ import {
   timeoutParameter,
 } from './parameters.ts';
 import { resolveQuotedId } from './quoted-ids.ts';
-import { json, refuse } from './replies.ts';
 import type { Route, RouteContext, RouteParameter, RouteRequest } from './route.ts';
 import { jsonPayloadSchema, receiptSchema } from './schemas.ts';
 

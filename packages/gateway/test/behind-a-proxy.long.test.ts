@@ -5,7 +5,7 @@
 import { createServer, request as httpRequest, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ask } from './support/raw-http.ts';
+import { ask } from '../../../test/support/raw-http.ts';
 import {
   answerOn,
   infoOf,

@@ -6,10 +6,9 @@ import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { AllowedHosts, type ServerEnvironment, startServer } from '@cairn/http';
 import { Hono } from 'hono';
 import { expect, test } from 'vitest';
-import { AllowedHosts } from '../src/hosts.ts';
-import { type ServerEnvironment, startServer } from '../src/server.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = existsSync(program);

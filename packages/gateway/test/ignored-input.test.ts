@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ask } from '../../../test/support/raw-http.ts';
 import { routes } from '../src/gateway.ts';
 import { checkIgnoredInput } from '../src/ignored-input.ts';
 import type { Route, RouteRequest } from '../src/route.ts';
-import { ask } from './support/raw-http.ts';
 import { type ServedGateway, serveGateway } from './support/served-gateway.ts';
 
 /** Do not extend this list. A new route must set `isStrict`. */

@@ -19,7 +19,6 @@ export * from './certified/verify-proof.ts';
 export * from './chain.ts';
 export * from './config.ts';
 export * from './crypto.ts';
-export * from './edited-json.ts';
 export * from './errors.ts';
 export * from './first-changes.ts';
 export * from './first-config.ts';

@@ -27,13 +27,8 @@ export const refusedBecause = (answer: Uint8Array): unknown => errorIn(answer).c
 const exitCodeOf = {
   BAD_CONFIGURATION: exitCodes.usage,
   BAD_GENESIS: exitCodes.usage,
-  CONFIG_INVALID: exitCodes.usage,
-  CONFIG_NOT_FOUND: exitCodes.usage,
   DATA_DAMAGED: exitCodes.verificationFailed,
   DATA_DIRECTORY_IN_USE: exitCodes.unavailable,
-  SEED_EXPOSED: exitCodes.usage,
-  SEED_INVALID: exitCodes.usage,
-  SEED_NOT_FOUND: exitCodes.usage,
 } as const;
 
 export type StartErrorCode = keyof typeof exitCodeOf;

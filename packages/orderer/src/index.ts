@@ -1,21 +1,11 @@
-/**
- * The package's public API: the orderer with injected ports, the orderer as a process, and its
- * settings.
- */
+/** The orderer with injected ports, and what a process needs in order to run and monitor it. */
 
-export { StartError, type StartErrorCode } from './errors.ts';
+export { damageIn } from './blocks/damage.ts';
+export { toCreate } from './channel/bootstrap.ts';
+export type { BackupOutcome } from './endpoints/orderer-endpoints.ts';
+export { getOrCreate } from './get-or-create.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
-export type {
-  Archive,
-  ArchiveAnswer,
-  ArchiveRead,
-  ArchiveSettings,
-  Clock,
-  Ports,
-  Random,
-} from './ports.ts';
-export { type RunningOrderer, type RunOptions, runOrderer } from './process/run-orderer.ts';
-export * from './process/settings.ts';
-export { SignatureThreads } from './process/signature-threads.ts';
+export type * from './ports.ts';
+export * from './readiness.ts';
 export { type FrameVersion, type Release, thisRelease } from './release.ts';
-export type { OrdererTelemetry } from './telemetry.ts';
+export { countReason, type Logger, type OrdererTelemetry, silentLogger } from './telemetry.ts';

@@ -2,7 +2,7 @@
  * The ports through which an orderer accesses its environment: clock, randomness, disk, archive and
  * two buses, one for member traffic and one for everything else.
  *
- * Production uses the real implementations (`process/run-orderer.ts`). The simulator uses seeded
+ * Production uses the real implementations (`@cairn/daemon`). The simulator uses seeded
  * ones and runs the same code for a whole cluster in one thread. Nothing in this package reads the
  * time, generates random numbers or performs I/O except through these ports.
  */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { parsePrometheus, readingOf } from '../../../test/support/prometheus-text.ts';
 import { Metrics } from '../src/metrics/metrics.ts';
 import { metricNames, metricTable, metricType } from '../src/metrics/table.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
-import { parsePrometheus, readingOf } from './support/prometheus-text.ts';
 import { followerIn, remove, started } from './support/removal.ts';
 import { changeTo } from './support/settings.ts';
 

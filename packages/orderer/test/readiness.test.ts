@@ -1,12 +1,7 @@
 import { BEHIND_MAX } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CatchUp } from '../src/channel/catch-up.ts';
-import {
-  type ChannelFacts,
-  Health,
-  type ReadinessFacts,
-  readinessOf,
-} from '../src/process/readiness.ts';
+import { type ChannelFacts, Health, type ReadinessFacts, readinessOf } from '../src/readiness.ts';
 
 const well: ChannelFacts = {
   state: 'active',

@@ -3,10 +3,10 @@
  * other channels keep running.
  */
 import { describe, expect, test } from 'vitest';
+import { parsePrometheus, readingOf } from '../../../test/support/prometheus-text.ts';
 import { Metrics } from '../src/metrics/metrics.ts';
-import { channelFacts, readinessOf } from '../src/process/readiness.ts';
+import { channelFacts, readinessOf } from '../src/readiness.ts';
 import { type MemoryCluster, subjects } from './support/memory-cluster.ts';
-import { parsePrometheus, readingOf } from './support/prometheus-text.ts';
 import {
   addAgain,
   demote,

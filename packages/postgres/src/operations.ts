@@ -101,7 +101,7 @@ export async function startOperations(
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
   const { host, port, channel } = options;
   // Loaded on demand, because the HTTP server is needed only when an operations port is set.
-  const { AllowedHosts, json, refuseWith, startServer } = await import('@cairn/gateway');
+  const { AllowedHosts, json, refuseWith, startServer } = await import('@cairn/http');
   let reading: Reading = {
     status: null,
     behind: null,

@@ -17,10 +17,10 @@ import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
+import { type FolderLock, type Holder, lockFolder } from '@cairn/platform/lock';
 import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
 import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
-import { type FolderLock, type Holder, lockFolder } from './folder-lock.ts';
 import { DATA_FILE, LMDB_FILES, loadLmdb } from './lmdb-file.ts';
 import { checkBeforeOpening } from './startup-check.ts';
 

@@ -18,7 +18,6 @@ export {
   type StoreErrorDetails,
 } from './errors.ts';
 export { returnToFirstRelease } from './first-release/return.ts';
-export { type FolderLock, lockFolder } from './folder-lock.ts';
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { type FileDisk, openLmdbDisk } from './lmdb-disk.ts';
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';

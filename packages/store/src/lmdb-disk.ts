@@ -27,6 +27,8 @@ import {
   syncPath,
   syncWhileCopying,
 } from '@cairn/platform/files';
+import { freeBytesAt } from '@cairn/platform/free-space';
+import type { FolderLock } from '@cairn/platform/lock';
 import { prepareDirectory } from './data-directory.ts';
 import type { ByteProgress } from './data-pages.ts';
 import { lockDirectory } from './directory-lock.ts';
@@ -38,8 +40,6 @@ import {
   type DiskRecord,
 } from './disk.ts';
 import { assert, StoreError } from './errors.ts';
-import type { FolderLock } from './folder-lock.ts';
-import { freeBytesAt } from './free-space.ts';
 import {
   copyDatabase,
   DATA_FILE,

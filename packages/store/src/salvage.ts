@@ -8,11 +8,11 @@
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { freeBytesAt } from '@cairn/platform/free-space';
 import { damagedFile, PAGE_HEADER_BYTES, u16, u32, u64 } from './data-file.ts';
 import { BIG, findDamagedPage, keyOf, nodesOf } from './data-pages.ts';
 import { type Disk, type DiskOperation, type DiskRecord, KEY_BYTES_MAX } from './disk.ts';
 import { isDamage } from './errors.ts';
-import { freeBytesAt } from './free-space.ts';
 import { hasOwnChecksum } from './keys.ts';
 import { type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { isSound } from './records.ts';

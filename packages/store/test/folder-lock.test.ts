@@ -3,11 +3,11 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Server } from 'node:net';
 import os, { hostname } from 'node:os';
 import { join, relative } from 'node:path';
+import { type FolderLock, lockFolder } from '@cairn/platform/lock';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { pretendPlatform } from '../../../test/support/pretend-platform.ts';
 import { lockDirectory } from '../src/directory-lock.ts';
 import { downgradeData } from '../src/downgrade.ts';
-import { type FolderLock, lockFolder } from '../src/folder-lock.ts';
 import { openLmdbDisk } from '../src/lmdb-disk.ts';
 import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
 

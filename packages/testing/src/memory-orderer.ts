@@ -9,7 +9,7 @@ import {
   parseChannelName,
   parseOrdererName,
 } from '@cairn/ledger';
-import { Orderer } from '@cairn/orderer/core';
+import { Orderer } from '@cairn/orderer';
 import { type Clock, nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import type { MemoryBroker } from './memory/broker.ts';

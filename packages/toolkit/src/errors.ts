@@ -4,7 +4,6 @@
  */
 
 import { systemReason } from '@cairn/platform/files';
-import type { StoreErrorCode } from '@cairn/store';
 import { adviceFor, CairnError, exitCodeOfError, exitCodes } from '@cairn/transport';
 
 export type CommandErrorCode =
@@ -68,22 +67,14 @@ export interface Failure {
   readonly message: string;
 }
 
-const storeExitCodes: Readonly<Record<StoreErrorCode, number>> = {
+/** Every other `StoreError` exits as a refusal. */
+const storeExitCodes: Readonly<Record<string, number>> = {
   DATA_DIRECTORY_IN_USE: exitCodes.unavailable,
   DATA_FILE_UNUSABLE: exitCodes.notFound,
   LMDB_MISSING: exitCodes.unavailable,
-  DATA_FILE_EXISTS: exitCodes.refused,
   STORE_MISSING: exitCodes.notFound,
   DATA_FILE_DAMAGED: exitCodes.verificationFailed,
   RECORD_DAMAGED: exitCodes.verificationFailed,
-  BLOCK_ELSEWHERE: exitCodes.refused,
-  STORE_TOO_NEW: exitCodes.refused,
-  STORE_TOO_OLD: exitCodes.refused,
-  CHANNEL_EXISTS: exitCodes.refused,
-  CHANNEL_UNKNOWN: exitCodes.refused,
-  WRITE_FAILED: exitCodes.refused,
-  WRITE_STALLED: exitCodes.refused,
-  RULE_BROKEN: exitCodes.refused,
 };
 
 function withFullStop(text: string): string {
@@ -116,7 +107,7 @@ export function describeFailure(error: unknown): Failure {
   if (code !== undefined && exitCode !== undefined) return { code, exitCode, message };
   // Match by name, because importing the class would load LMDB and slow down every command.
   if (code !== undefined && name === 'StoreError') {
-    return { code, exitCode: storeExitCodes[code as StoreErrorCode], message };
+    return { code, exitCode: storeExitCodes[code] ?? exitCodes.refused, message };
   }
   // Reading a key file checks only the format of the seed. The checksum is verified later, when the
   // seed is used.

@@ -5,7 +5,6 @@
 export * from './errors.ts';
 export * from './files.ts';
 export * from './interrupt.ts';
-export * from './json-file.ts';
 export * from './lines.ts';
 export * from './numbers.ts';
 export * from './until.ts';

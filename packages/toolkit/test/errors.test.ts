@@ -1,4 +1,3 @@
-import { StoreError } from '@cairn/store';
 import { cairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CommandError, describeFailure } from '../src/errors.ts';
@@ -33,15 +32,6 @@ describe('a failure', () => {
   test('for a block beyond the latest includes the height', () => {
     const { message } = describeFailure(cairnError('BLOCK_NOT_FOUND', { height: 17 }));
     expect(message).toContain('Its height is 17.');
-  });
-
-  test.each([
-    ['DATA_DIRECTORY_IN_USE', 4],
-    ['STORE_MISSING', 3],
-    ['RECORD_DAMAGED', 5],
-    ['WRITE_FAILED', 1],
-  ] as const)('of the store with the code %s has exit code %i', (code, exitCode) => {
-    expect(describeFailure(new StoreError(code, 'A sentence.')).exitCode).toBe(exitCode);
   });
 
   test('that is unexpected is reported as a bug, in one line and without its stack', () => {

@@ -18,9 +18,9 @@ import {
   type Signer,
   signatureTypes,
 } from '@cairn/ledger';
-import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
+import { readSeedFile } from '@cairn/settings';
 import { listFileStems, readTextOrFail, usageError, writeSecret } from '@cairn/toolkit';
 
 export interface WitnessKey {

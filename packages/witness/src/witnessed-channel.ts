@@ -34,13 +34,8 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import {
-  type CommandError,
-  parseJsonFile,
-  readTextOrFail,
-  refused,
-  verificationFailed,
-} from '@cairn/toolkit';
+import { parseJsonFile } from '@cairn/settings';
+import { type CommandError, readTextOrFail, refused, verificationFailed } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { WitnessKey } from './witness-key.ts';

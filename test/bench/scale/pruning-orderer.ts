@@ -2,7 +2,9 @@
  * Runs an orderer that prunes blocks as soon as they are archived, which settings do not allow.
  * Takes the path of the configuration file and the URL of the archive.
  */
-import { loadOrdererConfig, runOrderer } from '@cairn/orderer';
+
+import { runOrderer } from '@cairn/daemon';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 
 const [configFile, archive] = process.argv.slice(2);
 const config = loadOrdererConfig(configFile!, { CAIRN_ARCHIVE: archive, CAIRN_KEEP: '1h' });

@@ -2,7 +2,7 @@
 
 import { hasLogin, localClusterDirectory } from '@cairn/client';
 import { ordererVariables, requireOrderer } from '@cairn/cluster';
-import { settingsInUse } from '@cairn/orderer/settings';
+import { settingsInUse } from '@cairn/daemon/config';
 import { withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { type Command, type CommandSession, defineCommand } from '../command.ts';

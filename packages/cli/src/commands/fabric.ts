@@ -15,12 +15,13 @@ import {
   publicKeyOf,
   withProcessLock,
 } from '@cairn/cluster';
+import { logLevels } from '@cairn/daemon/config';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
 import type { Policies } from '@cairn/ledger';
-import { logLevels, nameSchema } from '@cairn/orderer/settings';
 import { classifyError, keepFreedMemory } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import type { FolderLock } from '@cairn/store';
+import type { FolderLock } from '@cairn/platform/lock';
+import { nameSchema } from '@cairn/settings';
 import {
   formatCount,
   readFileOrFail,
@@ -236,7 +237,7 @@ const blocksIn = ({ blocksDir, dir, port }: Input): string =>
 
 /** Locks the block directory, because two concurrent writers would corrupt it. */
 async function lockBlocks(input: Input): Promise<FolderLock> {
-  const { lockFolder } = await import('@cairn/store');
+  const { lockFolder } = await import('@cairn/platform/lock');
   const directory = blocksIn(input);
   // A copy locks only its own channel, so it can run next to an adapter that serves others. Channel
   // names never start with a dot.
@@ -285,8 +286,8 @@ async function serve(
   };
   const [{ serveAdapter }, { createLog }, { tuneEngine }] = await Promise.all([
     import('@cairn/fabric'),
-    import('@cairn/orderer/log'),
-    import('@cairn/orderer/engine'),
+    import('@cairn/daemon/log'),
+    import('@cairn/daemon/engine'),
   ]);
   // Like an orderer, the adapter is long-running and handles large buffers.
   tuneEngine();

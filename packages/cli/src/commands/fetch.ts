@@ -7,8 +7,8 @@ import {
   jsonOfCommitted,
   type VerifiedBlock,
 } from '@cairn/client';
-import { nameSchema } from '@cairn/orderer/settings';
 import { writeFile } from '@cairn/platform/files';
+import { nameSchema } from '@cairn/settings';
 import { formatCount, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../command.ts';

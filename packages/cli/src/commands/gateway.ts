@@ -6,8 +6,8 @@
  */
 import type { Client } from '@cairn/client';
 import type { ClusterDirectory } from '@cairn/cluster';
+import { logLevels } from '@cairn/daemon/config';
 import type { LocalControls } from '@cairn/gateway';
-import { logLevels } from '@cairn/orderer/settings';
 import { untilInterrupted, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
@@ -57,9 +57,10 @@ const STREAMS_MAX = 1_000;
 
 async function serve(input: Input, session: Session): Promise<Result> {
   // Imported lazily, so that other commands do not load the HTTP server.
-  const [{ AllowedHosts, Gateway, startServer }, { createLog }] = await Promise.all([
+  const [{ AllowedHosts, startServer }, { Gateway }, { createLog }] = await Promise.all([
+    import('@cairn/http'),
     import('@cairn/gateway'),
-    import('@cairn/orderer/log'),
+    import('@cairn/daemon/log'),
   ]);
   const { host, port, idleTimeoutMs, hosts = [], logLevel, controls } = input;
   if (controls && !/^(127\.|::1$|localhost$)/.test(host)) {

@@ -13,7 +13,7 @@ import {
   unfinishedRotations,
   withProcessLock,
 } from '@cairn/cluster';
-import { loadOrdererConfig } from '@cairn/orderer/settings';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
@@ -171,7 +171,7 @@ async function runHere({ config: path }: Input, { terminal, signal }: Session): 
   let reopenLog = (): void => {};
   process.on('SIGHUP', () => reopenLog());
   // Imported lazily, so that other commands do not pay for loading the orderer.
-  const { runOrderer } = await import('@cairn/orderer');
+  const { runOrderer } = await import('@cairn/daemon');
   const config = loadOrdererConfig(path, terminal.environment);
   requireAccess(config.directory);
   const fatal = (error: Error): void => exitImmediately(terminal, error);

@@ -15,7 +15,7 @@ import {
   readClusterFile,
   unfinishedRotations,
 } from '@cairn/cluster';
-import { nameSchema } from '@cairn/orderer/settings';
+import { nameSchema } from '@cairn/settings';
 import { formatCount, unlessInterrupted } from '@cairn/toolkit';
 import { cairnError, DISK_DAYS_WANTED, exitCodes } from '@cairn/transport';
 import { z } from 'zod';

@@ -10,7 +10,7 @@ import {
 } from '@cairn/client';
 import type { LightClient } from '@cairn/client/verification';
 import type { Connection } from '@cairn/cluster';
-import { nameSchema } from '@cairn/orderer/settings';
+import { nameSchema } from '@cairn/settings';
 import { formatCount, unavailable, usageError, verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
 import { z } from 'zod';

@@ -1,5 +1,5 @@
 /** `cairn version`: prints the Cairn and Node.js versions. */
-import { commit, version } from '@cairn/orderer/settings';
+import { commit, version } from '@cairn/platform/version';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { jsonOption } from '../options.ts';

@@ -1,6 +1,7 @@
 /** Checks that archives are readable and redundant, and which orderers still have old blocks. */
 import type { ChannelStatus } from '@cairn/client';
-import { HttpArchive, type OrdererConfig } from '@cairn/orderer/settings';
+import type { OrdererConfig } from '@cairn/daemon/config';
+import { HttpArchive } from '@cairn/daemon/http-archive';
 import { type Cause, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { certificateOfWebServer } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';

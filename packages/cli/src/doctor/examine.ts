@@ -14,7 +14,7 @@ import {
   runningProcess,
   unfinishedRotations,
 } from '@cairn/cluster';
-import type { OrdererConfig } from '@cairn/orderer/settings';
+import type { OrdererConfig } from '@cairn/daemon/config';
 import { CairnError } from '@cairn/transport';
 import type { Session } from '../command.ts';
 import { type ConnectionInput, withConnection } from '../connection.ts';

@@ -4,8 +4,8 @@
  * that opens it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
-import { natsLoginOf, type OrdererConfig } from '@cairn/orderer/settings';
 import { classifyError } from '@cairn/platform';
 import { formatBytes, formatCount } from '@cairn/toolkit';
 import {

@@ -12,13 +12,10 @@ import {
   readStore,
   tryBind,
 } from '@cairn/cluster';
-import {
-  loadOrdererConfig,
-  type OrdererConfig,
-  type ReadinessCode,
-  StartError,
-} from '@cairn/orderer/settings';
-import { freeBytesAt } from '@cairn/store/free-space';
+import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
+import type { ReadinessCode } from '@cairn/orderer';
+import { freeBytesAt } from '@cairn/platform/free-space';
+import { SettingsError } from '@cairn/settings';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
@@ -38,7 +35,7 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
     ];
     return { config, findings };
   } catch (error) {
-    if (!(error instanceof StartError)) throw error;
+    if (!(error instanceof SettingsError)) throw error;
     const isKey = error.code.startsWith('SEED_');
     const remedy = isKey
       ? 'Give this process its own key files, readable only by its user. A lost signing key cannot be recovered.'

@@ -9,15 +9,9 @@ import { buffer } from 'node:stream/consumers';
 import type { GivenGenesis } from '@cairn/archiver';
 import { clusterDirectoryAt } from '@cairn/cluster';
 import { channelIdOf, decodeGenesis, LedgerError, toHex } from '@cairn/ledger';
-import { everyNameSchema } from '@cairn/orderer/settings';
 import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
-import {
-  parseJsonFile,
-  readFileOrFail,
-  readTextOrFail,
-  usageError,
-  verificationFailed,
-} from '@cairn/toolkit';
+import { everyNameSchema, parseJsonFile } from '@cairn/settings';
+import { readFileOrFail, readTextOrFail, usageError, verificationFailed } from '@cairn/toolkit';
 import type { Receipt } from '@cairn/transport';
 import { z } from 'zod';
 import { wholeNumber } from '../options.ts';

@@ -7,6 +7,7 @@
  * signature is verified inline, so a wrong guess of the key costs time but cannot change a verdict.
  */
 import { availableParallelism } from 'node:os';
+import type { SignatureThreads } from '@cairn/daemon';
 import {
   type Block,
   type ChannelConfig,
@@ -20,7 +21,6 @@ import {
   transactionAt,
   transactionSigningBytes,
 } from '@cairn/ledger';
-import type { SignatureThreads } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 
 /** Starting threads takes longer than verifying this many signatures inline. */
@@ -84,7 +84,7 @@ export class SignatureLookahead {
         const signed = blocks.flatMap((bytes) => this.#signaturesIn(bytes));
         this.#signatureCount += signed.length;
         if (this.#threads === null && this.#signatureCount > this.#inlineSignatures) {
-          const { SignatureThreads } = await import('@cairn/orderer');
+          const { SignatureThreads } = await import('@cairn/daemon');
           this.#threads = new SignatureThreads(availableParallelism());
         }
         queue.push({

@@ -5,8 +5,9 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import { isName, parseEditedJson } from '@cairn/ledger';
+import { isName } from '@cairn/ledger';
 import { readTextFile, variableIn } from '@cairn/platform';
+import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

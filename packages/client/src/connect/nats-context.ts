@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { parseEditedJson } from '@cairn/ledger';
+import { parseEditedJson } from '@cairn/platform/edited-json';
 import type { NatsCredentials, NatsTls } from '@cairn/transport';
 import type { Environment } from './local-cluster.ts';
 import {

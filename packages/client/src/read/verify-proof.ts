@@ -17,7 +17,6 @@ import {
   orThrow,
   parseCheckpoint,
   parseCheckpointText,
-  parseEditedJson,
   parseTxId,
   type Root,
   type Signatory,
@@ -31,6 +30,7 @@ import {
   utf8,
   type VerifiedProof,
 } from '@cairn/ledger';
+import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
 import { rejectConditions } from '../conditions.ts';
 import { unverified } from './fork-error.ts';

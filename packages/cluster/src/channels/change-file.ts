@@ -12,7 +12,7 @@ import {
   readSettings,
   settingsOf,
 } from '@cairn/ledger';
-import { everyNameSchema } from '@cairn/orderer/settings';
+import { everyNameSchema } from '@cairn/settings';
 import { readTextOrFail } from '@cairn/toolkit';
 import { stringify } from 'yaml';
 import { z } from 'zod';

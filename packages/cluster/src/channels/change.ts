@@ -27,9 +27,9 @@ import {
   sameSettings,
   settingsOf,
 } from '@cairn/ledger';
-import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
+import { readSeedFile } from '@cairn/settings';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';

@@ -12,7 +12,7 @@ import {
   nameSchema,
   parseAsMeant,
   parseYaml,
-} from '@cairn/orderer/settings';
+} from '@cairn/settings';
 import { CommandError, listFileStems, readTextOrFail } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';

@@ -18,9 +18,9 @@ import {
   orThrow,
   SEED_BYTES,
 } from '@cairn/ledger';
-import { readSeedFile } from '@cairn/orderer/settings';
 import { seedIn, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
+import { readSeedFile } from '@cairn/settings';
 import {
   clusterMismatch,
   isBlankFile,

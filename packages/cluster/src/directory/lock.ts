@@ -63,7 +63,7 @@ async function withLock<Result>(
   requireAccess(directory, top);
   const folder = join(directory, 'lock');
   // Imported lazily, because most commands do not take a lock.
-  const { lockFolder } = await import('@cairn/store');
+  const { lockFolder } = await import('@cairn/platform/lock');
   const lock = await lockFolder(folder, patienceMs);
   if ('pid' in lock) {
     const where = hostname().startsWith(lock.host) ? '' : ` on ${lock.host}`;

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
-import { parseYaml, yamlDocumentIn } from '@cairn/orderer/settings';
+import { parseYaml, yamlDocumentIn } from '@cairn/settings';
 import { clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import type { Document } from 'yaml';

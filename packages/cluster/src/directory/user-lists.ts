@@ -9,13 +9,13 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { everyNameSchema, type HttpUsersFile, httpUsersSchema } from '@cairn/gateway/settings';
+import { type HttpUsersFile, httpUsersSchema } from '@cairn/gateway/settings';
 import { writeFile } from '@cairn/platform/files';
+import { everyNameSchema, parseJsonFile } from '@cairn/settings';
 import {
   clusterMismatch,
   isBlankFile,
   listFileStems,
-  parseJsonFile,
   readInPlaceFile,
   readTextOrFail,
   writeIfDifferent,

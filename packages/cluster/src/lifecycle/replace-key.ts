@@ -5,8 +5,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
+import type { OrdererConfig } from '@cairn/daemon/config';
 import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
-import type { OrdererConfig } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
 import { linkFile, movePath, removeFile } from '@cairn/platform/files';
 import { drawDirectory, renumberData } from '@cairn/store';

@@ -8,7 +8,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseEditedJson } from '@cairn/ledger';
+import { parseEditedJson } from '@cairn/platform/edited-json';
 import { removeFile } from '@cairn/platform/files';
 import { readTextOrFail, writeSecret } from '@cairn/toolkit';
 import { z } from 'zod';

@@ -23,13 +23,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
 import type { ChannelSettings } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
-import {
-  type CommandError,
-  parseJsonFile,
-  readTextOrFail,
-  refused,
-  writeSecret,
-} from '@cairn/toolkit';
+import { parseJsonFile } from '@cairn/settings';
+import { type CommandError, readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { describeAllChannels, forEachConcurrently } from '../channels/administration.ts';

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { channelStatus } from '@cairn/client';
-import { version } from '@cairn/orderer/settings';
+import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';
 import { forEachConcurrently } from '../channels/administration.ts';
 import { type Connection, withClusterUser } from '../connection.ts';

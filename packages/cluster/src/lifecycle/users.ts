@@ -3,8 +3,8 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { isName } from '@cairn/ledger';
-import { readSeedFile } from '@cairn/orderer/settings';
 import { FileError, movePath, removeFile } from '@cairn/platform/files';
+import { readSeedFile } from '@cairn/settings';
 import {
   describeFailure,
   isBlankFile,

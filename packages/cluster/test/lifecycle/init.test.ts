@@ -10,8 +10,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { loadOrdererConfig } from '@cairn/daemon/config';
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
-import { loadOrdererConfig } from '@cairn/orderer/settings';
 import { writeFile } from '@cairn/platform/files';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';

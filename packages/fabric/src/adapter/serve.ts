@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { Server } from 'node:http';
 import type { AddressInfo, Server as NetServer } from 'node:net';
-import type { RunningServer } from '@cairn/gateway';
+import type { RunningServer } from '@cairn/http';
 import { Rejected } from '../errors.ts';
 import { Adapter, type AdapterOptions, ChannelExists } from './adapter.ts';
 import { broadcast } from './broadcast.ts';
@@ -97,7 +97,7 @@ async function startOperations(
     return new Response(text, { status: isHealthy ? 200 : 503, headers });
   };
   // Loaded on demand, because the other Fabric commands do not need an HTTP server.
-  const { AllowedHosts, startServer } = await import('@cairn/gateway');
+  const { AllowedHosts, startServer } = await import('@cairn/http');
   const certified = new X509Certificate(cert).subjectAltName?.match(/(?<=DNS:)[^,]+/g) ?? [];
   const allowed = new AllowedHosts([host, ...certified, ...hosts]);
   return await startServer({ fetch }, { host, port, setting: '--operations-', hosts: allowed });

@@ -3,14 +3,13 @@
  * orderers on another connection.
  */
 
+import { AllowedHosts, startServer } from '@cairn/http';
 import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
 import { type BusMessage, headerNames, type Refusal, subjectsOf } from '@cairn/transport';
 import type { MemoryBus } from '../../../../test/support/memory.ts';
 import { MemoryBroker } from '../../../../test/support/memory.ts';
 import { Gateway, type GatewayOptions } from '../../src/gateway.ts';
-import { AllowedHosts } from '../../src/hosts.ts';
-import { startServer } from '../../src/server.ts';
 
 export const subjects = subjectsOf('cairn');
 

@@ -2,7 +2,7 @@
  * Metrics about the process's environment: free space on the data disk, and the expiry times of the
  * NATS credentials and certificates.
  */
-import { freeBytesAt } from '@cairn/store/free-space';
+import { freeBytesAt } from '@cairn/platform/free-space';
 import {
   certificateFileExpiresMs,
   credentialsExpireMs,

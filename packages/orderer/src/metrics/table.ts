@@ -6,6 +6,8 @@
  * contains an id. Gauges and counters are read from the core at scrape time and never cached, so
  * they cannot disagree with the orderer's state. The core records histograms directly.
  */
+
+import { version } from '@cairn/platform/version';
 import { proposalRefusals, type RaftStatus } from '@cairn/raft';
 import {
   type Bus,
@@ -19,7 +21,6 @@ import type { Channel } from '../channel/channel.ts';
 import type { Orderer } from '../orderer.ts';
 import type { TrafficCount } from '../peers/traffic.ts';
 import { countReason, linkDropReasons, type ReasonCounts, verifyReasons } from '../telemetry.ts';
-import { version } from '../version.ts';
 import type { Surroundings } from './surroundings.ts';
 import type { Sample } from './weighted-histogram.ts';
 

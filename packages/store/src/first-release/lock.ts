@@ -11,9 +11,9 @@ import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeFile } from '@cairn/platform/files';
+import { acceptsConnections, listen } from '@cairn/platform/lock';
 import { isLinux, isWindows } from '@cairn/platform/system';
 import { StoreError } from '../errors.ts';
-import { acceptsConnections, listen } from '../folder-lock.ts';
 
 const PID_FILE = 'orderer.pid';
 

@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lockFolder } from '../../src/index.ts';
+import { lockFolder } from '@cairn/platform/lock';
 
 const [folder = '', times, heldMs] = process.argv.slice(2);
 for (let count = 0; count < Number(times); count++) {

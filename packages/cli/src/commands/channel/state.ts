@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
 import { type ClusterDirectory, publicKeyOf } from '@cairn/cluster';
-import { parseEditedJson } from '@cairn/ledger';
+import { parseEditedJson } from '@cairn/platform/edited-json';
 import { writeFile } from '@cairn/platform/files';
 import { formatRange, readTextOrFail, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';

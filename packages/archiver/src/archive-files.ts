@@ -1,0 +1,64 @@
+/**
+ * Serves the archives in a directory as static files. Only the files that `cairn archive` writes
+ * are served.
+ *
+ * Before an orderer prunes a block, it reads the archived file back with a nonce. Each response
+ * echoes that nonce, so the orderer detects a cached response however the cache is configured.
+ */
+
+import { access, constants } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ServerEnvironment } from '@cairn/http';
+import { allowMethods, refuseWith } from '@cairn/http';
+import { errnoOf, FileError, resolveLinks } from '@cairn/platform/files';
+import { serveStatic } from '@hono/node-server/serve-static';
+import { Hono } from 'hono';
+
+/** Matches archive files only, which excludes temporary and unrelated files in the directory. */
+const ARCHIVED =
+  /^\/(place|[0-9a-f]{64}\/(checkpoint|(handover|blocks|tile)(\/[0-9a-z]+)+(\.p\/\d+)?))$/;
+
+/** Matches the files that C2SP defines as text. All others are binary. */
+const TEXT = /\/(place|checkpoint|handover\/\d+)$/;
+
+/** The query parameter that carries the nonce, and the response header that echoes it. */
+const NONCE_NAME = 'x-cairn-question';
+const NONCE_PATTERN = /^[0-9a-f]{1,64}$/;
+
+export function archiveFiles(directory: string): Hono<ServerEnvironment> {
+  const app = new Hono<ServerEnvironment>();
+  const files = serveStatic<ServerEnvironment>({ root: directory });
+  app.get('*', async (context, next) => {
+    const { path } = context.req;
+    if (!ARCHIVED.test(path)) return await next();
+    const found = (await isReadPermitted(directory, path))
+      ? await files(context, async () => {})
+      : null;
+    const answer = found ?? refuseWith(found === null ? 'NOT_ALLOWED' : 'NOT_FOUND');
+    const question = context.req.query(NONCE_NAME) ?? '';
+    const { headers } = answer;
+    // The checkpoint is replaced regularly, and a damaged file can be rewritten.
+    headers.set('Cache-Control', 'no-cache');
+    headers.set(NONCE_NAME, NONCE_PATTERN.test(question) ? question : 'none');
+    // Caches forward range requests only if the full response advertises range support.
+    headers.set('Accept-Ranges', 'bytes');
+    if (found && TEXT.test(path)) headers.set('Content-Type', 'text/plain; charset=utf-8');
+    return answer;
+  });
+  allowMethods(app, '*', ['GET']);
+  app.notFound(() => refuseWith('NOT_FOUND'));
+  return app;
+}
+
+/**
+ * Returns false only if permission is denied, so that such a file is not reported as missing. Root
+ * is also denied a link that another user controls.
+ */
+async function isReadPermitted(directory: string, path: string): Promise<boolean> {
+  try {
+    await access(resolveLinks(join(directory, path)), constants.R_OK);
+    return true;
+  } catch (error) {
+    return !(error instanceof FileError || ['EACCES', 'EPERM'].includes(errnoOf(error)));
+  }
+}

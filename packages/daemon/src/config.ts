@@ -1,0 +1,186 @@
+/**
+ * Loads an orderer's configuration from its YAML file, `CAIRN_*` variables and defaults (see
+ * `config-schema.ts`).
+ *
+ * The result is complete and validated: required files exist, and no other user can read a seed.
+ * Relative paths are resolved against the configuration file's directory, so that the directory can
+ * be moved. Each error names the file and the key, and has exit code 2.
+ */
+import { accessSync, constants } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { readTextFile, TextError, variableIn } from '@cairn/platform';
+import {
+  describeIssues,
+  linesOfValues,
+  type PlaceOf,
+  parseAsMeant,
+  parseYaml,
+  readCredsFile,
+  readSeedFile,
+  SettingsError,
+} from '@cairn/settings';
+import type { NatsCredentials } from '@cairn/transport';
+import {
+  type OrdererFile,
+  ordererFileSchema,
+  ordererSettings,
+  type Setting,
+} from './config-schema.ts';
+
+export * from './config-schema.ts';
+
+export type OrdererConfig = OrdererFile;
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+type PlainObject = Record<string, unknown>;
+
+function isPlainObject(value: unknown): value is PlainObject {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function readText(path: string): string {
+  try {
+    return readTextFile(path);
+  } catch (error) {
+    if (error instanceof TextError) throw new SettingsError('CONFIG_INVALID', error.message);
+    const reason =
+      (error as NodeJS.ErrnoException).code === 'ENOENT' ? 'does not exist' : 'cannot be read';
+    throw new SettingsError('CONFIG_NOT_FOUND', `The configuration file ${path} ${reason}.`);
+  }
+}
+
+function parseYamlMap(path: string, text: string): PlainObject {
+  const invalid = (message: string) => new SettingsError('CONFIG_INVALID', message);
+  const value = parseYaml(path, text, invalid);
+  if (!isPlainObject(value)) throw invalid(`${path} contains no settings: it must be a YAML map.`);
+  return value;
+}
+
+function readVariable(kind: Setting['kind'], text: string): unknown {
+  if (kind === 'list') return text.split(',').map((part) => part.trim());
+  if (kind === 'boolean' && /^(true|false)$/.test(text)) return text === 'true';
+  return kind === 'number' && /^-?\d+$/.test(text) ? Number(text) : text;
+}
+
+/**
+ * Returns a copy with `value` set at `path`. A non-map on the path is kept for the schema to
+ * reject.
+ */
+function withValue(target: PlainObject, path: readonly string[], value: unknown): PlainObject {
+  const [key = '', ...rest] = path;
+  if (rest.length === 0) return { ...target, [key]: value };
+  const inner = target[key] ?? {};
+  return isPlainObject(inner) ? { ...target, [key]: withValue(inner, rest, value) } : target;
+}
+
+function withEnvironment(file: PlainObject, environment: Environment): PlainObject {
+  return ordererSettings.reduce((merged, { path, variable, kind }) => {
+    const text = variableIn(environment, variable);
+    return text === undefined ? merged : withValue(merged, path, readVariable(kind, text));
+  }, file);
+}
+
+/** Returns the orderer's NATS credentials. Files are validated as in `readSeedFile`. */
+export function natsLoginOf({ nats, keys }: OrdererConfig): NatsCredentials {
+  if (nats.credentialsFile !== undefined) {
+    return { kind: 'credsFile', credsFile: readCredsFile(nats.credentialsFile) };
+  }
+  return keys.loginSeedFile === undefined
+    ? { kind: 'none' }
+    : { kind: 'nkeySeed', nkeySeed: readSeedFile(keys.loginSeedFile) };
+}
+
+function requireFile(source: string, key: string, path: string | undefined): void {
+  try {
+    if (path !== undefined) accessSync(path, constants.R_OK);
+  } catch {
+    throw new SettingsError(
+      'CONFIG_NOT_FOUND',
+      `${source}: "${key}" refers to ${path}, which cannot be read.`,
+    );
+  }
+}
+
+function withAbsolutePaths(file: OrdererFile, folder: string): OrdererConfig {
+  const { file: logFile, ...log } = file.log;
+  // `-` means standard output, so that a variable can override the file that `cairn init` sets.
+  const given: PlainObject = logFile === '-' ? { ...file, log } : file;
+  const config = ordererSettings.reduce((changed, { path, kind }) => {
+    const value = kind === 'path' ? valueAt(changed, path) : undefined;
+    return typeof value === 'string' ? withValue(changed, path, resolve(folder, value)) : changed;
+  }, given) as OrdererConfig;
+  const channels = file.channels.map((channel) => {
+    return { ...channel, genesis: resolve(folder, channel.genesis) };
+  });
+  return { ...config, channels };
+}
+
+function checkFiles(source: string, config: OrdererConfig): void {
+  const { nats, keys, http, channels } = config;
+  readSeedFile(keys.signingSeedFile);
+  requireFile(source, 'nats.credentialsFile', nats.credentialsFile);
+  if (keys.loginSeedFile !== undefined) readSeedFile(keys.loginSeedFile);
+  requireFile(source, 'http.usersFile', http.usersFile);
+  for (const { name, genesis } of channels) {
+    requireFile(source, `channels: ${name}: genesis`, genesis);
+  }
+}
+
+export interface SettingInUse {
+  /** The dotted path in the file, such as `http.port`. */
+  readonly key: string;
+  readonly value: unknown;
+  readonly from: 'default' | 'file' | 'environment';
+  readonly variable: string;
+}
+
+function valueAt(value: unknown, path: readonly string[]): unknown {
+  return path.reduce<unknown>(
+    (inner, key) => (isPlainObject(inner) ? inner[key] : undefined),
+    value,
+  );
+}
+
+/** Returns every setting with the source of its value. Throws like `loadOrdererConfig`. */
+export function settingsInUse(path: string, environment: Environment): readonly SettingInUse[] {
+  const config = loadOrdererConfig(path, environment);
+  const file = parseYamlMap(path, readText(path));
+  return ordererSettings.map((setting) => {
+    const { variable } = setting;
+    const isInFile = valueAt(file, setting.path) !== undefined;
+    const isInEnvironment = variableIn(environment, variable) !== undefined;
+    return {
+      key: setting.path.join('.'),
+      value: valueAt(config, setting.path),
+      from: isInEnvironment ? 'environment' : isInFile ? 'file' : 'default',
+      variable,
+    };
+  });
+}
+
+/** Returns a function that locates a setting: its environment variable, or its line in the file. */
+function placesOf(text: string, environment: Environment): PlaceOf {
+  const lineOf = linesOfValues(text);
+  return (at) => {
+    const isThere = ({ path }: Setting): boolean => path.every((key, depth) => at[depth] === key);
+    const given = ordererSettings.find(
+      (setting) => isThere(setting) && variableIn(environment, setting.variable) !== undefined,
+    );
+    return given?.variable ?? lineOf(at);
+  };
+}
+
+/** Loads the file at `path` and applies the environment's overrides. Throws a `SettingsError`. */
+export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
+  const text = readText(path);
+  const raw = withEnvironment(parseYamlMap(path, text), environment);
+  const parsed = parseAsMeant(ordererFileSchema, raw);
+  if (!parsed.success) {
+    const places = placesOf(text, environment);
+    throw new SettingsError('CONFIG_INVALID', describeIssues(path, parsed.error.issues, places));
+  }
+  const config = withAbsolutePaths(parsed.data, dirname(resolve(path)));
+  checkFiles(path, config);
+  return config;
+}

@@ -1,0 +1,120 @@
+/** Starts an orderer's two HTTP listeners: the REST API and the operations listener. */
+
+import { permittedUser } from '@cairn/client';
+import { Gateway } from '@cairn/gateway';
+import { AllowedHosts, startServer } from '@cairn/http';
+import type { Orderer } from '@cairn/orderer';
+import { channelFacts, Health, type ReadinessFacts } from '@cairn/orderer';
+import type { Metrics } from '@cairn/orderer/metrics';
+import { version } from '@cairn/platform/version';
+import type { FileDisk } from '@cairn/store';
+import { type Bus, subjectsOf } from '@cairn/transport';
+import type { OrdererConfig } from './config.ts';
+import type { ProcessLog } from './log.ts';
+import type { NatsProblem } from './nats-problem.ts';
+import { operationsApp, type ProcessState } from './operations.ts';
+
+/** The state shared by the components of an orderer process. */
+export interface ProcessContext {
+  readonly config: OrdererConfig;
+  readonly metrics: Metrics;
+  readonly log: ProcessLog;
+  readonly nats: NatsProblem;
+  readonly state: ProcessState;
+}
+
+export interface Listener {
+  readonly port: number;
+  close(): Promise<void>;
+}
+
+/** Starts the operations listener, which needs neither the data nor NATS. Throws `PORT_IN_USE`. */
+export function startOperations({
+  config,
+  state,
+  metrics,
+  log,
+}: ProcessContext): Promise<Listener> {
+  return startServer(operationsApp({ ordererName: config.name, state, metrics, log }), {
+    ...config.operations,
+    setting: 'operations.',
+    hosts: new AllowedHosts(hostsOf(config)),
+    isStopping: () => state.running?.isStopping() ?? false,
+  });
+}
+
+/** Starts the REST API, and makes the probes report on `orderer`. Throws `PORT_IN_USE`. */
+export async function startGateway(
+  context: ProcessContext,
+  orderer: Orderer,
+  bus: Bus,
+  disk: FileDisk,
+): Promise<Listener> {
+  const { config, log } = context;
+  const health = new Health(() => factsOf(context, orderer, disk));
+  const user = await permittedUser(bus, config.prefix, config.name);
+  const gateway = new Gateway({
+    bus,
+    subjects: subjectsOf(config.prefix, user),
+    name: orderer.name,
+    version,
+    natsServers: config.nats.servers,
+    orderer: {
+      name: orderer.name,
+      channelNames: () => orderer.channels.map(({ name }) => name),
+      channelIdOf: (name) => orderer.channel(name)?.identity.channelId ?? null,
+    },
+    problem: () => health.problem,
+    streamsMax: config.limits.deliverStreamsMax,
+    usersFile: config.http.usersFile ?? null,
+    log: log.channelLog(null),
+  });
+  const http = await startServer(gateway.app, {
+    ...config.http,
+    setting: 'http.',
+    hosts: new AllowedHosts(hostsOf(config)),
+    isStopping: () => orderer.stopping,
+  });
+  context.state.running = { health, isStopping: () => orderer.stopping };
+  return {
+    port: http.port,
+    close: () => {
+      gateway.close();
+      return http.close();
+    },
+  };
+}
+
+/**
+ * Returns the allowed host names. They include the orderer's own name and listen addresses, which
+ * is how other machines reach it on a container network.
+ */
+function hostsOf({ hosts, name, http, operations }: OrdererConfig): readonly string[] {
+  return [...hosts, name, http.host, operations.host];
+}
+
+function factsOf(
+  { config, nats }: ProcessContext,
+  orderer: Orderer,
+  disk: FileDisk,
+): ReadinessFacts {
+  const { store, bootstrap } = orderer;
+  // A channel that this orderer has left does not count as missing.
+  const left = store.left().map(({ name }) => name);
+  const pinned = config.channels.map(({ name }) => name).filter((name) => !left.includes(name));
+  const held = store.channels().map(({ name }) => name);
+  return {
+    wanted: [...new Set([...held, ...bootstrap.preparedNames, ...pinned])],
+    open: orderer.isOpen,
+    connected: orderer.connected,
+    whyDisconnected: nats.sentence,
+    stopping: orderer.stopping,
+    diskFull: orderer.isDiskFull,
+    sizeLimitMessage: orderer.isDiskFull ? disk.sizeLimitMessage() : null,
+    channel: (name) => {
+      const channel = orderer.channel(name);
+      return channel && channelFacts(channel, orderer.blocksBehind(channel));
+    },
+    whyUnopened: (name) => orderer.whyUnopened(name),
+  };
+}

@@ -1,0 +1,103 @@
+/**
+ * Writes pino JSON log lines with the fields `node`, `channel` and `term`. Raft messages use the
+ * wording of etcd's Raft library.
+ *
+ * Lines are batched and written without blocking the event loop, and `flush` writes the remainder
+ * before the process exits. A full log disk drops lines, but does not stop the orderer.
+ */
+
+import type { Logger } from '@cairn/orderer';
+import { StartError } from '@cairn/orderer/errors';
+import pino from 'pino';
+import type { OrdererConfig } from './config.ts';
+import { destinationOn, type LogFile, openLogFile } from './log-file.ts';
+
+export type LogLevel = OrdererConfig['log']['level'];
+
+export interface ProcessLog {
+  /** Returns the logger of a channel, or the process logger for null. */
+  channelLog(channel: string | null): Logger;
+  /** The level of all loggers, including those that already exist. */
+  level: LogLevel;
+  /** Reopens the log file by name, after an external rotation. */
+  reopen(): void;
+  flush(): void;
+}
+
+const STANDARD_OUTPUT = 1;
+/** Lines are batched because every write wakes the event loop, and each block logs two lines. */
+const BATCH_DELAY_MS = 100;
+const BATCH_LENGTH_MAX = 16 * 1024;
+/** pino starts every line with its level, as in `{"level":30`. Level 40 is a warning. */
+const LEVEL_AT = '{"level":'.length;
+const WARNING = '4';
+
+/** Standard output is never reopened, because its reader handles rotation. */
+function standardOutput(): LogFile {
+  const destination = destinationOn(STANDARD_OUTPUT);
+  return {
+    write: (line) => void destination.write(line),
+    reopen: () => {},
+    flush: () => destination.flushSync(),
+  };
+}
+
+/** Throws `BAD_CONFIGURATION` if the log file cannot be opened. */
+export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessLog {
+  const { level, file, fileBytesMax = Number.POSITIVE_INFINITY } = config.log;
+  const destination = file === undefined ? standardOutput() : openOrFail(file, fileBytesMax);
+  let waiting = '';
+  const writeBatch = (): void => {
+    process.off('exit', flush);
+    if (waiting !== '') destination.write(waiting);
+    waiting = '';
+  };
+  const flush = (): void => {
+    writeBatch();
+    destination.flush();
+  };
+  const write = (line: string): void => {
+    if (waiting === '') {
+      process.on('exit', flush);
+      setTimeout(writeBatch, BATCH_DELAY_MS).unref();
+    }
+    waiting += line;
+    // Warnings and errors are written immediately, because they may explain an imminent crash.
+    if (line.charAt(LEVEL_AT) >= WARNING || waiting.length >= BATCH_LENGTH_MAX) writeBatch();
+  };
+  const root = pino({ level, base: { node: config.name } }, { write });
+  const channels = new Map<string, pino.Logger>();
+  return {
+    channelLog(channel) {
+      if (channel === null) return root;
+      const logger = channels.get(channel) ?? root.child({ channel });
+      channels.set(channel, logger);
+      return logger;
+    },
+    get level() {
+      return root.level as LogLevel;
+    },
+    set level(next: LogLevel) {
+      for (const log of [root, ...channels.values()]) log.level = next;
+    },
+    reopen() {
+      writeBatch();
+      try {
+        destination.reopen();
+        root.info('Log file reopened');
+      } catch (error) {
+        root.warn(`Log file not reopened: ${(error as Error).message}`);
+      }
+    },
+    flush,
+  };
+}
+
+function openOrFail(file: string, bytesMax: number): LogFile {
+  try {
+    return openLogFile(file, bytesMax);
+  } catch (cause) {
+    const message = `The log file ${file} cannot be opened for writing: correct "log.file" (CAIRN_LOG_FILE).`;
+    throw new StartError('BAD_CONFIGURATION', message, { cause });
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Tracks why NATS is unreachable, for the log and `/readyz`.
+ *
+ * An orderer has two connections, which usually fail for the same reason and retry several times a
+ * second. Each distinct reason is therefore logged only once until both connections are restored.
+ */
+import type { Logger } from '@cairn/orderer';
+
+export class NatsProblem {
+  readonly #log: Logger;
+  readonly #lost = new Set<string>();
+  readonly #logged = new Set<string>();
+  #newest: string | null = null;
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  /** The most recent failure reason, or null while connected. */
+  get sentence(): string | null {
+    return this.#newest;
+  }
+
+  /** Records a connection's failure reason, or its recovery if `problem` is null. */
+  report(connection: string, problem: string | null): void {
+    if (problem !== null) {
+      this.#lost.add(connection);
+      this.#newest = problem;
+      if (!this.#logged.has(problem)) this.#log.warn({ code: 'DISCONNECTED' }, problem);
+      this.#logged.add(problem);
+      return;
+    }
+    this.#lost.delete(connection);
+    if (this.#lost.size > 0) return;
+    this.#newest = null;
+    this.#logged.clear();
+    this.#log.info({}, 'The connection to NATS is restored');
+  }
+}

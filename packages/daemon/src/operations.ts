@@ -1,0 +1,103 @@
+/**
+ * The operations listener, which serves probes, Prometheus and operators. It should not be exposed
+ * publicly.
+ *
+ *   GET /livez  /readyz  /healthz  /metrics  /version      GET, PUT /loglevel
+ */
+import {
+  allowMethods,
+  healthResponse,
+  json,
+  plainText,
+  readBody,
+  refuseWith,
+  type ServerEnvironment,
+} from '@cairn/http';
+import { utf8Decode } from '@cairn/ledger';
+import { type Health, type Readiness, STARTING } from '@cairn/orderer';
+import type { Metrics } from '@cairn/orderer/metrics';
+import { SharedPage } from '@cairn/orderer/metrics';
+import { commit, version } from '@cairn/platform/version';
+import { parseJson } from '@cairn/transport';
+import { Hono } from 'hono';
+import { z } from 'zod';
+import { logLevels } from './config-schema.ts';
+import type { LogLevel, ProcessLog } from './log.ts';
+import type { Progress } from './progress.ts';
+
+/** The state behind the probes. It changes as the process starts. */
+export interface ProcessState {
+  /** The data file check, while it runs. */
+  check: Progress | null;
+  /** Null until the data directory is open and NATS is connected. */
+  running: {
+    readonly health: Health;
+    isStopping(): boolean;
+  } | null;
+}
+
+export interface OperationsOptions {
+  readonly ordererName: string;
+  readonly state: Readonly<ProcessState>;
+  readonly metrics: Metrics;
+  readonly log: ProcessLog;
+}
+
+const BODY_BYTES_MAX = 1024;
+const levelSchema = z.strictObject({ level: z.enum(logLevels) });
+const LEVEL_USAGE = `Send JSON {"level": one of ${logLevels.join(', ')}}.`;
+const INDEX = 'Cairn operations: /livez /readyz /healthz /metrics /version /loglevel\n';
+
+export function operationsApp(options: OperationsOptions): Hono<ServerEnvironment> {
+  const { ordererName, state, metrics, log } = options;
+  const startupMessage = (): string => state.check?.message ?? STARTING;
+  const app = new Hono<ServerEnvironment>();
+  const metricsPage = new SharedPage(() => metrics.text());
+  app.get('/livez', () => json(200, { live: true }));
+  app.get('/readyz', () => {
+    const { running, check } = state;
+    const readiness: Readiness = running
+      ? running.health.checkReadiness()
+      : {
+          ready: false,
+          code: 'NOT_OPEN',
+          problem: startupMessage(),
+          channels: [],
+          ...(check && { check: { doneBytes: check.doneBytes, totalBytes: check.totalBytes } }),
+        };
+    return json(readiness.ready ? 200 : 503, readiness);
+  });
+  app.get('/healthz', () =>
+    healthResponse(state.running ? state.running.health.problem : startupMessage()),
+  );
+  app.get('/metrics', async () => {
+    // A failed scrape keeps the "orderer down" alert firing until the orderer serves its channels.
+    if (state.running === null) return healthResponse(startupMessage());
+    const text = await metricsPage.text();
+    return new Response(text, { headers: { 'Content-Type': metrics.contentType } });
+  });
+  const release = { name: ordererName, version, commit: commit(), node: process.version };
+  app.get('/version', () => json(200, release));
+  app.get('/loglevel', () => json(200, { level: log.level }));
+  app.put('/loglevel', async (context) => {
+    const level = readLevel(await readBody(context.req.raw, BODY_BYTES_MAX));
+    if (level === null) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
+    log.level = level;
+    return json(200, { level });
+  });
+  app.get('/', () => plainText(INDEX));
+  for (const path of ['/', '/livez', '/readyz', '/healthz', '/metrics', '/version']) {
+    allowMethods(app, path, ['GET']);
+  }
+  allowMethods(app, '/loglevel', ['GET', 'PUT']);
+  app.notFound(() =>
+    refuseWith('NOT_FOUND', { message: `No route matches this path. ${INDEX.trim()}` }),
+  );
+  return app;
+}
+
+function readLevel(body: Uint8Array | null): LogLevel | null {
+  const text = body === null ? null : utf8Decode(body);
+  const parsed = levelSchema.safeParse(parseJson(text ?? ''));
+  return parsed.success ? parsed.data.level : null;
+}

@@ -1,0 +1,345 @@
+/**
+ * Runs an orderer as a process, with real disk and network ports and its HTTP listeners.
+ *
+ * Startup locks the data directory, starts the operations listener, checks and opens the data file,
+ * connects to NATS, starts the REST API, and opens the channels. Shutdown transfers leadership,
+ * answers pending submissions, and then closes the listeners, the NATS connections and the disk. A
+ * fatal error exits immediately, because nothing may be acknowledged after it.
+ */
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  decodeSeed,
+  directoryOfKey,
+  encodeKey,
+  type KeyPair,
+  orThrow,
+  type Signer,
+  toHex,
+  utf8,
+} from '@cairn/ledger';
+import { countReason, type Logger, Orderer } from '@cairn/orderer';
+import { StartError } from '@cairn/orderer/errors';
+import { endingsOf, Metrics, surroundingsOf } from '@cairn/orderer/metrics';
+import type { ArchiveSettings, Ports } from '@cairn/orderer/ports';
+import { genesisIn, keepFreedMemory, nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { writeFile } from '@cairn/platform/files';
+import { version } from '@cairn/platform/version';
+import { readSeedFile } from '@cairn/settings';
+import {
+  dataSetAsideMs,
+  drawDirectory,
+  type FileDisk,
+  openDataDirectory,
+  StoreError,
+} from '@cairn/store';
+import {
+  type Bus,
+  CLOCK_OFF_MS_MAX,
+  connectNatsBus,
+  inboxPrefixOf,
+  warnOfEndings,
+} from '@cairn/transport';
+import { backupsOf } from './backups.ts';
+import { natsLoginOf, type OrdererConfig } from './config.ts';
+import { keepMsOf } from './config-schema.ts';
+import { tuneEngine } from './engine.ts';
+import { handlerFailures } from './handler-failures.ts';
+import { HttpArchive } from './http-archive.ts';
+import { type Listener, type ProcessContext, startGateway, startOperations } from './listeners.ts';
+import { createLog, type ProcessLog } from './log.ts';
+import { NatsProblem } from './nats-problem.ts';
+import { Progress } from './progress.ts';
+import { SignatureThreads } from './signature-threads.ts';
+import { killSoon } from './stuck-process.ts';
+
+const CONNECT_TIMEOUT_MS = 10_000;
+
+export interface RunningOrderer {
+  readonly httpPort: number;
+  readonly operationsPort: number;
+  /** Reopens the log file after an external rotation. */
+  reopenLog(): void;
+  /** Shuts down gracefully, and resolves when everything is closed. */
+  stop(): Promise<void>;
+}
+
+export interface RunOptions {
+  /**
+   * Must terminate the process. After `WRITE_STALLED` that takes SIGKILL, because `process.exit`
+   * waits for the stalled write.
+   */
+  readonly fatal: (error: Error) => void;
+  /** Cancels the data file check at startup. `runOrderer` then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+  /** Lets tests prune blocks after seconds instead of hours. */
+  readonly pruning?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
+}
+
+/** Rejects with an error whose message includes a remedy, such as a `StartError`. */
+export async function runOrderer(
+  config: OrdererConfig,
+  options: RunOptions,
+): Promise<RunningOrderer> {
+  tuneEngine();
+  keepFreedMemory();
+  const log = createLog(config);
+  const logger = log.channelLog(null);
+  const fatal = (error: Error): void => {
+    const isStuck = codeOf(error) === 'WRITE_STALLED';
+    if (isStuck) killSoon();
+    logger.error({ code: codeOf(error) }, error.message);
+    if (!isStuck) {
+      log.flush();
+      options.fatal(error);
+      return;
+    }
+    // Close the connections first. The exit may hang until the disk responds, and would keep them
+    // open.
+    const left = [closeListeners(), memberBus?.close(), bus?.close()];
+    void Promise.allSettled(left).then(() => {
+      log.flush();
+      options.fatal(error);
+    });
+  };
+  let bus: Bus | null = null;
+  let memberBus: Bus | null = null;
+  let orderer: Orderer | null = null;
+  let disk: FileDisk | null = null;
+  let operations: Listener | null = null;
+  let gateway: Listener | null = null;
+  const signatures = new SignatureThreads();
+  const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
+  const signer = nodeCrypto.createSigner(seed);
+  const context: ProcessContext = {
+    config,
+    metrics: new Metrics(),
+    log,
+    nats: new NatsProblem(logger),
+    state: { check: null, running: null },
+  };
+  const closeListeners = () => Promise.all([gateway?.close(), operations?.close()]);
+  const close = async (): Promise<void> => {
+    // Open channels may still have pending writes.
+    await new Promise<void>((resolve) => (orderer === null ? resolve() : orderer.stop(resolve)));
+    await signatures.close();
+    await closeListeners();
+    await memberBus?.close();
+    await bus?.close();
+    await disk?.close();
+  };
+  try {
+    // Start listening only after the lock is taken, so that a second process reports the locked
+    // directory rather than a busy port.
+    const onLocked = async (): Promise<void> => {
+      operations ??= await startOperations(context);
+    };
+    disk = await openDisk(context, signer, { fatal, onLocked, signal: options.signal });
+    const onFailure = handlerFailures({ log: logger, fatal, clock: realClock });
+    bus = await connect(context, 'doors', onFailure);
+    memberBus = await connect(context, 'members', onFailure);
+    orderer = createOrderer(context, {
+      disk,
+      bus,
+      memberBus,
+      signatures,
+      signer,
+      pruning: options.pruning,
+    });
+    gateway = await startGateway(context, orderer, bus, disk);
+    openChannels(config, orderer, logger);
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return running(gateway, operations!, log, close);
+}
+
+/** `close` shuts every component down gracefully. */
+function running(
+  gateway: Listener,
+  operations: Listener,
+  log: ProcessLog,
+  close: () => Promise<void>,
+): RunningOrderer {
+  let stopped: Promise<void> | null = null;
+  const stop = async (): Promise<void> => {
+    log.channelLog(null).info({}, 'Stopping: transferring leadership');
+    await close();
+    log.channelLog(null).info({}, 'Stopped');
+    log.flush();
+  };
+  return {
+    httpPort: gateway.port,
+    operationsPort: operations.port,
+    reopenLog: () => log.reopen(),
+    stop: () => {
+      stopped ??= stop();
+      return stopped;
+    },
+  };
+}
+
+async function openDisk(
+  { config: { directory }, state, log: processLog }: ProcessContext,
+  signer: Signer,
+  options: Pick<Parameters<typeof openDataDirectory>[0], 'fatal' | 'onLocked' | 'signal'>,
+): Promise<FileDisk> {
+  const log = processLog.channelLog(null);
+  const check = new Progress('Checking the data file', log);
+  const onCheckProgress = (doneBytes: number, totalBytes: number): void => {
+    state.check = check;
+    check.update(doneBytes, totalBytes);
+  };
+  try {
+    const disk = await openDataDirectory(
+      { ...options, directory, onCheckProgress },
+      {
+        setAside: ({ error, path, isSalvaged }) =>
+          log.error(
+            { code: 'DATA_DAMAGED' },
+            `${error.message} It was kept as ${path}. ${isSalvaged ? SALVAGED : EMPTIED} ${KEEP_FILE}`,
+          ),
+        migrated: () => log.info({}, MIGRATED),
+        wallMs: () => realClock.wallMs(),
+        numbers: () => ({
+          known: directoryOfKey(encodeKey(signer.publicKey)),
+          fresh: drawDirectory(realRandom.bytes(8)),
+        }),
+      },
+    );
+    state.check = null;
+    check.finish();
+    return disk;
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    const inUse = error.code === 'DATA_DIRECTORY_IN_USE';
+    throw new StartError(inUse ? 'DATA_DIRECTORY_IN_USE' : 'DATA_DAMAGED', error.message, {
+      cause: error,
+    });
+  }
+}
+
+const MIGRATED =
+  'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
+const SALVAGED = 'Its intact records were copied to a new data file.';
+const EMPTIED =
+  'This orderer starts with an empty data file and replicates its channels from the other members, if there are any.';
+const KEEP_FILE =
+  'Keep the damaged file until "cairn status" reports no problems: it may hold the only copy of some blocks.';
+
+function connect(
+  { config, metrics, log, nats }: ProcessContext,
+  purpose: 'doors' | 'members',
+  onFailure: (error: unknown) => void,
+): Promise<Bus> {
+  return connectNatsBus({
+    servers: config.nats.servers,
+    credentials: natsLoginOf(config),
+    name: `cairn-${config.name}-${purpose}`,
+    inboxPrefix: inboxPrefixOf(config.name),
+    ...(config.nats.tls !== undefined && { tls: config.nats.tls }),
+    // A broadcast to the members must not be echoed to its sender.
+    noEcho: purpose === 'members',
+    patchesLibrary: true,
+    connectTimeoutMs: CONNECT_TIMEOUT_MS,
+    onDropped: (reason) => countReason(metrics.busDropped, reason),
+    onError: (text) => log.channelLog(null).warn({}, text),
+    onConnection: (problem) => nats.report(purpose, problem),
+    onFailure,
+  });
+}
+
+const common = { clock: realClock, random: realRandom };
+
+interface OrdererResources extends Pick<Ports, 'bus' | 'memberBus' | 'signatures'> {
+  readonly disk: FileDisk;
+  readonly signer: KeyPair;
+  readonly pruning: RunOptions['pruning'];
+}
+
+function createOrderer(
+  { config, metrics, log }: ProcessContext,
+  resources: OrdererResources,
+): Orderer {
+  const { disk, signer, pruning, ...ports } = resources;
+  const { limits } = config;
+  const orderer = new Orderer(
+    {
+      name: config.name,
+      prefix: config.prefix,
+      version,
+      crypto: nodeCrypto,
+      signer,
+      dataLostMs: dataSetAsideMs(config.directory),
+      backUp: backupsOf(config.directory, limits.diskReserveBytes, disk, log.channelLog(null)),
+      sizeLimitMessage: () => disk.sizeLimitMessage(),
+      archive: {
+        addresses: config.archive,
+        keepMs: config.keep === undefined ? null : keepMsOf(config.keep),
+        ...pruning,
+      },
+      limits: {
+        ...limits,
+        queue: { transactionsMax: limits.queueTransactionsMax, bytesMax: limits.queueBytesMax },
+        pipeline: limits,
+        clockSkewMsMax: CLOCK_OFF_MS_MAX,
+      },
+    },
+    { ...common, ...ports, disk, archive: new HttpArchive() },
+    {
+      logOf: (channel) => log.channelLog(channel),
+      channelObserver: (channel) => metrics.channelObserver(channel),
+      channelLeft: (channel) => metrics.forget(channel),
+      storeObserver: metrics.storeObserver,
+      ticked: (lateMs) => metrics.eventLoopLag.late(lateMs),
+      keepEvidence: (channel, reason, block) =>
+        keepEvidence(config, `${channel}-${reason}`, 'block', block),
+      keepContradiction: (channel, evidence) =>
+        keepEvidence(config, `${channel}-contradiction`, 'txt', utf8(evidence)),
+    },
+  );
+  const surroundings = surroundingsOf(
+    config.directory,
+    natsLoginOf(config),
+    config.nats,
+    disk.limitBytes,
+  );
+  metrics.watch(orderer, ports.bus, surroundings);
+  warnOfEndings(
+    () => endingsOf(surroundings),
+    (sentence) => log.channelLog(null).warn({ code: 'EXPIRES' }, sentence),
+  );
+  return orderer;
+}
+
+/** Opens the stored channels. The configuration only pins their expected genesis blocks. */
+function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): void {
+  const pins = config.channels.map(({ name, genesis }) => ({
+    name,
+    genesis: new Uint8Array(genesisIn(readFileSync(genesis))),
+  }));
+  orderer.open(pins);
+  if (orderer.channels.length === 0) {
+    const text =
+      'This data directory holds no channel. If this orderer is a member of a channel, it will replicate the channel from the other members. If a volume is missing, mount it. Only a new cluster needs "cairn channel create"';
+    log.warn({ code: 'NOT_FOUNDED' }, text);
+  }
+}
+
+/** Saves evidence of a protocol violation or a fork for later investigation. */
+function keepEvidence(
+  config: OrdererConfig,
+  about: string,
+  extension: string,
+  bytes: Uint8Array,
+): void {
+  const folder = join(config.directory, 'evidence');
+  const name = `${about}-${toHex(nodeCrypto.sha256(bytes)).slice(0, 16)}.${extension}`;
+  writeFile(join(folder, name), bytes);
+}
+
+function codeOf(error: Error): string {
+  return 'code' in error && typeof error.code === 'string' ? error.code : 'INTERNAL';
+}

@@ -1,0 +1,192 @@
+/**
+ * Verifies signatures in worker threads, because the event loop is busy ordering and the libuv pool
+ * is busy with LMDB commits.
+ *
+ * Invariants:
+ * - Every call is answered, in call order, because followers step Raft in the callback.
+ * - If a thread exits, it is replaced and its messages are verified again.
+ * - No thread starts before the first call.
+ */
+import type { KeyObject } from 'node:crypto';
+import { availableParallelism } from 'node:os';
+import { Worker } from 'node:worker_threads';
+import {
+  attempt,
+  authorsOf,
+  concatBytes,
+  isCanonicalSignature,
+  LedgerError,
+  SIGNATURE_BYTES,
+  type SignedMessage,
+  toHex,
+} from '@cairn/ledger';
+import { getOrCreate } from '@cairn/orderer';
+import type { Signatures } from '@cairn/orderer/ports';
+import { keyObjectOf, nodeCrypto } from '@cairn/platform';
+
+interface Call {
+  readonly isValid: boolean[];
+  left: number;
+  readonly done: (isValid: readonly boolean[]) => void;
+}
+
+interface Task {
+  readonly call: Call;
+  readonly position: number;
+  readonly signed: SignedMessage;
+  readonly key: KeyObject;
+}
+
+interface Thread {
+  readonly worker: Worker;
+  tasks: readonly Task[];
+}
+
+/**
+ * About two milliseconds of work: more than a message to a thread costs, with little added latency.
+ */
+const BATCH = 32;
+/**
+ * With at least this many signatures queued, as during catch-up, throughput matters more than
+ * latency. One more thread is used, and batches grow so that threads stay busy while the event loop
+ * processes earlier results.
+ */
+const BACKLOG = 1_024;
+const BACKLOG_BATCH = 512;
+const KEYS_MAX = 1_000;
+
+/** Inline JavaScript, so that the worker runs the same from sources, builds and bundles. */
+const PROGRAM = `
+const { parentPort } = require('node:worker_threads');
+const { verify } = require('node:crypto');
+parentPort.on('message', ({ keys, keyAt, ends, bytes }) => {
+  let start = 0;
+  parentPort.postMessage(ends.map((end, at) => {
+    const signature = bytes.subarray(start, start + ${SIGNATURE_BYTES});
+    const message = bytes.subarray(start + ${SIGNATURE_BYTES}, end);
+    start = end;
+    return verify(null, message, keys[keyAt[at]], signature);
+  }));
+});`;
+
+/** Packs all tasks into one buffer, because each object is copied to the thread separately. */
+function packTasks(tasks: readonly Task[]) {
+  const keys = [...new Set(tasks.map(({ key }) => key))];
+  let end = 0;
+  return {
+    keys,
+    keyAt: tasks.map(({ key }) => keys.indexOf(key)),
+    ends: tasks.map(({ signed }) => {
+      end += SIGNATURE_BYTES + signed.message.length;
+      return end;
+    }),
+    bytes: concatBytes(...tasks.flatMap(({ signed }) => [signed.signature, signed.message])),
+  };
+}
+
+export class SignatureThreads implements Signatures {
+  readonly #threadsMax: number;
+  readonly #backlogThreadsMax: number;
+  readonly #program: string;
+  readonly #threads = new Set<Thread>();
+  /** Unanswered calls, oldest first. */
+  readonly #calls: Call[] = [];
+  readonly #waiting: Task[] = [];
+  readonly #keys = new Map<string, KeyObject | null>();
+  #isClosed = false;
+
+  /** By default, one core is left for the event loop unless there is a backlog. */
+  constructor(threadsMax?: number, program = PROGRAM) {
+    this.#threadsMax = threadsMax ?? Math.max(1, availableParallelism() - 1);
+    this.#backlogThreadsMax = threadsMax ?? availableParallelism();
+    this.#program = program;
+  }
+
+  get threadIds(): readonly number[] {
+    return Array.from(this.#threads, ({ worker }) => worker.threadId);
+  }
+
+  verify(signed: readonly SignedMessage[], done: Call['done']): void {
+    const call: Call = { isValid: signed.map(() => false), left: signed.length, done };
+    this.#calls.push(call);
+    for (const [position, each] of signed.entries()) {
+      const key = isCanonicalSignature(each.signature) ? this.#keyOf(each.author) : null;
+      if (key === null) call.left -= 1;
+      else this.#waiting.push({ call, position, signed: each, key });
+    }
+    this.#work();
+    this.#answer();
+  }
+
+  /** Stops all threads. Pending calls are never answered. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#calls.length = 0;
+    this.#waiting.length = 0;
+    await Promise.all(Array.from(this.#threads, ({ worker }) => worker.terminate()));
+  }
+
+  #work(): void {
+    while (this.#waiting.length > 0) {
+      const hasBacklog = this.#waiting.length >= BACKLOG;
+      const thread = this.#idleThread(hasBacklog ? this.#backlogThreadsMax : this.#threadsMax);
+      if (thread === null) return;
+      thread.tasks = this.#waiting.splice(0, hasBacklog ? BACKLOG_BATCH : BATCH);
+      thread.worker.postMessage(packTasks(thread.tasks));
+    }
+  }
+
+  /** Returns null if `busyMax` threads are already working. */
+  #idleThread(busyMax: number): Thread | null {
+    const idle = [...this.#threads].filter(({ tasks }) => tasks.length === 0);
+    return this.#threads.size - idle.length < busyMax ? (idle[0] ?? this.#start()) : null;
+  }
+
+  #end({ call, position }: Task, isValid: boolean): void {
+    call.isValid[position] = isValid;
+    call.left -= 1;
+  }
+
+  /** Returns null if the key is not a valid public key. */
+  #keyOf(author: Uint8Array): KeyObject | null {
+    const read = (): KeyObject | null => {
+      const key = attempt(() => keyObjectOf(author));
+      return key instanceof LedgerError ? null : key;
+    };
+    return getOrCreate(this.#keys, toHex(author), read, KEYS_MAX);
+  }
+
+  #start(): Thread {
+    const worker = new Worker(this.#program, { eval: true, execArgv: [] });
+    worker.unref();
+    const thread: Thread = { worker, tasks: [] };
+    this.#threads.add(thread);
+    worker.on('message', (isValid: readonly boolean[]) => {
+      const { tasks } = thread;
+      thread.tasks = [];
+      for (const [at, task] of tasks.entries()) this.#end(task, isValid[at] === true);
+      this.#work();
+      this.#answer();
+    });
+    // The "exit" event follows and handles the failure.
+    worker.on('error', () => {});
+    worker.on('exit', () => this.#replace(thread));
+    return thread;
+  }
+
+  #replace(thread: Thread): void {
+    this.#threads.delete(thread);
+    if (this.#isClosed) return;
+    // Verify the failed thread's last batch on this thread.
+    for (const task of thread.tasks) this.#end(task, authorsOf(nodeCrypto).verify(task.signed));
+    this.#work();
+    this.#answer();
+  }
+
+  #answer(): void {
+    while (this.#calls[0]?.left === 0) {
+      const { done, isValid } = this.#calls.shift()!;
+      done(isValid);
+    }
+  }
+}

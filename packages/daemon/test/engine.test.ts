@@ -1,0 +1,37 @@
+import { execFileSync } from 'node:child_process';
+import { describe, expect, test } from 'vitest';
+import { engineFlags, growingPercent } from '../src/engine.ts';
+
+describe('the V8 flags of an orderer', () => {
+  test('are known to the installed V8', () => {
+    const known = execFileSync(process.execPath, ['--v8-options'], {
+      encoding: 'utf8',
+      timeout: 30_000,
+    });
+    for (const flag of engineFlags(process.versions.node)) {
+      expect(known).toContain(`  ${flag.split('=')[0]!.replace('--no-', '--')} (`);
+    }
+  });
+
+  test('omit flags that only other Node.js versions know', () => {
+    const names = (version: string) => engineFlags(version).map((flag) => flag.split('=')[0]);
+    expect(names('20.19.0')).toEqual(['--heap-growing-percent', '--interrupt-budget']);
+    expect(names('22.12.0')).toEqual(['--heap-growing-percent']);
+    for (const version of ['24.0.0', '26.1.0']) {
+      expect(names(version)).toEqual([
+        '--heap-growing-percent',
+        '--external-memory-accounted-in-global-limit',
+        '--no-lazy-feedback-allocation',
+        '--invocation-count-for-maglev',
+        '--minimum-invocations-after-ic-update',
+        '--invocation-count-for-turbofan',
+      ]);
+    }
+  });
+});
+
+test('let the heap grow by 64 MiB, regardless of its size', () => {
+  const mebibyte = 1024 * 1024;
+  expect([16, 32, 64].map((size) => growingPercent(size * mebibyte))).toEqual([400, 200, 100]);
+  expect([1, 1_000].map((size) => growingPercent(size * mebibyte))).toEqual([1_000, 100]);
+});

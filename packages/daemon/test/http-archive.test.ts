@@ -1,0 +1,302 @@
+/** Reads archives from local web servers, including ones that misbehave. */
+import { spawnSync } from 'node:child_process';
+import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import type { ArchiveAnswer } from '@cairn/orderer/ports';
+import type { Cause } from '@cairn/platform';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { makeAuthority } from '../../../test/support/authority.ts';
+import { makeGuardedDirectory } from '../../../test/support/guarded-directory.ts';
+import { startGuarded } from '../../../test/support/guarded-process.ts';
+import { startLatencyProxy } from '../../../test/support/latency-proxy.ts';
+import { until } from '../../../test/support/until.ts';
+import { HttpArchive } from '../src/http-archive.ts';
+
+const FILE = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
+
+let server: Server;
+let asked: IncomingMessage[];
+let answer: (request: IncomingMessage, response: ServerResponse) => void;
+const archive = new HttpArchive();
+
+beforeEach(async () => {
+  asked = [];
+  answer = answerRange;
+  server = createServer((request, response) => {
+    asked.push(request);
+    answer(request, response);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+});
+afterEach(() => {
+  server.closeAllConnections();
+  server.close();
+});
+
+function answerRange(request: IncomingMessage, response: ServerResponse): void {
+  const [, from = '', to = ''] = /^bytes=(\d+)-(\d+)$/.exec(request.headers.range ?? '') ?? [];
+  const bytes = FILE.subarray(Number(from), Number(to) + 1);
+  if (bytes.length === 0) return void response.writeHead(416).end();
+  const range = `bytes ${from}-${Number(from) + bytes.length - 1}/${FILE.length}`;
+  response.writeHead(206, { 'content-range': range, 'content-length': bytes.length }).end(bytes);
+}
+
+function read(from: number, to: number, question: string | null = null): Promise<ArchiveAnswer> {
+  const { port } = server.address() as AddressInfo;
+  const address = `http://127.0.0.1:${port}/archives/`;
+  return new Promise((resolve) =>
+    archive.read({ address, path: 'id/blocks/000', from, to, question }, resolve),
+  );
+}
+
+describe('a range of a file', () => {
+  test('is read with a request that reveals nothing else', async () => {
+    expect(await read(10, 90_000)).toEqual(FILE.subarray(10, 90_000));
+    expect(asked[0]!.url).toBe('/archives/id/blocks/000');
+    expect(Object.keys(asked[0]!.headers).sort()).toEqual([
+      'accept-encoding',
+      'connection',
+      'host',
+      'range',
+    ]);
+    await read(0, 1, '0af3');
+    expect(asked[1]!.url).toBe('/archives/id/blocks/000?x-cairn-question=0af3');
+    expect(asked[1]!.headers['cache-control']).toBe('no-cache');
+    expect(asked[1]!.socket).toBe(asked[0]!.socket);
+  });
+
+  test('is truncated if the file ends within it or before it', async () => {
+    expect(await read(99_990, 200_000)).toEqual(FILE.subarray(99_990));
+    expect(await read(100_000, 200_000)).toEqual(new Uint8Array(0));
+  });
+
+  test('is also read from a server that ignores ranges, if the range starts at byte 0', async () => {
+    answer = (_, response) => response.end(FILE);
+    expect(await read(0, 1_024)).toEqual(FILE.subarray(0, 1_024));
+    expect(await read(0, 200_000)).toEqual(FILE);
+    expect(await read(1, 1_024)).toMatchObject({ cause: 'noRanges' });
+  });
+
+  test('is retried if the connection was closed just before it was used', async () => {
+    await read(0, 1);
+    answer = (request, response) => {
+      answer = answerRange;
+      if (request.socket === asked[0]!.socket) request.socket.destroy();
+      else answerRange(request, response);
+    };
+    expect(await read(0, 10)).toEqual(FILE.subarray(0, 10));
+  });
+});
+
+const hasNginx = spawnSync('nginx', ['-v']).error === undefined;
+
+test.skipIf(!hasNginx)('nginx serves ranges with only the directory configured', async () => {
+  const folder = makeGuardedDirectory('cairn-nginx-');
+  onTestFinished(() => folder.remove());
+  const { port } = server.address() as AddressInfo;
+  await new Promise((resolve) => server.close(resolve));
+  const at = (...names: string[]) => join(folder.path, ...names);
+  mkdirSync(at('archives', 'id', 'blocks'), { recursive: true });
+  writeFileSync(at('archives', 'id', 'blocks', '000'), FILE);
+  // When root starts nginx, it reads files as another user.
+  chmodSync(folder.path, 0o755);
+  const http = `access_log off; server { listen 127.0.0.1:${port}; root ${folder.path};
+    add_header X-Cairn-Question "?$args"; }`;
+  const main = `daemon off; pid ${at('pid')}; error_log ${at('log')};`;
+  writeFileSync(at('nginx.conf'), `${main} events {} http { ${http} }`);
+  const nginx = await startGuarded({
+    command: 'nginx',
+    parameters: ['-p', folder.path, '-c', at('nginx.conf')],
+    outputFile: at('output'),
+  });
+  onTestFinished(async () => {
+    nginx.signal('SIGTERM');
+    await nginx.ended;
+  });
+  // nginx writes this file once it listens.
+  await until('nginx listens', () => existsSync(at('pid')));
+  const read = (path: string, from: number, to: number): Promise<ArchiveAnswer> =>
+    new Promise((resolve) => {
+      const address = `http://127.0.0.1:${port}/archives`;
+      archive.read({ address, path, from, to, question: '0af3' }, resolve);
+    });
+  expect(await read('id/blocks/000', 1_024, 90_000)).toEqual(FILE.subarray(1_024, 90_000));
+  expect(await read('id/blocks/000', 90_000, 200_000)).toEqual(FILE.subarray(90_000));
+  expect(await read('id/blocks/000', 100_000, 200_000)).toEqual(new Uint8Array(0));
+  expect(await read('id/blocks/001', 0, 1)).toMatchObject({ cause: 'missing' });
+  const { headers } = await fetch(`http://127.0.0.1:${port}/archives/id/blocks/000`);
+  expect(headers.get('x-cairn-question')).toBe('?');
+});
+
+describe('a server', () => {
+  type Answer = (request: IncomingMessage, response: ServerResponse) => void;
+  const status =
+    (code: number, headers = {}): Answer =>
+    (_, response) =>
+      void response.writeHead(code, headers).end('no');
+  const elsewhere: Answer = ({ url }, response) => {
+    const location = `https://elsewhere.example${url}`;
+    response.writeHead(301, { location }).end('no');
+  };
+  const faults: Record<string, readonly [cause: Cause, said: string, fault: Answer]> = {
+    'has lost the file': ['missing', 'status 404', status(404)],
+    'has deleted the file': ['missing', 'status 410', status(410)],
+    'may not read the file': ['notAllowed', 'status 403', status(403)],
+    'wants a password': ['notAllowed', 'status 401', status(401)],
+    'sends the reader elsewhere': [
+      ...(['redirected', 'to https://elsewhere.example/archives (', elsewhere] as const),
+    ],
+    'shows a page to sign in': [
+      ...(['webPage', 'a web page'] as const),
+      (_, response) => response.writeHead(200, { 'content-type': 'text/html' }).end('<html>Who?'),
+    ],
+    fails: ['failed', 'status 500', status(500)],
+    'sends another range': [
+      ...(['failed', 'wrong byte range'] as const),
+      (_, response) =>
+        response.writeHead(206, { 'content-range': 'bytes 7-16/100' }).end(FILE.subarray(7, 17)),
+    ],
+    'ends within its answer': [
+      ...(['closed', 'closed'] as const),
+      (_, response) => {
+        response.writeHead(206, { 'content-range': 'bytes 0-9/100', 'content-length': 10 });
+        response.write(FILE.subarray(0, 5), () => response.destroy());
+      },
+    ],
+    'compresses what was not asked for so': [
+      ...(['failed', 'gzip', status(200, { 'content-encoding': 'gzip' })] as const),
+    ],
+    'never answers': ['slow', 'in time', () => {}],
+    'stops within its answer': [
+      ...(['slow', 'in time'] as const),
+      (_, response) => {
+        response.writeHead(206, { 'content-range': 'bytes 0-9/100', 'content-length': 10 });
+        response.write(FILE.subarray(0, 5));
+      },
+    ],
+  };
+
+  test.each(Object.entries(faults))(
+    'that %s is reported with the right cause',
+    async (_, fault) => {
+      const [cause, said, how] = fault;
+      answer = how;
+      const startedMs = performance.now();
+      expect(await read(0, 10)).toEqual({ cause, text: expect.stringContaining(said) });
+      expect(performance.now() - startedMs).toBeLessThan(2_500);
+      expect(asked).toHaveLength(1);
+    },
+  );
+
+  test('that sends endlessly is read no further than requested', async () => {
+    answer = (_, response) => {
+      const more = () => response.write(FILE, more);
+      response.writeHead(200);
+      more();
+      response.on('close', () => response.destroy());
+    };
+    expect(await read(0, 250_000)).toHaveLength(250_000);
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    expect(asked[0]!.socket.destroyed).toBe(true);
+  });
+
+  test('that closes every connection is reported as not responding', async () => {
+    server.prependListener('connection', (socket) => socket.destroy());
+    expect(await read(0, 10)).toMatchObject({ cause: 'closed' });
+    expect(asked).toEqual([]);
+  });
+
+  test('that has exited is reported as not listening', async () => {
+    const { port } = server.address() as AddressInfo;
+    await new Promise((resolve) => server.close(resolve));
+    const address = `http://127.0.0.1:${port}`;
+    const given = await new Promise((resolve) =>
+      archive.read({ address, path: 'place', from: 0, to: 1, question: null }, resolve),
+    );
+    expect(given).toEqual({ cause: 'notListening', text: 'no process listens there' });
+  });
+
+  test('with a certificate is read over TLS only if the certificate is trusted', async () => {
+    const folder = makeGuardedDirectory('cairn-tls-');
+    onTestFinished(() => folder.remove());
+    const authority = makeAuthority(folder.path);
+    const { certFile, keyFile } = authority.certify('archive', 'IP:127.0.0.1');
+    const options = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+    const secure = createSecureServer(options, (request, response) => answer(request, response));
+    await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve));
+    const { port } = secure.address() as AddressInfo;
+    // The handshake and the response together take longer than the idle timeout.
+    const distance = await startLatencyProxy(`https://127.0.0.1:${port}`, 300);
+    onTestFinished(async () => {
+      await distance.close();
+      secure.closeAllConnections();
+      secure.close();
+    });
+    const address = distance.url.replace('nats:', 'https:');
+    const range = { path: 'place', from: 0, to: 10, question: null };
+    const readWith = (reader: HttpArchive): Promise<ArchiveAnswer> =>
+      new Promise((resolve) => reader.read({ address, ...range }, resolve));
+    const trusting = new HttpArchive({ ca: readFileSync(authority.caFile) });
+    expect(await readWith(trusting)).toEqual(FILE.subarray(0, 10));
+    expect(await readWith(archive)).toMatchObject({ cause: 'notTrusted' });
+  });
+});
+
+describe('an intermediate cache', () => {
+  const stored = (headers: Record<string, string>): void => {
+    answer = (_, response) => void response.writeHead(200, headers).end(FILE);
+  };
+  const reader = new HttpArchive();
+  const ask = (question: string | null): Promise<ArchiveAnswer> => {
+    const { port } = server.address() as AddressInfo;
+    const read = { address: `http://127.0.0.1:${port}`, path: 'place', from: 0, to: 10, question };
+    return new Promise((resolve) => reader.read(read, resolve));
+  };
+
+  test.each([
+    { age: '3600' },
+    { 'x-cache': 'HIT from proxy.example' },
+    { 'x-cache': 'RefreshHit from cloudfront' },
+    { 'cf-cache-status': 'HIT' },
+    { 'x-cache-status': 'STALE' },
+    { 'cache-status': 'edge.example; hit; ttl=30' },
+    { 'x-varnish': '32770 3' },
+  ])('that returns %o has a cached answer to an earlier request', async (headers) => {
+    stored(headers);
+    expect(await ask('a1')).toMatchObject({ cause: 'cached' });
+    expect(await ask(null)).toEqual(FILE.subarray(0, 10));
+  });
+
+  test.each([
+    { age: '0' },
+    { 'x-cache': 'Miss from cloudfront' },
+    { 'cf-cache-status': 'DYNAMIC' },
+    { 'cache-status': 'edge.example; fwd=miss' },
+    { 'x-varnish': '32770' },
+    { 'cache-control': 'max-age=3600, stale-if-error=60' },
+  ])('that returns %o has queried the origin server', async (headers) => {
+    stored(headers);
+    expect(await ask(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
+  });
+
+  test('may store the response for later ranges of the same read', async () => {
+    stored({ 'x-cache': 'MISS' });
+    await ask('a2');
+    stored({ 'x-cache': 'HIT', age: '1' });
+    expect(await ask('a2')).toEqual(FILE.subarray(0, 10));
+    expect(await ask('a3')).toMatchObject({ cause: 'cached' });
+  });
+
+  test('that ignores query strings is detected by the nonce that the server echoes', async () => {
+    stored({ 'x-cairn-question': 'b1' });
+    expect(await ask('b1')).toEqual(FILE.subarray(0, 10));
+    expect(await ask('b2')).toMatchObject({ cause: 'cached' });
+    // This response was cached before the server echoed nonces.
+    stored({});
+    expect(await ask('b3')).toMatchObject({ cause: 'cached' });
+    expect(await ask(null)).toEqual(FILE.subarray(0, 10));
+  });
+});

@@ -1,0 +1,131 @@
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { createLog } from '../src/log.ts';
+import { until } from './support/running-cluster.ts';
+
+let folder = '';
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'cairn-log-'));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+describe('a log', () => {
+  const file = () => join(folder, 'deep', 'orderer1.log');
+  const create = () => createLog({ name: 'orderer1', log: { level: 'info', file: file() } });
+  const linesIn = (path: string) =>
+    (existsSync(path) ? readFileSync(path, 'utf8') : '')
+      .split('\n')
+      .filter((line) => line !== '')
+      .map((line) => JSON.parse(line));
+  const lines = () => linesIn(file());
+
+  test('includes the node and channel, and has written every line after a flush', async () => {
+    const log = create();
+    log.channelLog(null).info({}, 'of the process');
+    for (let line = 0; line < 1000; line++)
+      log.channelLog('mychannel').info({ term: 7 }, `${line}`);
+    log.flush();
+    await until(async () => lines().length === 1001);
+    // A write in progress may finish after the flush, so its lines may come last.
+    expect(lines()).toContainEqual(
+      expect.objectContaining({ node: 'orderer1', msg: 'of the process' }),
+    );
+    const ofChannel = { node: 'orderer1', channel: 'mychannel', term: 7 };
+    const texts = new Set(lines().map(({ msg }) => msg));
+    expect(texts.size).toBe(1001);
+    expect(lines().filter(({ channel }) => channel !== undefined)).toEqual(
+      Array.from({ length: 1000 }, () => expect.objectContaining(ofChannel)),
+    );
+  });
+
+  test('can be flushed right after it is created, before anything is written', () => {
+    create().flush();
+    expect(lines()).toEqual([]);
+  });
+
+  test('never buffers a warning or the lines before it, because the process may be killed', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    try {
+      const log = create();
+      log.channelLog(null).info({}, 'before');
+      log.channelLog(null).warn({}, 'a warning');
+      for (let turns = 0; turns < 1_000 && lines().length < 2; turns++) {
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      expect(lines().map(({ msg }) => msg)).toEqual(['before', 'a warning']);
+    } finally {
+      vi.useRealTimers();
+    }
+  });
+
+  test('changes its level at run time, including for channels that already log', async () => {
+    const log = create();
+    const channel = log.channelLog('mychannel');
+    channel.debug({}, 'too quiet');
+    log.level = 'debug';
+    channel.debug({}, 'heard');
+    log.level = 'error';
+    channel.info({}, 'too quiet again');
+    log.flush();
+    await until(async () => lines().length === 1);
+    expect(lines()[0]).toMatchObject({ msg: 'heard' });
+  });
+
+  test('continues in a new file after its file was moved, and loses nothing', async () => {
+    const log = create();
+    const write = (from: number) => {
+      for (let line = from; line < from + 1000; line++) log.channelLog(null).info({}, `${line}`);
+    };
+    write(0);
+    renameSync(file(), `${file()}.old`);
+    log.reopen();
+    write(1000);
+    const old = () => linesIn(`${file()}.old`);
+    await until(async () => old().length + lines().length === 2001);
+    expect(old().map(({ msg }) => Number(msg))).toEqual(Array.from({ length: 1000 }, (_, i) => i));
+    expect(lines()[0]).toMatchObject({ msg: 'Log file reopened' });
+  });
+
+  test('does not throw if a new file cannot be opened', async () => {
+    const log = create();
+    rmSync(join(folder, 'deep'), { recursive: true });
+    writeFileSync(join(folder, 'deep'), 'in the way');
+    expect(() => {
+      log.reopen();
+      log.channelLog(null).info({}, 'still no exception');
+      log.flush();
+    }).not.toThrow();
+  });
+
+  test('is rotated at its size limit, so that two files hold the latest lines', async () => {
+    const limits = { level: 'info', file: file(), fileBytesMax: 65_536 } as const;
+    const log = createLog({ name: 'orderer1', log: limits });
+    for (let line = 0; line < 3000; line++) {
+      log.channelLog(null).info({}, `${line}`);
+      if (line % 100 === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+    const kept = () => [...linesIn(`${file()}.1`), ...lines()].map(({ msg }) => Number(msg));
+    await until(async () => kept().at(-1) === 2999);
+    const numbers = kept();
+    expect(numbers).toEqual(numbers.map((_, i) => numbers[0]! + i));
+    expect(numbers.length).toBeGreaterThan(500);
+    expect(readdirSync(join(folder, 'deep'))).toEqual(['orderer1.log', 'orderer1.log.1']);
+    expect(statSync(`${file()}.1`).size).toBeLessThan(2 * 65_536);
+  });
+
+  test('that cannot be opened causes a short error with advice', () => {
+    const log = { level: 'info', file: '/dev/null/orderer.log' } as const;
+    expect(() => createLog({ name: 'orderer1', log })).toThrow(/log.file/);
+  });
+});

@@ -1,0 +1,23 @@
+import { silentLogger } from '@cairn/orderer';
+import { expect, test } from 'vitest';
+import { NatsProblem } from '../src/nats-problem.ts';
+
+test('the log has each reason once, and the end of the outage when both connections are restored', () => {
+  const lines: string[] = [];
+  const add = (_: object, text: string) => void lines.push(text);
+  const nats = new NatsProblem({ ...silentLogger, warn: add, info: add });
+  const outage = () => {
+    for (const connection of ['doors', 'members']) {
+      for (const problem of ['lost', 'expired', 'expired']) nats.report(connection, problem);
+    }
+    expect(nats.sentence).toBe('expired');
+    nats.report('members', null);
+    expect(nats.sentence).toBe('expired');
+    nats.report('doors', null);
+    expect(nats.sentence).toBeNull();
+  };
+  outage();
+  outage();
+  const once = ['lost', 'expired', 'The connection to NATS is restored'];
+  expect(lines).toEqual([...once, ...once]);
+});

@@ -1,0 +1,62 @@
+import { nobleCrypto, type SignedMessage, utf8 } from '@cairn/ledger';
+import { afterEach, expect, test } from 'vitest';
+import { SignatureThreads } from '../src/signature-threads.ts';
+
+const signer = nobleCrypto.createSigner(new Uint8Array(32).fill(1));
+const signedMessage = (text: string): SignedMessage => ({
+  author: signer.publicKey,
+  message: utf8(text),
+  signature: signer.sign(utf8(text)),
+});
+const good = signedMessage('one');
+const bad = { ...good, message: utf8('another') };
+
+let threads: SignatureThreads;
+afterEach(() => threads.close());
+
+const verify = (signed: readonly SignedMessage[]): Promise<readonly boolean[]> =>
+  new Promise((resolve) => threads.verify(signed, resolve));
+
+test('no thread starts until a signature must be verified', async () => {
+  threads = new SignatureThreads(2);
+  expect(await verify([])).toEqual([]);
+  expect(threads.threadIds).toEqual([]);
+  expect(await verify([good, bad, good])).toEqual([true, false, true]);
+  expect(threads.threadIds).toHaveLength(1);
+});
+
+test('a key or signature on which libraries disagree is invalid', async () => {
+  threads = new SignatureThreads(1);
+  const smallOrder = Uint8Array.of(1, ...new Array<number>(31).fill(0));
+  const notCanonical = Uint8Array.from(good.signature).fill(0xff, 32);
+  const found = await verify([
+    { ...good, author: smallOrder },
+    { ...good, signature: notCanonical },
+  ]);
+  expect(found).toEqual([false, false]);
+});
+
+test('results arrive in call order, however long each takes', async () => {
+  threads = new SignatureThreads(3);
+  const order: number[] = [];
+  const counts = [200, 0, 1, 90, 0, 3];
+  await Promise.all(
+    counts.map(async (count, at) => {
+      const found = await verify(
+        Array.from({ length: count }, (_, i) => (i % 7 === 3 ? bad : good)),
+      );
+      expect(found).toEqual(Array.from({ length: count }, (_, i) => i % 7 !== 3));
+      order.push(at);
+    }),
+  );
+  expect(order).toEqual([0, 1, 2, 3, 4, 5]);
+});
+
+test('a thread that exits is replaced, and every call gets a result', async () => {
+  const program = "require('node:worker_threads').parentPort.on('message', () => process.exit(1))";
+  threads = new SignatureThreads(1, program);
+  const found = verify([good, bad, ...Array.from({ length: 40 }, () => good)]);
+  const [first] = threads.threadIds;
+  expect((await found).filter((isValid) => !isValid)).toHaveLength(1);
+  expect(threads.threadIds).not.toContain(first);
+});

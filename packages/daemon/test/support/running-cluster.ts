@@ -1,0 +1,185 @@
+/** Runs complete orderers in this process, with real NATS, real disks and real listeners. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  decodeGenesis,
+  encodeKey,
+  encodeSeed,
+  genesisBlock,
+  initialConfig,
+  orThrow,
+  parseChannelName,
+  parseOrdererName,
+} from '@cairn/ledger';
+import type { Readiness } from '@cairn/orderer';
+import { toCreate } from '@cairn/orderer';
+import { nodeCrypto } from '@cairn/platform';
+import { openLmdbDisk, Store } from '@cairn/store';
+import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
+import type { OrdererConfig } from '../../src/config.ts';
+import { ordererFileSchema } from '../../src/config-schema.ts';
+import { type RunningOrderer, type RunOptions, runOrderer } from '../../src/run-orderer.ts';
+
+export interface ClusterWish {
+  readonly orderers: number;
+  /** The orderers of each channel. */
+  readonly channels: Readonly<Record<string, readonly string[]>>;
+  readonly batch?: Parameters<typeof initialConfig>[0]['batch'];
+  /** Additional nats-server configuration. */
+  readonly configuration?: string;
+  /** Called for each orderer's files before any orderer starts. */
+  readonly prepare?: (config: OrdererConfig) => Promise<void>;
+}
+
+export class RunningCluster {
+  readonly nats: TestNatsServer;
+  readonly #folder: string;
+  readonly #configs = new Map<string, OrdererConfig>();
+  readonly #running = new Map<string, RunningOrderer>();
+
+  static async start(wish: ClusterWish): Promise<RunningCluster> {
+    const { configuration = '' } = wish;
+    const cluster = new RunningCluster(await startNatsServer({ configuration }), wish);
+    try {
+      for (const config of cluster.#configs.values()) {
+        await foundChannels(config);
+        await wish.prepare?.(config);
+      }
+      for (const name of cluster.#configs.keys()) await cluster.startOrderer(name);
+      return cluster;
+    } catch (error) {
+      await cluster.end();
+      throw error;
+    }
+  }
+
+  private constructor(nats: TestNatsServer, wish: ClusterWish) {
+    this.nats = nats;
+    this.#folder = mkdtempSync(join(tmpdir(), 'cairn-orderers-'));
+    const names = Array.from({ length: wish.orderers }, (_, at) => `orderer${at + 1}`);
+    for (const [channel, members] of Object.entries(wish.channels)) {
+      this.#writeGenesis(channel, members, wish);
+    }
+    for (const name of names) this.#configs.set(name, this.#configOf(name, wish));
+  }
+
+  #writeGenesis(channel: string, members: readonly string[], { batch }: ClusterWish): void {
+    const definition = {
+      channel: parseChannelName(channel),
+      createdMs: 1_790_000_000_000,
+      members: members.map((name) => ({
+        name: parseOrdererName(name),
+        key: encodeKey(nodeCrypto.createSigner(seedOf(name)).publicKey),
+        role: 'voter' as const,
+      })),
+      ...(batch !== undefined && { batch }),
+    };
+    const genesis = genesisBlock(initialConfig(definition, directoryOf), nodeCrypto);
+    writeFileSync(join(this.#folder, `${channel}.genesis`), genesis.bytes);
+  }
+
+  #configOf(name: string, { channels }: ClusterWish): OrdererConfig {
+    const signingSeedFile = join(this.#folder, `${name}.nk`);
+    writeFileSync(signingSeedFile, encodeSeed(seedOf(name)), { mode: 0o600 });
+    return ordererFileSchema.parse({
+      name,
+      directory: join(this.#folder, name),
+      nats: { servers: [this.nats.url] },
+      keys: { signingSeedFile },
+      channels: Object.entries(channels)
+        .filter(([, members]) => members.includes(name))
+        .map(([channel]) => ({
+          name: channel,
+          genesis: join(this.#folder, `${channel}.genesis`),
+        })),
+      http: { port: 0 },
+      operations: { port: 0 },
+      log: { file: this.logFile(name) },
+    });
+  }
+
+  logFile(name: string): string {
+    return join(this.#folder, `${name}.log`);
+  }
+
+  configOf(name: string): OrdererConfig {
+    return this.#configs.get(name)!;
+  }
+
+  async startOrderer(
+    name: string,
+    config = this.configOf(name),
+    options: Pick<RunOptions, 'pruning'> = {},
+  ): Promise<void> {
+    const fatal = (error: Error): void => {
+      throw error;
+    };
+    this.#running.set(name, await runOrderer(config, { ...options, fatal }));
+  }
+
+  async stopOrderer(name: string): Promise<void> {
+    await this.#running.get(name)?.stop();
+    this.#running.delete(name);
+  }
+
+  /** Returns the address of the orderer's REST API. */
+  door(name: string): string {
+    return `http://127.0.0.1:${this.#running.get(name)!.httpPort}`;
+  }
+
+  operations(name: string): string {
+    return `http://127.0.0.1:${this.#running.get(name)!.operationsPort}`;
+  }
+
+  get names(): string[] {
+    return [...this.#running.keys()];
+  }
+
+  /**
+   * Waits until every orderer is ready and knows each channel's leader. Readiness alone ignores
+   * channels that have not begun.
+   */
+  async ready(): Promise<void> {
+    const isWell = async (name: string) => {
+      const response = await fetch(`${this.operations(name)}/readyz`);
+      const { ready, channels } = (await response.json()) as Readiness;
+      return ready && channels.every(({ problem }) => problem === null);
+    };
+    for (const name of this.names) await until(() => isWell(name));
+  }
+
+  async end(): Promise<void> {
+    for (const name of this.names) await this.stopOrderer(name);
+    await this.nats.stop();
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}
+
+/** Writes a configuration's channels into the orderer's directory, as channel creation does. */
+async function foundChannels({ name, directory, channels }: OrdererConfig): Promise<void> {
+  const fatal = (error: Error): void => {
+    throw error;
+  };
+  const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 32, fatal });
+  const store = Store.open(disk, { directory: () => directoryOf(name) });
+  for (const { genesis: path } of channels) {
+    const genesis = orThrow(decodeGenesis(nodeCrypto, new Uint8Array(readFileSync(path))));
+    await new Promise<void>((done) => store.createChannel(toCreate(genesis), () => done()));
+  }
+  await disk.close();
+}
+
+const directoryOf = (name: string): number => Number(name.slice('orderer'.length));
+
+export function seedOf(name: string): Uint8Array {
+  return nodeCrypto.sha256(new TextEncoder().encode(name));
+}
+
+export async function until(condition: () => Promise<boolean>, limitMs = 15_000): Promise<void> {
+  const deadlineMs = Date.now() + limitMs;
+  while (!(await condition())) {
+    if (Date.now() > deadlineMs) throw new Error('what was waited for did not happen');
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+}

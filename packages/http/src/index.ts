@@ -1,0 +1,9 @@
+/** The HTTP server behind every listener, with its limits, request checks and responses. */
+export * from './body.ts';
+export * from './caching.ts';
+export * from './callers.ts';
+export * from './forwarded.ts';
+export * from './hosts.ts';
+export * from './methods.ts';
+export * from './replies.ts';
+export * from './server.ts';

@@ -1,0 +1,188 @@
+/**
+ * Decides whether this orderer is ready. This module is pure.
+ *
+ * A channel is ready when it is open, has not failed, knows its leader and has caught up, and when
+ * this orderer can vote if it is a voter. A rolling restart that waits for each member to be ready
+ * therefore never breaks quorum. A channel that has never had a leader is reported but ignored,
+ * because a rolling update would otherwise wait for it forever. A channel that has removed this
+ * orderer counts as ready, because it does not depend on this orderer. An orderer without a NATS
+ * connection is never ready, because neither clients nor other orderers can reach it.
+ */
+import { BEHIND_MAX } from '@cairn/transport';
+import type { Channel } from './channel/channel.ts';
+import { type ChannelProblem, isDataLost } from './record/problem.ts';
+
+export type ReadinessCode =
+  | 'STOPPING'
+  | 'DISCONNECTED'
+  | 'NOT_FOUNDED'
+  | 'NOT_OPEN'
+  | 'DISK_FULL'
+  | 'CHANNEL_FAILED'
+  | 'CHANNEL_FORKED'
+  | 'NO_LEADER'
+  | 'CATCHING_UP';
+
+interface Reason {
+  readonly code: ReadinessCode;
+  readonly problem: string;
+}
+
+/**
+ * The code `REMOVED` means that other members report this orderer as removed, although its local
+ * blocks still list it.
+ */
+export type ChannelReadiness = {
+  readonly channel: string;
+  /** One message for each member that runs an incompatible release. Omitted if there are none. */
+  readonly unread?: readonly string[];
+} & ({ readonly problem: null; readonly code?: 'REMOVED' } | Reason);
+
+/** The top-level `code` and `problem` are set only if there are no channels to report on. */
+export interface Readiness extends Partial<Reason> {
+  readonly ready: boolean;
+  readonly channels: readonly ChannelReadiness[];
+  /** The progress of the data file check. Present only while the check runs. */
+  readonly check?: { readonly doneBytes: number; readonly totalBytes: number };
+}
+
+export interface ReadinessFacts {
+  /** The channels that are stored, prepared, or listed in the orderer's configuration. */
+  readonly wanted: readonly string[];
+  /** False while the orderer is starting. */
+  readonly open: boolean;
+  readonly connected: boolean;
+  /** A message that explains why NATS is unreachable. */
+  readonly whyDisconnected?: string | null;
+  readonly stopping: boolean;
+  readonly diskFull?: boolean;
+  /** Set if the disk counts as full because the data file has reached its size limit. */
+  readonly sizeLimitMessage?: string | null;
+  channel(name: string): ChannelFacts | undefined;
+  /** Returns why a stored channel could not be opened, if that is the case. */
+  whyUnopened(name: string): ChannelProblem | undefined;
+}
+
+export type ChannelFacts = Readonly<ReturnType<typeof channelFacts>>;
+
+/** `blocksBehind` is the number of committed blocks that this orderer has yet to receive. */
+export function channelFacts(channel: Channel, blocksBehind: number) {
+  const { state, problem, leaderName, log, membership, unreadMembers } = channel;
+  const { hasBegun } = log;
+  // Members have reported that this orderer was removed.
+  const { isOutdated } = membership;
+  const isMember = membership.isMember && !isOutdated;
+  const lacksVote = membership.lacksVote && !isOutdated;
+  const own = { state, problem, leaderName, hasBegun, unreadMembers };
+  return { ...own, isMember, lacksVote, blocksBehind, isOutdated };
+}
+
+/**
+ * Decides whether a load balancer should send clients to this orderer. After a start, the orderer
+ * must become ready once, so that a rolling update waits for it. From then on it stays healthy even
+ * if a channel has no leader, because it can still serve blocks and its other channels.
+ */
+export class Health {
+  readonly #facts: () => ReadinessFacts;
+  #hasBeenReady = false;
+
+  constructor(facts: () => ReadinessFacts) {
+    this.#facts = facts;
+  }
+
+  /** Returns the current readiness. Every probe calls this, so that any success is remembered. */
+  checkReadiness(facts = this.#facts()): Readiness {
+    const readiness = readinessOf(facts);
+    this.#hasBeenReady ||= readiness.ready;
+    return readiness;
+  }
+
+  /** The reason why this orderer should not receive clients, or null if it is healthy. */
+  get problem(): string | null {
+    const facts = this.#facts();
+    const readiness = this.checkReadiness(facts);
+    if (facts.stopping) return STOPPING;
+    if (!facts.connected) return disconnected(facts);
+    if (this.#hasBeenReady) return null;
+    const first = readiness.channels.find(({ problem }) => problem !== null);
+    const why = first === undefined ? readiness.problem : `${first.channel}: ${first.problem}`;
+    return `This orderer has not been ready since it started. ${why ?? ''}`.trimEnd();
+  }
+}
+
+export function readinessOf(facts: ReadinessFacts): Readiness {
+  const channels = facts.wanted.map((name) => readinessIn(name, facts));
+  if (channels.length === 0) return { ready: false, ...reasonOf(null, facts), channels };
+  const isReady = channels.every(
+    ({ channel, problem }) => problem === null || isWaitingToBegin(facts.channel(channel)),
+  );
+  return { ready: isReady && facts.connected && !facts.stopping, channels };
+}
+
+function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
+  const { isOutdated = false, unreadMembers = [] } = facts.channel(name) ?? {};
+  const healthy = { problem: null, ...(isOutdated && { code: 'REMOVED' as const }) };
+  const unread = unreadMembers.map(({ message }) => message);
+  const state = reasonOf(name, facts) ?? healthy;
+  return { channel: name, ...state, ...(unread.length > 0 && { unread }) };
+}
+
+/**
+ * Returns whether the channel awaits its first leader. Its other members may not be running yet.
+ */
+function isWaitingToBegin(channel: ChannelFacts | undefined): boolean {
+  if (channel === undefined || channel.hasBegun || channel.lacksVote) return false;
+  return channel.state === 'active' && channel.leaderName === null;
+}
+
+export const STARTING = 'This orderer is still starting.';
+const STOPPING = 'This orderer is stopping.';
+const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
+  ['There is no connection to NATS.', whyDisconnected ?? ''].join(' ').trimEnd();
+const DISK_FULL = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
+const EMPTY =
+  'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
+const NOT_FOUNDED =
+  'This data directory does not hold the channel. The leader replicates it to every member. If the channel has no leader, mount or restore the data directory.';
+
+/** Returns why a channel is not ready, or why the orderer is not ready if `name` is null. */
+function reasonOf(name: string | null, facts: ReadinessFacts): Reason | null {
+  if (facts.stopping) return { code: 'STOPPING', problem: STOPPING };
+  if (!facts.connected) return { code: 'DISCONNECTED', problem: disconnected(facts) };
+  if (facts.diskFull === true)
+    return { code: 'DISK_FULL', problem: facts.sizeLimitMessage ?? DISK_FULL };
+  const channel = name === null ? undefined : facts.channel(name);
+  if (channel !== undefined) return reasonIn(channel);
+  const problem = name === null ? undefined : facts.whyUnopened(name);
+  if (problem !== undefined) return stoppedBy(problem);
+  if (!facts.open) return { code: 'NOT_OPEN', problem: STARTING };
+  return { code: 'NOT_FOUNDED', problem: name === null ? EMPTY : NOT_FOUNDED };
+}
+
+function stoppedBy(problem: ChannelProblem | null): Reason {
+  const why = problem?.message ?? 'the reason is unknown';
+  const code = problem?.code === 'CHANNEL_FORKED' ? 'CHANNEL_FORKED' : 'CHANNEL_FAILED';
+  return { code, problem: `The channel has stopped on this orderer: ${why}` };
+}
+
+function reasonIn(channel: ChannelFacts): Reason | null {
+  const { state, problem, isMember, lacksVote, leaderName, blocksBehind } = channel;
+  const isNeeded = isMember || lacksVote;
+  if (state === 'failed' && (isNeeded || !isDataLost(problem?.code))) return stoppedBy(problem);
+  if (!isNeeded) return null;
+  if (leaderName === null) {
+    const message =
+      channel.hasBegun || lacksVote
+        ? 'This orderer sees no leader for the channel.'
+        : 'The channel has not had a leader yet: it starts when a majority of its voters are up.';
+    const causes = channel.unreadMembers.map(({ message }) => message);
+    return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
+  }
+  if (lacksVote) {
+    const message = 'This orderer is replicating the channel and cannot vote yet.';
+    return { code: 'CATCHING_UP', problem: message };
+  }
+  if (blocksBehind <= BEHIND_MAX) return null;
+  const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;
+  return { code: 'CATCHING_UP', problem: message };
+}

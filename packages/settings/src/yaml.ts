@@ -1,0 +1,131 @@
+/** Parses hand-written YAML: orderer settings, channel definitions and configuration changes. */
+
+import {
+  isNode,
+  Lexer,
+  LineCounter,
+  Parser,
+  parseDocument,
+  Scalar,
+  visit,
+  YAMLParseError,
+} from 'yaml';
+import type { PlaceOf } from './issues.ts';
+import { isGrouped } from './lenient-parse.ts';
+
+/** Unicode spaces that YAML does not treat as whitespace. They often come from pasted text. */
+const otherSpaces = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/g;
+/**
+ * Matches separating whitespace: at either end of a line, or after a colon, comma, bracket or dash.
+ */
+const separators =
+  /(^|[:,[{-])[ \t\u00a0\u2000-\u200b\u202f\u205f\u3000]+|[ \t\u00a0\u2000-\u200b\u202f\u205f\u3000]+$/gm;
+
+/** Replaces Unicode spaces between values with ASCII spaces. Spaces within a value are kept. */
+const withPlainSpaces = (text: string): string =>
+  text.replace(separators, (spaces) => spaces.replace(otherSpaces, ' '));
+
+const TAB_WIDTHS = [2, 4, 8, 1, 3];
+
+/**
+ * Expands tabs in indentation, which YAML forbids, provided that every common tab width that yields
+ * valid YAML yields the same document.
+ */
+function withPlainIndents(text: string): string {
+  if (!/^ *\t/m.test(text) || parseDocument(text).errors.length === 0) return text;
+  const readings = TAB_WIDTHS.map((width) =>
+    text.replace(/^[ \t]+/gm, (indent) => indent.replaceAll('\t', ' '.repeat(width))),
+  ).filter((each) => parseDocument(each).errors.length === 0);
+  const meanings = new Set(readings.map((each) => JSON.stringify(parseDocument(each))));
+  return meanings.size === 1 ? readings[0]! : text;
+}
+
+/** The parser recurses for each level, and V8 can abort the process when the stack runs out. */
+const DEPTH_MAX = 100;
+
+/** Returns the offset at which the nesting exceeds `DEPTH_MAX`, or null if it never does. */
+function findExcessiveDepth(text: string): number | null {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    Array.from(parser.next(lexeme));
+    if (parser.stack.length > DEPTH_MAX) return parser.offset;
+  }
+  return null;
+}
+
+/**
+ * Parses a document with its comments, so that it can be rewritten. Check `errors` on the result.
+ */
+export function yamlDocumentIn(text: string, lineCounter = new LineCounter()) {
+  const plain = withPlainSpaces(text);
+  const options = { lineCounter, prettyErrors: false };
+  const end = findExcessiveDepth(plain);
+  if (end === null) return parseDocument(withPlainIndents(plain), options);
+  const document = parseDocument(plain.slice(0, end), options);
+  const message = `Values are nested too deeply (the limit is about ${DEPTH_MAX} levels)`;
+  document.errors.unshift(new YAMLParseError([end, end], 'IMPOSSIBLE', message));
+  return document;
+}
+
+/**
+ * Returns a function that finds the line of a value, or of its nearest existing parent. It also
+ * works for JSON, which is valid YAML.
+ */
+export function linesOfValues(text: string): PlaceOf {
+  const lineCounter = new LineCounter();
+  const document = yamlDocumentIn(text, lineCounter);
+  return (path) => {
+    for (let length = path.length; length > 0; length--) {
+      const node = document.getIn(path.slice(0, length), true);
+      if (isNode(node) && node.range) return `line ${lineCounter.linePos(node.range[0]).line}`;
+    }
+    return undefined;
+  };
+}
+
+/**
+ * Parses YAML, and rejects an empty document. The parser limits alias expansion, and tags create
+ * only plain data.
+ */
+export function parseYaml(
+  path: string,
+  text: string,
+  createError: (message: string) => Error,
+): unknown {
+  const lineCounter = new LineCounter();
+  const document = yamlDocumentIn(text, lineCounter);
+  const [first] = document.errors;
+  if (first !== undefined) {
+    const { line, col } = lineCounter.linePos(first.pos[0]);
+    throw createError(`${path} is not YAML: line ${line}, column ${col}: ${first.message}.`);
+  }
+  if (document.contents === null) throw createError(`${path} is empty.`);
+  visit(document, {
+    Scalar: (_, node) => {
+      const ambiguity = node.type === Scalar.PLAIN ? findAmbiguity(node) : null;
+      if (ambiguity === null) return;
+      throw createError(
+        `${path}, line ${lineCounter.linePos(node.range?.[0] ?? 0).line}: ${ambiguity}`,
+      );
+    },
+  });
+  try {
+    return document.toJS();
+  } catch (error) {
+    // The parser resolves aliases only at this step, and treats a value such as *.example.com as an
+    // alias.
+    throw createError(
+      `${path} is not YAML: ${(error as Error).message}. Quote a value that begins with *.`,
+    );
+  }
+}
+
+/** Returns why YAML might misread an unquoted value, or null if the value is unambiguous. */
+function findAmbiguity({ value, comment, source = '' }: Scalar): string | null {
+  // YAML would truncate `Shop #1` to `Shop`. A real comment has a space after the `#`.
+  if (typeof value === 'string' && /^[^\s#!]/.test(comment ?? '')) {
+    return 'YAML treats " #" as the start of a comment. Quote the value, or add a space after the # if it is a comment.';
+  }
+  if (!isGrouped(source)) return null;
+  return `${source} can mean ${value} or ${source.replace('.', '')}. Write the number without the period.`;
+}

@@ -1,0 +1,35 @@
+/** Reads the package layers from the diagram in the README, which is their only definition. */
+import { allFiles, textOf } from './sources.ts';
+
+export const packageNames: readonly string[] = allFiles.flatMap(
+  (path) => /^packages\/([a-z]+)\/package\.json$/.exec(path)?.[1] ?? [],
+);
+
+const diagram = /```mermaid\n([\s\S]*?)```/.exec(textOf('README.md'))?.[1] ?? '';
+
+/** The packages in each box of the diagram. */
+const layers: ReadonlyMap<string, readonly string[]> = new Map(
+  Array.from(diagram.matchAll(/subgraph (\w+)\n *(.+)/g), ([, name = '', members = '']) => [
+    name,
+    members.split('; '),
+  ]),
+);
+
+/** Each end of an arrow is a package or a box. */
+export const arrows = [...diagram.matchAll(/^ *(\w+) --> (.+)$/gm)].flatMap(
+  ([, from = '', targets = '']) => targets.split(' & ').map((to) => ({ from, to })),
+);
+
+export const packagesAt = (end: string): readonly string[] => layers.get(end) ?? [end];
+
+/** Returns the packages that a package can reach by following the arrows. */
+export function allowedImports(name: string): string[] {
+  const reached = new Set([name]);
+  // A set's iterator also visits the elements that are added during the loop.
+  for (const current of reached) {
+    const outgoing = arrows.filter(({ from }) => packagesAt(from).includes(current));
+    for (const target of outgoing.flatMap(({ to }) => packagesAt(to))) reached.add(target);
+  }
+  reached.delete(name);
+  return [...reached].sort();
+}
