@@ -212,7 +212,10 @@ export class Archiver {
     return !((await files.certify(this.#root, archived)).found instanceof LedgerError);
   }
 
-  /** Rebuilds the tree over the complete files within the first `size` blocks. */
+  /**
+   * Restores the Merkle tree for an archive of `size` blocks, up to the end of its last complete
+   * block file, so that archiving can resume there.
+   */
   async #tilesAt(size: number, checkpoint: SignedCheckpoint): Promise<TileWriter> {
     const complete = Math.min(size, checkpoint.size);
     const start = complete - (complete % TILE_WIDTH);
@@ -397,14 +400,14 @@ export class Archiver {
       }
       const text = number === null ? await this.#tree.handover(from) : archived;
       if (text === null) return;
-      const exchange = number ?? (await this.#numberOf(text));
-      if (exchange === null || exchange < from) throw treeMismatchError(this.#options.channel.name);
-      let config = exchange;
+      const change = number ?? (await this.#numberOf(text));
+      if (change === null || change < from) throw treeMismatchError(this.#options.channel.name);
+      let config = change;
       do {
         config = await this.#configAt(config - 1);
         await this.#writeHandover(config + 1, text);
       } while (config >= from);
-      this.#handoverFrom = exchange + 1;
+      this.#handoverFrom = change + 1;
     }
   }
 

@@ -12,7 +12,13 @@ import {
   TILE_WIDTH,
   tilePath,
 } from '@cairn/ledger';
-import { classifyBody, classifyError, classifyStatus, type NetworkFailure } from '@cairn/platform';
+import {
+  classifyBody,
+  classifyError,
+  classifyStatus,
+  type NetworkFailure,
+  readAtMost,
+} from '@cairn/platform';
 import { resolveLinks } from '@cairn/platform/files';
 import { readError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
@@ -122,15 +128,7 @@ export async function readSmallFile(
   path: string,
 ): Promise<Uint8Array | null> {
   const pieces = await source.open(path);
-  if (pieces === null) return null;
-  const read: Uint8Array[] = [];
-  let size = 0;
-  for await (const piece of pieces) {
-    size += piece.length;
-    if (size > SMALL_BYTES_MAX) return null;
-    read.push(piece);
-  }
-  return Buffer.concat(read);
+  return pieces && (await readAtMost(pieces, SMALL_BYTES_MAX));
 }
 
 /**

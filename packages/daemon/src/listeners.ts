@@ -2,6 +2,7 @@
 
 import { permittedUser } from '@cairn/client';
 import { Gateway } from '@cairn/gateway';
+import type { RunningServer } from '@cairn/http';
 import { AllowedHosts, startServer } from '@cairn/http';
 import type { Orderer } from '@cairn/orderer';
 import { channelFacts, Health, type ReadinessFacts } from '@cairn/orderer';
@@ -23,18 +24,13 @@ export interface ProcessContext {
   readonly state: ProcessState;
 }
 
-export interface Listener {
-  readonly port: number;
-  close(): Promise<void>;
-}
-
 /** Starts the operations listener, which needs neither the data nor NATS. Throws `PORT_IN_USE`. */
 export function startOperations({
   config,
   state,
   metrics,
   log,
-}: ProcessContext): Promise<Listener> {
+}: ProcessContext): Promise<RunningServer> {
   return startServer(operationsApp({ ordererName: config.name, state, metrics, log }), {
     ...config.operations,
     setting: 'operations.',
@@ -49,7 +45,7 @@ export async function startGateway(
   orderer: Orderer,
   bus: Bus,
   disk: FileDisk,
-): Promise<Listener> {
+): Promise<RunningServer> {
   const { config, log } = context;
   const health = new Health(() => factsOf(context, orderer, disk));
   const user = await permittedUser(bus, config.prefix, config.name);

@@ -9,6 +9,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { RunningServer } from '@cairn/http';
 import {
   decodeSeed,
   directoryOfKey,
@@ -47,7 +48,7 @@ import { keepMsOf } from './config-schema.ts';
 import { tuneEngine } from './engine.ts';
 import { handlerFailures } from './handler-failures.ts';
 import { HttpArchive } from './http-archive.ts';
-import { type Listener, type ProcessContext, startGateway, startOperations } from './listeners.ts';
+import { type ProcessContext, startGateway, startOperations } from './listeners.ts';
 import { createLog, type ProcessLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
 import { Progress } from './progress.ts';
@@ -107,8 +108,8 @@ export async function runOrderer(
   let memberBus: Bus | null = null;
   let orderer: Orderer | null = null;
   let disk: FileDisk | null = null;
-  let operations: Listener | null = null;
-  let gateway: Listener | null = null;
+  let operations: RunningServer | null = null;
+  let gateway: RunningServer | null = null;
   const signatures = new SignatureThreads();
   const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
   const signer = nodeCrypto.createSigner(seed);
@@ -153,13 +154,13 @@ export async function runOrderer(
     await close();
     throw error;
   }
-  return running(gateway, operations!, log, close);
+  return runningOrderer(gateway, operations!, log, close);
 }
 
 /** `close` shuts every component down gracefully. */
-function running(
-  gateway: Listener,
-  operations: Listener,
+function runningOrderer(
+  gateway: RunningServer,
+  operations: RunningServer,
   log: ProcessLog,
   close: () => Promise<void>,
 ): RunningOrderer {
@@ -251,8 +252,6 @@ function connect(
   });
 }
 
-const common = { clock: realClock, random: realRandom };
-
 interface OrdererResources extends Pick<Ports, 'bus' | 'memberBus' | 'signatures'> {
   readonly disk: FileDisk;
   readonly signer: KeyPair;
@@ -287,7 +286,7 @@ function createOrderer(
         clockSkewMsMax: CLOCK_OFF_MS_MAX,
       },
     },
-    { ...common, ...ports, disk, archive: new HttpArchive() },
+    { ...ports, clock: realClock, random: realRandom, disk, archive: new HttpArchive() },
     {
       logOf: (channel) => log.channelLog(channel),
       channelObserver: (channel) => metrics.channelObserver(channel),

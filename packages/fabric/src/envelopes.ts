@@ -2,7 +2,7 @@
  * Parses transactions as peers do. An envelope is rejected if Go could decode it differently, or if
  * a peer could reject a block that contains it.
  */
-import { sha256 } from './blocks.ts';
+import { type BlockSigner, sha256 } from './blocks.ts';
 import type { SignedData } from './configuration/channel.ts';
 import { channelHeader, envelope, payload, signatureHeader, transaction } from './messages.ts';
 import { MalformedMessage } from './protobuf.ts';
@@ -74,4 +74,19 @@ export function readEnvelope(bytes: Buffer): ReadEnvelope {
       throw new MalformedMessage('The transaction must have exactly one endorsed action.');
     },
   };
+}
+
+/** Creates an envelope with the current time, signed by the adapter. */
+export function signEnvelope(
+  signer: BlockSigner,
+  fields: Parameters<typeof channelHeader.write>[0],
+  data: Buffer,
+): Buffer {
+  const timestamp = { seconds: BigInt(Math.floor(Date.now() / 1_000)), nanoseconds: 0n };
+  const header = {
+    channelHeader: channelHeader.write({ ...fields, timestamp }),
+    signatureHeader: signatureHeader.write({ creator: signer.creator, nonce: signer.nonce() }),
+  };
+  const bytes = payload.write({ header, data });
+  return envelope.write({ payload: bytes, signature: signer.sign(bytes) });
 }

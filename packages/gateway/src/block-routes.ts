@@ -1,4 +1,5 @@
 /** Routes that read a single block or a page of blocks. */
+
 import type { BlockName, ChannelClient } from '@cairn/client';
 import { bytesResponse, jsonText, revalidationHeaders, throttled, unchanged } from '@cairn/http';
 import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
@@ -11,6 +12,7 @@ import {
   channelParameter,
   channelParameters,
   limitParameter,
+  malformed,
   mismatchAsNotFound,
   PAGE_BYTES_MAX,
   PAGE_ITEMS_MAX,
@@ -147,12 +149,12 @@ async function getBlocks({ channels }: RouteContext, request: RouteRequest): Pro
   const toText = request.query('to');
   const to = toText === undefined ? null : parseNumber(toText, sentence);
   if (to !== null && to < from) {
-    throw cairnError('MALFORMED_REQUEST', { message: 'to must not be less than from.' });
+    throw malformed('to must not be less than from.');
   }
   const sinceMs = parseTimeMs(request, 'since');
   const untilMs = parseTimeMs(request, 'until') ?? Number.POSITIVE_INFINITY;
   if (sinceMs !== undefined && untilMs < sinceMs) {
-    throw cairnError('MALFORMED_REQUEST', { message: 'until must not be earlier than since.' });
+    throw malformed('until must not be earlier than since.');
   }
   const limit = parseLimit(request);
   if (!request.caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());

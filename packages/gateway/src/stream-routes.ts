@@ -1,7 +1,8 @@
 /** Routes that stream blocks, and optionally elections, as Server-Sent Events. */
+
 import type { ChannelClient } from '@cairn/client';
 import { throttled } from '@cairn/http';
-import { CairnError, cairnError } from '@cairn/transport';
+import { CairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { ChannelSelector } from './channels.ts';
 import {
@@ -12,7 +13,7 @@ import {
   eventsResponse,
   parseEventId,
 } from './event-stream.ts';
-import { badHeader, channelParameters, parameter, parseChannel } from './parameters.ts';
+import { badHeader, channelParameters, malformed, parameter, parseChannel } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 
 const lastEventIdHeader = parameter(
@@ -121,7 +122,7 @@ async function stream(
 function isOnce(request: RouteRequest): boolean {
   const text = request.query('once');
   if (text === undefined || text === 'true') return text === 'true';
-  throw cairnError('MALFORMED_REQUEST', { message: 'The query parameter once must be true.' });
+  throw malformed('The query parameter once must be true.');
 }
 
 async function recentEvents(

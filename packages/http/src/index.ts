@@ -5,5 +5,6 @@ export * from './callers.ts';
 export * from './forwarded.ts';
 export * from './hosts.ts';
 export * from './methods.ts';
+export * from './operations.ts';
 export * from './replies.ts';
 export * from './server.ts';

@@ -12,4 +12,5 @@ export * from './key-files.ts';
 export * from './network.ts';
 export * from './node-crypto.ts';
 export * from './secret-file.ts';
+export * from './streams.ts';
 export * from './text.ts';

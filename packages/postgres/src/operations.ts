@@ -5,19 +5,16 @@
  * The tables are polled every few seconds, so that scrapes and probes never wait for a slow
  * database.
  */
-import { setTimeout as delay } from 'node:timers/promises';
+
 import type { Client } from '@cairn/client';
-import { describeFailure } from '@cairn/toolkit';
+import type { OperationsAddress, RunningServer } from '@cairn/http';
+import { describeFailure, pause } from '@cairn/toolkit';
 import type { Registry } from 'prom-client';
 import type { Database } from './database.ts';
 import { explained } from './errors.ts';
 import { blocksBehind, type TablesStatus, tablesStatus } from './status.ts';
 
-export interface OperationsOptions {
-  readonly host: string;
-  readonly port: number;
-  /** Host names to accept in addition to `host`, localhost and IP addresses. */
-  readonly hosts?: readonly string[];
+export interface OperationsOptions extends OperationsAddress {
   readonly channel: string;
   readonly database: Database;
   readonly client: Client;
@@ -96,40 +93,35 @@ async function read({ database, client }: OperationsOptions): Promise<Reading> {
 }
 
 /** Resolves once the server is listening. `close` stops both the server and the polling. */
-export async function startOperations(
-  options: OperationsOptions,
-): Promise<{ readonly port: number; close(): Promise<void> }> {
-  const { host, port, channel } = options;
+export async function startOperations(options: OperationsOptions): Promise<RunningServer> {
+  const { channel } = options;
   // Loaded on demand, because the HTTP server is needed only when an operations port is set.
-  const { AllowedHosts, json, refuseWith, startServer } = await import('@cairn/http');
+  const { json, refuseWith, serveOperations } = await import('@cairn/http');
   let reading: Reading = {
     status: null,
     behind: null,
     problem: 'The tables have not been read yet.',
   };
   const registry = await createRegistry(channel, () => reading);
-  const fetch = async ({ method, url }: Request): Promise<Response> => {
+  const server = await serveOperations(options, async (path, method) => {
     if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
-    const { pathname } = new URL(url);
     const { problem } = reading;
-    if (pathname === '/livez') return json(200, { live: true });
-    if (pathname === '/readyz') {
+    if (path === '/livez') return json(200, { live: true });
+    if (path === '/readyz') {
       const channels = [{ channel, problem }];
       return json(problem === null ? 200 : 503, { ready: problem === null, channels });
     }
-    if (pathname !== '/metrics') {
+    if (path !== '/metrics') {
       return refuseWith('NOT_FOUND', { message: 'Not found. Use /livez, /readyz or /metrics.' });
     }
     const headers = { 'Content-Type': registry.contentType };
     return new Response(await registry.metrics(), { headers });
-  };
-  const hosts = new AllowedHosts([host, ...(options.hosts ?? [])]);
-  const server = await startServer({ fetch }, { host, port, setting: '--operations-', hosts });
+  });
   const stop = new AbortController();
   const reads = (async () => {
     while (!stop.signal.aborted) {
       reading = await read(options);
-      await delay(READ_EVERY_MS, undefined, { signal: stop.signal }).catch(() => {});
+      await pause(READ_EVERY_MS, stop.signal);
     }
   })();
   const close = async (): Promise<void> => {

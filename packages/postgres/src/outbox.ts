@@ -6,8 +6,9 @@
  * A row is deleted when its block is copied. Until then, the row may be submitted again, which is
  * safe because its id does not change.
  */
-import { setTimeout as delay } from 'node:timers/promises';
+
 import { CairnError, type ChannelClient } from '@cairn/client';
+import { pause } from '@cairn/toolkit';
 import { arrayOf, type Database, queryOne, type Row } from './database.ts';
 import type { Lease } from './lease.ts';
 import { OutboxCursor } from './outbox-cursor.ts';
@@ -112,8 +113,7 @@ export class Outbox {
       const isDone = open.length === 0 || (await this.#order(open, signal));
       if (isDone) this.#options.onObstacle(null);
       if (isDone && rows.length > 0) continue;
-      const pauseMs = isDone ? POLL_MS : OBSTACLE_PAUSE_MS;
-      await delay(pauseMs, undefined, { signal }).catch(() => {});
+      await pause(isDone ? POLL_MS : OBSTACLE_PAUSE_MS, signal);
     }
   }
 

@@ -4,8 +4,9 @@
  * After any transient error, the loop restarts from the state in the database. There is only one
  * startup path, so recovery from a crash is the same as recovery from a lost connection.
  */
-import { setTimeout as delay } from 'node:timers/promises';
+
 import { CairnError, type ChannelClient, type Place } from '@cairn/client';
+import { pause } from '@cairn/toolkit';
 import { bytesMaxOf, Copy, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
 import { explained, isTransient, LeaseLost, PostgresError } from './errors.ts';
@@ -71,7 +72,7 @@ export async function runPostgres(options: RunOptions): Promise<void> {
       } catch (error) {
         if (!signal.aborted) await handleFailure(options, lease, report, error);
       }
-      await delay(RETRY_MS, undefined, { signal }).catch(() => {});
+      await pause(RETRY_MS, signal);
     }
   } finally {
     await lease.release().catch(() => {});
@@ -122,7 +123,7 @@ async function work(options: RunOptions, lease: Lease, report: Report): Promise<
       const [known, newest] = [height, await newestPlace(database)];
       if ((newest?.number ?? -1) + 1 < known)
         throw new LeaseLost('The database was restored to an earlier state.');
-      await delay(RENEWED_MS, undefined, { signal: until }).catch(() => {});
+      await pause(RENEWED_MS, until);
     }
   };
   await runTogether(signal, [keepLease, (until) => copy.run(until), (until) => outbox.run(until)]);

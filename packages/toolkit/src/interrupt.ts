@@ -1,6 +1,7 @@
 /** Handles Ctrl-C for work that does not accept an abort signal. */
-import { setTimeout as delay } from 'node:timers/promises';
+
 import { interrupted } from './errors.ts';
+import { pause } from './until.ts';
 
 /** Returns the result of `work`, or rejects with exit code 130 as soon as the signal is aborted. */
 export async function unlessInterrupted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
@@ -22,5 +23,5 @@ export async function unlessInterrupted<T>(signal: AbortSignal, work: Promise<T>
 
 /** Keeps the process alive until the signal is aborted. */
 export async function untilInterrupted(signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) await delay(60_000, undefined, { signal }).catch(() => {});
+  while (!signal.aborted) await pause(60_000, signal);
 }

@@ -1,4 +1,4 @@
-/** Polling and retry helpers, which commands use for all waiting. */
+/** Pausing, polling and retrying in real time. The client library waits on its own clock port. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CairnError, type ErrorCode } from '@cairn/transport';
 
@@ -6,6 +6,10 @@ export interface PollOptions {
   readonly everyMs?: number;
   readonly signal?: AbortSignal;
 }
+
+/** Waits for `delayMs`. An abort ends the wait early and is not an error. */
+export const pause = (delayMs: number, signal: AbortSignal): Promise<void> =>
+  sleep(delayMs, undefined, { signal }).catch(() => {});
 
 /** Polls until `look` returns a non-null result. Returns null after `timeoutMs`. */
 export async function until<Result>(

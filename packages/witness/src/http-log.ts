@@ -1,5 +1,7 @@
 /** Reads a channel's transparency log over HTTP, with limits on response size and time. */
+
 import type { LightFetch } from '@cairn/client/verification';
+import { readAtMost } from '@cairn/platform';
 import { cairnError } from '@cairn/transport';
 
 /**
@@ -33,15 +35,9 @@ export async function boundedGet(
   const signal = AbortSignal.timeout(timeoutMs);
   const asked = { headers, signal, redirect: 'manual' } as const;
   const { body, status, headers: given } = await fetch(url, asked);
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of body ?? []) {
-    size += chunk.length;
-    if (size > ANSWER_BYTES_MAX) {
-      throw cairnError('BAD_REPLY', { message: `The response from ${url} exceeds 16 MiB.` });
-    }
-    chunks.push(chunk);
-  }
   // A `Response` with status 204 or 304 cannot have a body, not even an empty one.
-  return new Response(body && new Uint8Array(Buffer.concat(chunks)), { status, headers: given });
+  if (body === null) return new Response(null, { status, headers: given });
+  const bytes = await readAtMost(body, ANSWER_BYTES_MAX);
+  if (bytes !== null) return new Response(new Uint8Array(bytes), { status, headers: given });
+  throw cairnError('BAD_REPLY', { message: `The response from ${url} exceeds 16 MiB.` });
 }

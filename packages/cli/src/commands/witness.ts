@@ -8,7 +8,6 @@
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { GivenGenesis } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { formatNote } from '@cairn/ledger';
@@ -16,6 +15,7 @@ import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import {
   describeFailure,
   formatCount,
+  pause,
   readTextOrFail,
   untilInterrupted,
   usageError,
@@ -232,7 +232,7 @@ async function watch(watched: Watched, input: Input, session: Session, url: stri
         terminal.note(`cairn: ${message}`);
       }
     }
-    await delay(intervalMs, undefined, { signal }).catch(() => {});
+    await pause(intervalMs, signal);
   }
 }
 

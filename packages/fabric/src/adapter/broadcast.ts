@@ -4,17 +4,14 @@ import { type BlockSigner, sha256 } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import { requireTransition } from '../configuration/maintenance.ts';
 import { applyUpdate, parseUpdatedConfiguration } from '../configuration/update.ts';
-import { inOrder, type ReadEnvelope, readEnvelope } from '../envelopes.ts';
+import { inOrder, type ReadEnvelope, readEnvelope, signEnvelope } from '../envelopes.ts';
 import { Rejected } from '../errors.ts';
 import {
   broadcastResponse,
-  channelHeader,
   configEnvelope,
   configUpdateEnvelope,
   envelope,
   headerTypes,
-  payload,
-  signatureHeader,
 } from '../messages.ts';
 import { ContactLost, type FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
@@ -230,21 +227,12 @@ async function orderUpdate(
     const next = parseUpdatedConfiguration(current, config);
     requireTransition(current, next, configUpdateEnvelope.read(data).update);
     channel.requireRule(next);
-    const wrapped = wrap(signer, channelId, configEnvelope.write({ config, lastUpdate }));
+    const content = configEnvelope.write({ config, lastUpdate });
+    const wrapped = signEnvelope(signer, { type: headerTypes.config, channelId }, content);
     const outcome = await channel.order(sha256(wrapped).toString('hex'), wrapped);
     if (outcome === null) return;
     if (attempt === ATTEMPTS_MAX || channel.configuration === current) {
       throw exclusionError(outcome);
     }
   }
-}
-
-function wrap(signer: BlockSigner, channelId: string, data: Buffer): Buffer {
-  const timestamp = { seconds: BigInt(Math.floor(Date.now() / 1_000)), nanoseconds: 0n };
-  const header = {
-    channelHeader: channelHeader.write({ type: headerTypes.config, timestamp, channelId }),
-    signatureHeader: signatureHeader.write({ creator: signer.creator, nonce: signer.nonce() }),
-  };
-  const bytes = payload.write({ header, data });
-  return envelope.write({ payload: bytes, signature: signer.sign(bytes) });
 }

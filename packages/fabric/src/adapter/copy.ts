@@ -4,9 +4,11 @@
  *
  * Each block is verified by its hashes, so the source is trusted only to be complete.
  */
+
 import { connect } from 'node:http2';
 import type { PeerCertificate } from 'node:tls';
 import { type BlockSigner, dataHashOf, hashOf, sha256 } from '../blocks.ts';
+import { signEnvelope } from '../envelopes.ts';
 import { Rejected, UnsupportedInput } from '../errors.ts';
 import {
   type BlockHeader,
@@ -17,11 +19,11 @@ import {
   headerTypes,
   payload,
   seekInfo,
-  signatureHeader,
 } from '../messages.ts';
 import { fromPem } from '../x509/certificate.ts';
 import type { BlockStore } from './block-store.ts';
 import { framed, messagesIn } from './grpc.ts';
+import { statuses } from './requests.ts';
 
 export interface CopyOptions {
   /** The address of the source, such as `127.0.0.1:7050`. */
@@ -45,7 +47,6 @@ const SEEK = 5n;
 const FAIL_IF_NOT_READY = 1;
 /** Asks the source to deliver blocks even if it cannot currently order transactions. */
 const BEST_EFFORT = 1;
-const [SUCCESS, NOT_FOUND] = [200, 404];
 const BLOCK_BYTES_MAX = 128 * 2 ** 20;
 
 /** Builds a request for all blocks that the source currently has, beginning at `start`. */
@@ -64,14 +65,8 @@ function requestFor(options: CopyOptions, start: number): Buffer {
     behaviour: FAIL_IF_NOT_READY,
     errorResponse: BEST_EFFORT,
   });
-  const timestamp = { seconds: BigInt(Math.floor(Date.now() / 1_000)), nanoseconds: 0n };
   const tlsCertificateHash = sha256(fromPem(tls.cert));
-  const header = {
-    channelHeader: channelHeader.write({ type: SEEK, timestamp, channelId, tlsCertificateHash }),
-    signatureHeader: signatureHeader.write({ creator: signer.creator, nonce: signer.nonce() }),
-  };
-  const bytes = payload.write({ header, data });
-  return envelope.write({ payload: bytes, signature: signer.sign(bytes) });
+  return signEnvelope(signer, { type: SEEK, channelId, tlsCertificateHash }, data);
 }
 
 function isConfiguration(bytes: Buffer): boolean {
@@ -108,8 +103,8 @@ export async function copyBlocks(options: CopyOptions): Promise<number> {
     for await (const message of messagesIn(stream, BLOCK_BYTES_MAX)) {
       const { status, block: bytes } = deliverResponse.read(message);
       if (bytes.length === 0) {
-        const isComplete = status === NOT_FOUND && end === null && store.height > 0;
-        if (status === SUCCESS || isComplete) return;
+        const isComplete = status === statuses.notFound && end === null && store.height > 0;
+        if (status === statuses.success || isComplete) return;
         throw new UnsupportedInput(`${source} responded with status ${status}.`);
       }
       const { header, data } = block.read(bytes);

@@ -1,7 +1,9 @@
 /** Fabric's channel participation API, which `osnadmin` uses to list, join and remove channels. */
+
 import type { IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import { CairnError } from '@cairn/client';
+import { readAtMost } from '@cairn/platform';
 import { isChannelId } from '../configuration/channel.ts';
 import { Rejected } from '../errors.ts';
 import { type Adapter, ChannelExists } from './adapter.ts';
@@ -32,15 +34,10 @@ const infoOf = (name: string, { height, failure, isServing }: FollowedChannel): 
 });
 
 async function blockIn(request: IncomingMessage): Promise<Buffer | string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of request) {
-    length += chunk.length;
-    if (length > BODY_BYTES_MAX) return 'The request is too large.';
-    chunks.push(chunk);
-  }
+  const body = await readAtMost(request, BODY_BYTES_MAX);
+  if (body === null) return 'The request is too large.';
   const headers = { 'content-type': request.headers['content-type'] ?? '' };
-  const form = await new Response(Buffer.concat(chunks), { headers }).formData().catch(() => null);
+  const form = await new Response(body, { headers }).formData().catch(() => null);
   const part = form?.get('config-block');
   if (!(part instanceof Blob)) return 'The form has no config-block part.';
   return Buffer.from(await part.arrayBuffer());

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { Server } from 'node:http';
 import type { AddressInfo, Server as NetServer } from 'node:net';
-import type { RunningServer } from '@cairn/http';
+import type { OperationsAddress, RunningServer } from '@cairn/http';
 import { Rejected } from '../errors.ts';
 import { Adapter, type AdapterOptions, ChannelExists } from './adapter.ts';
 import { broadcast } from './broadcast.ts';
@@ -15,11 +15,6 @@ import { createParticipationServer } from './participation.ts';
 export interface Address {
   readonly host: string;
   readonly port: number;
-}
-
-interface OperationsAddress extends Address {
-  /** Host names to accept in addition to those in the TLS certificate. */
-  readonly hosts?: readonly string[] | undefined;
 }
 
 export interface ServeOptions extends AdapterOptions {
@@ -80,27 +75,25 @@ function metricsOf(adapter: Adapter, metrics: Metrics): Promise<string> {
  * TLS certificate need no further configuration.
  */
 async function startOperations(
-  { host, port, hosts = [] }: OperationsAddress,
+  address: OperationsAddress,
   { cert }: TlsFiles,
   adapter: Adapter,
   metrics: Metrics,
 ): Promise<RunningServer> {
-  const fetch = async ({ url }: Request): Promise<Response> => {
-    const { pathname } = new URL(url);
-    if (pathname === '/metrics') {
+  // Loaded on demand, because the other Fabric commands do not need an HTTP server.
+  const { serveOperations } = await import('@cairn/http');
+  const certified = new X509Certificate(cert).subjectAltName?.match(/(?<=DNS:)[^,]+/g) ?? [];
+  const hosts = [...certified, ...(address.hosts ?? [])];
+  return await serveOperations({ ...address, hosts }, async (path) => {
+    if (path === '/metrics') {
       const headers = { 'Content-Type': 'text/plain; version=0.0.4' };
       return new Response(await metricsOf(adapter, metrics), { headers });
     }
-    if (pathname !== '/healthz') return new Response(null, { status: 404 });
+    if (path !== '/healthz') return new Response(null, { status: 404 });
     const { isHealthy, text } = healthOf(adapter);
     const headers = { 'Content-Type': 'application/json' };
     return new Response(text, { status: isHealthy ? 200 : 503, headers });
-  };
-  // Loaded on demand, because the other Fabric commands do not need an HTTP server.
-  const { AllowedHosts, startServer } = await import('@cairn/http');
-  const certified = new X509Certificate(cert).subjectAltName?.match(/(?<=DNS:)[^,]+/g) ?? [];
-  const allowed = new AllowedHosts([host, ...certified, ...hosts]);
-  return await startServer({ fetch }, { host, port, setting: '--operations-', hosts: allowed });
+  });
 }
 
 export async function serveAdapter(options: ServeOptions): Promise<RunningAdapter> {
