@@ -13,11 +13,11 @@ import {
   describeIssues,
   linesOfValues,
   type PlaceOf,
-  parseAsMeant,
   parseYaml,
   readCredsFile,
   readSeedFile,
   SettingsError,
+  validateSettings,
 } from '@cairn/settings';
 import type { NatsCredentials } from '@cairn/transport';
 import {
@@ -64,8 +64,8 @@ function readVariable(kind: Setting['kind'], text: string): unknown {
 }
 
 /**
- * Returns a copy with `value` set at `path`. A non-map on the path is kept for the schema to
- * reject.
+ * Returns a copy with `value` set at `path`. If the file has something other than a map along that
+ * path, the copy is unchanged, so that validation reports the mistake in the file.
  */
 function withValue(target: PlainObject, path: readonly string[], value: unknown): PlainObject {
   const [key = '', ...rest] = path;
@@ -175,7 +175,7 @@ function placesOf(text: string, environment: Environment): PlaceOf {
 export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
   const text = readText(path);
   const raw = withEnvironment(parseYamlMap(path, text), environment);
-  const parsed = parseAsMeant(ordererFileSchema, raw);
+  const parsed = validateSettings(ordererFileSchema, raw);
   if (!parsed.success) {
     const places = placesOf(text, environment);
     throw new SettingsError('CONFIG_INVALID', describeIssues(path, parsed.error.issues, places));

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { readTextFile } from '@cairn/platform';
 import { parseEditedJson } from '@cairn/platform/edited-json';
-import { describeIssues, parseAsMeant } from '@cairn/settings';
+import { describeIssues, validateSettings } from '@cairn/settings';
 import { fullAccess, type Refusal, refusal, type UserAccess } from '@cairn/transport';
 import { httpUsersSchema } from './settings.ts';
 
@@ -110,7 +110,7 @@ function readStable(path: string): string {
 }
 
 function parseUsers(path: string, text: string): UsersByToken | null {
-  const parsed = parseAsMeant(httpUsersSchema, decodeUsersFile(path, text));
+  const parsed = validateSettings(httpUsersSchema, decodeUsersFile(path, text));
   if (!parsed.success) throw new Error(describeIssues(path, parsed.error.issues));
   const { tokensRequired, users } = parsed.data;
   return tokensRequired ? new Map(users.map((user) => [user.tokenSha256, user])) : null;

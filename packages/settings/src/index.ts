@@ -3,6 +3,6 @@ export * from './errors.ts';
 export * from './issues.ts';
 export * from './json-file.ts';
 export * from './key-file.ts';
-export { parseAsMeant } from './lenient-parse.ts';
 export * from './names.ts';
+export * from './validate.ts';
 export * from './yaml.ts';

@@ -2,7 +2,7 @@
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import type { z } from 'zod';
 import { describeIssues } from './issues.ts';
-import { parseAsMeant } from './lenient-parse.ts';
+import { validateSettings } from './validate.ts';
 import { linesOfValues } from './yaml.ts';
 
 /**
@@ -21,7 +21,7 @@ export function parseJsonFile<Schema extends z.ZodType>(
   } catch (error) {
     throw refuse(`${path} ${(error as SyntaxError).message}.`);
   }
-  const { data, error } = parseAsMeant(schema, value);
+  const { data, error } = validateSettings(schema, value);
   if (error === undefined) return data;
   throw refuse(describeIssues(path, error.issues, linesOfValues(text), ''));
 }

@@ -10,8 +10,8 @@ import {
   describeIssues,
   linesOfValues,
   nameSchema,
-  parseAsMeant,
   parseYaml,
+  validateSettings,
 } from '@cairn/settings';
 import { CommandError, listFileStems, readTextOrFail } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
@@ -116,7 +116,7 @@ export const invalidFile = (message: string): CommandError =>
 
 /** Parses and validates YAML. Throws `CHANNEL_FILE_INVALID` with the line of each problem. */
 export function parseYamlFile<T>(path: string, text: string, schema: z.ZodType<T>): T {
-  const parsed = parseAsMeant(schema, parseYaml(path, text, invalidFile));
+  const parsed = validateSettings(schema, parseYaml(path, text, invalidFile));
   if (parsed.success) return parsed.data;
   throw invalidFile(describeIssues(path, parsed.error.issues, linesOfValues(text)));
 }

@@ -51,26 +51,18 @@ function withValue(value: unknown, [key, ...rest]: Path, next: unknown): unknown
   return { ...Object(value), [key]: inner };
 }
 
-/** Works like `safeParse`, but retries invalid strings in their normalized forms. */
-export function parseAsMeant<Schema extends z.ZodType>(
-  schema: Schema,
-  value: unknown,
-): z.ZodSafeParseResult<z.output<Schema>> {
-  let [repaired, result] = [value, schema.safeParse(value)];
-  if (result.success) return result;
-  for (const path of issuePaths(result.error.issues).slice(0, REPAIRS_MAX)) {
+/** Replaces each rejected string with the first normalized form that has fewer violations. */
+export function respellValues(schema: z.ZodType, value: unknown, error: z.ZodError): unknown {
+  let repaired = value;
+  for (const path of issuePaths(error.issues).slice(0, REPAIRS_MAX)) {
     const text = valueAt(repaired, path);
     if (typeof text !== 'string') continue;
-    const issueCount = countIssues(result);
-    for (const spelling of spellingsOf(text)) {
-      const next = withValue(repaired, path, spelling);
-      const found = schema.safeParse(next);
-      if (countIssues(found) >= issueCount) continue;
-      [repaired, result] = [next, found];
-      break;
-    }
+    const issueCount = countIssues(schema.safeParse(repaired));
+    const candidates = spellingsOf(text).map((spelling) => withValue(repaired, path, spelling));
+    repaired =
+      candidates.find((each) => countIssues(schema.safeParse(each)) < issueCount) ?? repaired;
   }
-  return result;
+  return repaired;
 }
 
 const countIssues = ({ error }: z.ZodSafeParseResult<unknown>): number =>
