@@ -1,11 +1,11 @@
 /**
- * Distinguishes a newer version of an imported file from a different file that shares some records,
- * such as a monthly rent payment.
+ * Detects a file that shares a few records with an earlier import but is not a newer version of it.
+ * For example, two monthly bank statements can contain the same rent payment.
  *
- * For a newer version, only the new records are submitted. Treating a different file that way would
- * silently omit transactions. To tell the cases apart, the importer examines the other transactions
- * in the blocks of the shared records: a newer version of the file still contains most of those
- * transactions.
+ * The importer normally submits only the records that the ledger does not have, which would
+ * silently drop the second rent payment. To tell the two cases apart, it counts the records that
+ * earlier imports wrote to the same blocks as the shared records. A newer version of a file still
+ * contains most of those records, and a different file does not.
  */
 import { formatNumber, usageError } from '@cairn/toolkit';
 import { parseContentId } from './import-ids.ts';
@@ -21,12 +21,16 @@ const KNOWN_PREFIX_MIN = 3;
  */
 export async function rejectDifferentFile(plan: ImportPlan, input: LineInput): Promise<void> {
   const neighbors = [...plan.importedIn.values()].reduce((sum, count) => sum + count, 0);
-  let [total, known, firstLine, isPrefix] = [0, 0, 0, true];
+  let total = 0;
+  let known = 0;
+  let firstLine = 0;
+  let isPrefix = true;
   for await (const { id, number, action } of neighbors === 0 ? [] : plan.steps()) {
     if (parseContentId(id) === null) continue;
     total++;
     if (action === 'submit') continue;
-    if (2 * ++known >= neighbors) return;
+    known++;
+    if (2 * known >= neighbors) return;
     firstLine ||= number;
     isPrefix &&= known === total;
   }

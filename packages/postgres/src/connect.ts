@@ -28,7 +28,8 @@ const SESSION_CONDITIONS: Settings = {
 };
 
 export async function connect(settings: Settings): Promise<pg.Client> {
-  const [hosts, ports] = [(settings.host ?? '').split(','), (settings.port ?? '').split(',')];
+  const hosts = (settings.host ?? '').split(',');
+  const ports = (settings.port ?? '').split(',');
   const isPort = (port: string): boolean => /^\d*$/.test(port) && Number(port) < 2 ** 16;
   if (!ports.every(isPort) || ![1, hosts.length].includes(ports.length)) {
     throw badConnectionString(
@@ -37,7 +38,8 @@ export async function connect(settings: Settings): Promise<pg.Client> {
   }
   const failures: PostgresError[] = [];
   for (const [at, name] of hosts.entries()) {
-    const [host, port] = [name || 'localhost', (ports[at] ?? ports[0]) || '5432'];
+    const host = name || 'localhost';
+    const port = (ports[at] ?? ports[0]) || '5432';
     try {
       return await logIn({ ...settings, host, port });
     } catch (error) {
@@ -78,7 +80,8 @@ async function negotiate(settings: Settings): Promise<pg.Client> {
 async function open(settings: Settings, usesTls: boolean): Promise<pg.Client> {
   const { host, port, user, dbname, options, target_session_attrs: wanted = 'any' } = settings;
   const needsBinding = settings.channel_binding === 'require';
-  let [offersBinding, isBound] = [false, false];
+  let offersBinding = false;
+  let isBound = false;
   const requireBinding = (isAvailable: boolean): void => {
     if (!needsBinding || isAvailable) return;
     const message = 'channel_binding=require needs a server that uses TLS and SCRAM passwords.';
@@ -86,7 +89,12 @@ async function open(settings: Settings, usesTls: boolean): Promise<pg.Client> {
   };
   const timeoutSeconds = Number(settings.connect_timeout) || CONNECT_TIMEOUT_SECONDS;
   const client: pg.Client = new pg.Client({
-    ...{ host, port: Number(port), user, database: dbname, options, keepAlive: true },
+    host,
+    port: Number(port),
+    user,
+    database: dbname,
+    options,
+    keepAlive: true,
     application_name: settings.application_name ?? 'cairn',
     connectionTimeoutMillis: Math.min(1_000 * timeoutSeconds, TIMER_MS_MAX),
     ssl: usesTls && tlsOptionsOf(settings),

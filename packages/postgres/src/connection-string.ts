@@ -12,8 +12,20 @@ export type Settings = Readonly<Record<string, string | undefined>>;
 
 /** The supported options that accept any value. */
 const FREE_OPTIONS = [
-  ...['host', 'port', 'dbname', 'user', 'password', 'passfile', 'application_name'],
-  ...['options', 'connect_timeout', 'sslrootcert', 'sslcert', 'sslkey', 'sslpassword', 'sslcrl'],
+  'host',
+  'port',
+  'dbname',
+  'user',
+  'password',
+  'passfile',
+  'application_name',
+  'options',
+  'connect_timeout',
+  'sslrootcert',
+  'sslcert',
+  'sslkey',
+  'sslpassword',
+  'sslcrl',
 ];
 
 /**
@@ -28,8 +40,15 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   channel_binding: ['disable', 'prefer', 'require'],
   gssencmode: ['disable', 'prefer'],
   target_session_attrs: ['any', 'read-write', 'read-only', 'primary', 'standby'],
-  ...{ sslsni: ['1'], sslcompression: ['0'], sslcertmode: ['allow'], requiressl: ['0'] },
-  ...{ service: [], hostaddr: [], require_auth: [], requirepeer: [], sslcrldir: [] },
+  sslsni: ['1'],
+  sslcompression: ['0'],
+  sslcertmode: ['allow'],
+  requiressl: ['0'],
+  service: [],
+  hostaddr: [],
+  require_auth: [],
+  requirepeer: [],
+  sslcrldir: [],
 };
 
 /**

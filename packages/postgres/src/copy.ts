@@ -33,8 +33,10 @@ export interface CopyOptions {
 const HEAD_BYTES = 206;
 /** How long an orderer may wait for a block to be certified before it responds. */
 const CERTIFIED_WAIT_MS = 2_000;
-/** The size of an author's key and signature, and of the version, flags and id length fields. */
-const [AUTHORSHIP_BYTES, FIXED_BYTES] = [96, 3];
+/** The size of an author's key and signature. */
+const AUTHORSHIP_BYTES = 96;
+/** The size of the version, flags and id length fields. */
+const FIXED_BYTES = 3;
 
 /** The hash of a block is the SHA-256 of the byte 0x02 followed by the block's first 142 bytes. */
 const newestBlock = `

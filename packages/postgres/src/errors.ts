@@ -1,7 +1,8 @@
 /** Classifies database errors as fatal or transient, and explains them to the user. */
 import { classifyError, type NetworkFailure, networkFailure } from '@cairn/platform';
 
-export const [REFUSED, UNAVAILABLE] = [1, 4];
+const REFUSED = 1;
+export const UNAVAILABLE = 4;
 
 /**
  * An error whose message states the problem and the remedy. The CLI prints it and exits with

@@ -2,7 +2,10 @@
  * Submits the rows that applications insert into the outbox.
  *
  * Rows reach the ledger in `position` order, because every request starts with the oldest row that
- * has no receipt, only one request is open at a time, and an orderer admits a prefix of a request.
+ * has no receipt, and only one request is open at a time. An orderer admits or rejects each
+ * transaction separately, but once it has no room for one, it rejects the later new ones in that
+ * request too. A row that is rejected permanently does not hold back the rows after it.
+ *
  * A row is deleted when its block is copied. Until then, the row may be submitted again, which is
  * safe because its id does not change.
  */
@@ -33,12 +36,15 @@ const POLL_MS = 100;
 const SWEEP_MS = 30_000;
 const OBSTACLE_PAUSE_MS = 1_000;
 const HORIZON_MS = 1_000;
+/** The most rows in one request. */
+const ROWS_MAX = 1_200;
 /**
- * The limits of one request. A request must fit in one frame even with the smallest supported
- * `max_payload`, because separate frames would be retried independently. `ROW_OVERHEAD_BYTES`
- * reserves space for each row's id and signature.
+ * A request must fit in one frame even with the smallest supported `max_payload`, because separate
+ * frames would be retried independently.
  */
-const [ROWS_MAX, ROWS_BYTES_MAX, ROW_OVERHEAD_BYTES] = [1_200, 520_000, 200];
+const ROWS_BYTES_MAX = 520_000;
+/** The space reserved in a request for each row's id and signature. */
+const ROW_OVERHEAD_BYTES = 200;
 /** A leader verifies and admits signed transactions in independent groups of this size. */
 const SIGNED_ROWS_MAX = 64;
 /**
@@ -48,8 +54,8 @@ const ORDERED_MAX = 100_000;
 
 /** Each range has its own LIMIT, so that a request never sorts a million pending rows. */
 const readRows = `
-SELECT seq, position, id, payload, there FROM (
-  SELECT *, count(*) OVER () AS there, min(position) OVER () AS first,
+SELECT seq, position, id, payload, available FROM (
+  SELECT *, count(*) OVER () AS available, min(position) OVER () AS first,
     sum(octet_length(payload) + ${ROW_OVERHEAD_BYTES}) OVER (ORDER BY position) AS bytes
   FROM (
     SELECT row.* FROM unnest($1::bigint[], $2::bigint[]) AS range(low, high) CROSS JOIN LATERAL (
@@ -84,13 +90,13 @@ UPDATE "SCHEMA".outbox SET refused = $3, reason = $4 WHERE id = $1 AND seq = $2 
  */
 const PERMANENT_ERRORS = ['ID_CONFLICT', 'TRANSACTION_TOO_LARGE'];
 
-const waitingIn = ({ seq, id, payload }: Row) => ({
+const parsePendingRow = ({ seq, id, payload }: Row) => ({
   seq: Number(seq),
   id: String(id),
   payload: String(payload),
 });
 
-type Waiting = ReturnType<typeof waitingIn>;
+type PendingRow = ReturnType<typeof parsePendingRow>;
 
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -117,7 +123,7 @@ export class Outbox {
     }
   }
 
-  async #read(): Promise<Waiting[]> {
+  async #read(): Promise<PendingRow[]> {
     const { database } = this.#options;
     const nowMs = performance.now();
     if (nowMs >= this.#sweepAtMs) {
@@ -135,9 +141,9 @@ export class Outbox {
     const bounds = [ranges.map(({ low }) => low), ranges.map(({ high }) => high)];
     const found = await database.query(readRows, bounds.map(arrayOf));
     const positions = found.map(({ position }) => Number(position));
-    const there = Number(found[0]?.there ?? 0);
-    this.#cursor.read(positions, there === ROWS_MAX || there > found.length);
-    return found.map(waitingIn);
+    const available = Number(found[0]?.available ?? 0);
+    this.#cursor.read(positions, available === ROWS_MAX || available > found.length);
+    return found.map(parsePendingRow);
   }
 
   #forgetCopied(): void {
@@ -146,7 +152,7 @@ export class Outbox {
   }
 
   /** Submits rows. Returns false if some of them must be retried. */
-  async #order(rows: readonly Waiting[], signal: AbortSignal): Promise<boolean> {
+  async #order(rows: readonly PendingRow[], signal: AbortSignal): Promise<boolean> {
     const { lease, isSigned, onObstacle } = this.#options;
     await lease.renew();
     const size = isSigned ? SIGNED_ROWS_MAX : ROWS_MAX;
@@ -166,13 +172,13 @@ export class Outbox {
    * all rows of the request, because the client would otherwise resend the later rows without the
    * failed row.
    */
-  async #submit(rows: readonly Waiting[], until: AbortSignal): Promise<unknown> {
+  async #submit(rows: readonly PendingRow[], until: AbortSignal): Promise<unknown> {
     const { channel, database, height, onContradiction } = this.#options;
     const stop = new AbortController();
     const { signal } = stop;
     const copied: string[] = [];
     const refused: unknown[][] = [];
-    const submit = async ({ seq, id, payload }: Waiting): Promise<void> => {
+    const submit = async ({ seq, id, payload }: PendingRow): Promise<void> => {
       try {
         const { block } = await channel.submit(payload, { id, signal });
         this.#ordered.set(seq, block);

@@ -32,7 +32,8 @@ export interface RunOptions {
   readonly onProblem: (error: Error | null) => void;
 }
 
-const [RENEWED_MS, RETRY_MS] = [3_000, 1_000];
+const RENEW_EVERY_MS = 3_000;
+const RETRY_MS = 1_000;
 /**
  * A failure counts as cleared if it does not recur for this long, which exceeds the lock timeout.
  */
@@ -120,10 +121,11 @@ async function work(options: RunOptions, lease: Lease, report: Report): Promise<
       if (performance.now() - startMs > RECOVERED_MS) report('database', null);
       await lease.renew();
       await requireNoInterference(database, 'write');
-      const [known, newest] = [height, await newestPlace(database)];
+      const known = height;
+      const newest = await newestPlace(database);
       if ((newest?.number ?? -1) + 1 < known)
         throw new LeaseLost('The database was restored to an earlier state.');
-      await pause(RENEWED_MS, until);
+      await pause(RENEW_EVERY_MS, until);
     }
   };
   await runTogether(signal, [keepLease, (until) => copy.run(until), (until) => outbox.run(until)]);
@@ -152,7 +154,8 @@ async function findLostBlocks(channel: ChannelClient, database: Database): Promi
     number < height && (await channel.block(number)).hash === hash;
   const newest = await newestPlace(database);
   if (newest === null || (await hasBlock(newest))) return null;
-  let [kept, lost] = [-1, newest.number];
+  let kept = -1;
+  let lost = newest.number;
   while (lost - kept > 1) {
     const middle = await newestPlace(database, Math.floor((kept + lost) / 2));
     if (middle === null || middle.number <= kept) break;

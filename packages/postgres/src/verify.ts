@@ -52,7 +52,8 @@ const IDS_SHOWN = 20;
  * The range of `bigint`. Rows outside the chain are read too, because a report's SELECT would show
  * them.
  */
-const [NUMBER_MIN, NUMBER_MAX] = [-(2n ** 63n), 2n ** 63n - 1n];
+const NUMBER_MIN = -(2n ** 63n);
+const NUMBER_MAX = 2n ** 63n - 1n;
 
 const readBlocks = `
 SELECT number, header FROM "SCHEMA".blocks WHERE number >= $1 ORDER BY number LIMIT ${BLOCKS_READ}`;

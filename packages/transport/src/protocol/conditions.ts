@@ -9,19 +9,19 @@ const PREFIX = 'if|expect|expected|filter|where|min|max|first|last|created|only|
 const SUFFIX = 'block|number|version|time|timestamp|date|ms|at|id|key|by|order|size|s|[gl]te?|eq';
 
 /**
- * Returns a predicate that matches the words in any case, with any punctuation, and with common
- * qualifiers. For example, `since` also matches `SINCE`, `since_ms` and `filter[since]`.
+ * Returns a predicate that matches any of the patterns in any case, with any punctuation, and with
+ * common qualifiers. For example, `since` also matches `SINCE`, `since_ms` and `filter[since]`.
  */
-function spellingsOf(...words: readonly string[]): (name: string) => boolean {
-  const pattern = new RegExp(`^(${PREFIX})?(${words.join('|')})(${SUFFIX}){0,2}$`);
+function spellingsOf(...patterns: readonly string[]): (name: string) => boolean {
+  const pattern = new RegExp(`^(${PREFIX})?(${patterns.join('|')})(${SUFFIX}){0,2}$`);
   return (name) => pattern.test(name.toLowerCase().replaceAll(/[^a-z\d]/g, ''));
 }
 
 /** Matches the conditions and filters of Cairn's own interfaces. No endpoint may ignore them. */
 export const isConditionName = spellingsOf(
-  ...['from', 'to', 'since', 'until', 'after', 'before', 'start', 'stop', 'end', 'limit'],
-  ...['newest', 'oldest', 'key', 'id', '(tx|transaction|event|channel)id', 'idempotency'],
-  ...['expect(ed)?', 'if(none)?match', 'ifversion', 'settledby', 'certified', 'dryrun'],
+  'from|to|since|until|after|before|start|stop|end|limit',
+  'newest|oldest|key|id|(tx|transaction|event|channel)id|idempotency',
+  'expect(ed)?|if(none)?match|ifversion|settledby|certified|dryrun',
 );
 
 /** Matches further names that a caller might use to make a write conditional. */
@@ -32,16 +32,14 @@ export const isVersionName = spellingsOf(
 
 /** Matches further names that a caller might use to filter, sort or page a list. */
 export const isListOptionName = spellingsOf(
-  ...['date', 'offset', 'skip', 'count', 'page', 'cursor', 'kind', 'prefix', 'author', 'block'],
-  ...['version', 'channel', 'filter', 'latest', 'last', 'order', 'sort', 'direction', 'reversed?'],
-  ...['desc(ending)?', 'backwards?', 'timestamp[gl]te?'],
-  ...['type', 'writer', 'where', 'search', 'asof', 'atblock', 'tail', 'top', 'take', 'max', 'size'],
+  'date|offset|skip|count|page|cursor|kind|prefix|author|block',
+  'version|channel|filter|latest|last|order|sort|direction|reversed?',
+  'desc(ending)?|backwards?|timestamp[gl]te?',
+  'type|writer|where|search|asof|atblock|tail|top|take|max|size',
 );
 
 /** Excludes names that have other uses as headers, such as `From`, `X-Key` and `X-Version`. */
-const isConditionInAnyHeader = spellingsOf(
-  ...['after', 'since', 'until', 'expected', 'ifversion', 'dryrun'],
-);
+const isConditionInAnyHeader = spellingsOf('after|since|until|expected|ifversion|dryrun');
 
 /** Returns true for a condition or filter in a header, including those of NATS JetStream. */
 export function isConditionHeader(name: string): boolean {
