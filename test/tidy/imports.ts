@@ -133,7 +133,7 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
   orderer: [
     /^(index|readiness)\.ts$/,
     /^metrics\//,
-    /^(orderer|hosted-channel|leader-transfers|group-commit|ticker|stall-watch)\.ts$/,
+    /^(orderer|channel-registry|hosted-channel|leader-transfers|ticker)\.ts$/,
     /^archive\/pruning\//,
     /^endpoints\//,
     /^peers\//,

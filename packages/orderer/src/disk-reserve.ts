@@ -14,7 +14,9 @@
  * However, a quarter of the reserve must be free on the file system itself, because pages cannot be
  * reused while a backup is running.
  */
+
 import type { Clock } from './ports.ts';
+import type { Logger } from './telemetry.ts';
 
 export interface DiskReserveNeeds {
   readonly reserveBytes: number;
@@ -97,3 +99,17 @@ export class DiskReserve {
 
 const isBelow = (freeBytes: number, limitBytes: number, wasBelow: boolean): boolean =>
   freeBytes < (wasBelow ? limitBytes * RECOVERY_SHARE : limitBytes);
+
+/** Logs a change of state. `sizeLimitMessage` explains a shortage that is not the disk's. */
+export function logDiskState(
+  logger: Logger,
+  state: DiskState,
+  freeBytes: number,
+  sizeLimitMessage?: () => string | null,
+): void {
+  const free = `${Math.floor(freeBytes / 1024 ** 2)} MiB are free`;
+  if (state === 'free') return logger.info({}, `The disk has free space again: ${free}`);
+  const effect = state === 'low' ? 'another orderer leads' : 'this orderer only serves its blocks';
+  const text = `The disk is nearly full, ${free}: until space is freed, ${effect}`;
+  logger.error({ code: 'DISK_FULL' }, sizeLimitMessage?.() ?? text);
+}

@@ -1,120 +1,57 @@
 /**
- * A channel as hosted by this orderer: the channel itself, its endpoints, and the services that it
- * needs from the process (`ChannelHost`).
+ * Opens a stored channel and connects it to its orderer and its NATS endpoints.
  *
- * The host's constructor creates the channel. Until the channel is open, it uses only the host's
- * clocks, randomness and logger.
+ * The host and the link exist before the channel does. While a channel is being opened, it must not
+ * call any of their functions.
  */
-import type { Crypto, Signer } from '@cairn/ledger';
-import type { Cancellable } from '@cairn/platform';
-import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
-import type { ChannelStore, ChannelWrite } from '@cairn/store';
-import type { Archives } from './archive/reading/archives.ts';
-import type { BlockCache } from './archive/reading/block-cache.ts';
+import type { ChannelStore } from '@cairn/store';
+import type { Pruner } from './archive/pruning/pruner.ts';
 import type { BackgroundWork } from './background-work.ts';
 import type { Channel } from './channel/channel.ts';
 import { openChannel } from './channel/open.ts';
-import type { DiskGrowth } from './disk-growth.ts';
-import type { DiskReserve } from './disk-reserve.ts';
 import { ChannelEndpoints } from './endpoints/channel-endpoints.ts';
-import type { ChannelServices } from './endpoints/context.ts';
+import type { EndpointServices } from './endpoints/context.ts';
 import type { LiveStates } from './endpoints/live-states.ts';
-import type { CommitNotice, Head } from './frames/index.ts';
-import type { Turns } from './group-commit.ts';
-import type { LeaderSpread } from './leader-spread.ts';
-import { catchUpBytesOf } from './peers/catch-up-share.ts';
+import { createLink } from './peers/channel-link.ts';
 import type { OrdererRecord } from './peers/orderer-record.ts';
 import type { Peers } from './peers/peers.ts';
-import type { Random, Signatures } from './ports.ts';
-import type { ChannelHost, ChannelLimits } from './record/orderer-services.ts';
+import type { Signatures } from './ports.ts';
+import type { ChannelHost } from './record/orderer-services.ts';
 import { problemOf } from './record/problem.ts';
-import type { Identity } from './record/record.ts';
-import type { SigningPace } from './record/signing-pace.ts';
-import type { OtherReleases } from './release.ts';
-import {
-  type ChannelObserver,
-  type Logger,
-  type OrdererTelemetry,
-  silentChannelObserver,
-  silentLogger,
-} from './telemetry.ts';
+import { silentChannelObserver } from './telemetry.ts';
 import type { Ticker } from './ticker.ts';
 
-/** Dependencies shared by all channels of an orderer. */
-export interface HostNeeds {
-  readonly orderer: OrdererRecord;
-  readonly identity: Identity;
-  readonly limits: ChannelLimits;
-  readonly telemetry: OrdererTelemetry;
-  readonly turns: Turns;
+/** The orderer-wide components that serve every open channel. */
+export interface SharedComponents {
   readonly ticker: Ticker;
   readonly background: BackgroundWork;
   readonly peers: Peers;
+  readonly pruner: Pruner;
   readonly liveStates: LiveStates;
   readonly signatures: Signatures;
-  readonly pace: SigningPace;
-  readonly diskGrowth: DiskGrowth;
-  readonly cache: BlockCache;
-  readonly archives: Archives;
-  readonly served: Omit<ChannelServices, 'channel' | 'guard' | 'readFailed' | 'oldBlocks'>;
-  /** Reports which of a channel's blocks are pruned and archived. */
-  oldBlocksOf(channel: Channel, store: ChannelStore): ReturnType<ChannelServices['oldBlocks']>;
+  readonly endpointServices: EndpointServices;
 }
 
-export class HostedChannel implements ChannelHost {
+export class HostedChannel {
   readonly channel: Channel;
   readonly endpoints: ChannelEndpoints;
-  readonly limits: ChannelLimits;
-  readonly crypto: Crypto;
-  readonly signer: Signer;
-  readonly pace: SigningPace;
-  readonly random: Random;
-  readonly diskReserve: DiskReserve;
-  readonly spread: LeaderSpread;
-  readonly versions: OtherReleases;
-  readonly diskGrowth: DiskGrowth;
-  readonly prunedBlocks: ChannelHost['prunedBlocks'];
-  readonly logger: Logger;
-  readonly observer: ChannelObserver;
-  readonly #needs: HostNeeds;
-  readonly #name: string;
   #hasEnded = false;
 
-  constructor(store: ChannelStore, needs: HostNeeds) {
-    const { orderer, peers, telemetry, turns } = needs;
-    const { name } = store;
-    this.#needs = needs;
-    this.#name = name;
-    this.limits = needs.limits;
-    this.crypto = orderer.crypto;
-    this.signer = orderer.signer;
-    this.pace = needs.pace;
-    this.random = orderer.ports.random;
-    this.diskReserve = orderer.diskReserve;
-    this.spread = orderer.spread;
-    this.versions = peers.versions;
-    this.diskGrowth = needs.diskGrowth;
-    this.prunedBlocks = {
-      clock: orderer.ports.clock,
-      cache: needs.cache,
-      archives: needs.archives,
-      askMember: (member, number, done) =>
-        peers.fetchBlock({ orderer: member, channel: name, number }, done),
-      guard: (work) => turns.guard(this.channel, work),
-    };
-    this.logger = telemetry.logOf?.(name) ?? silentLogger;
-    this.observer = telemetry.channelObserver?.(name) ?? silentChannelObserver;
-    const identity = { ...needs.identity, directory: store.directory };
-    this.channel = openChannel({ store, identity, host: this });
+  constructor(store: ChannelStore, orderer: OrdererRecord, shared: SharedComponents) {
+    const { clock, random } = orderer.ports;
+    const host = this.#createHost(store.name, orderer, shared);
+    const link = createLink(orderer, shared.peers, () => this.channel);
+    const identity = { ...orderer.identity, directory: store.directory };
+    this.channel = openChannel({ store, orderer: identity, host, link, clock, random });
     this.endpoints = new ChannelEndpoints({
-      ...needs.served,
+      ...shared.endpointServices,
       channel: this.channel,
-      guard: (work) => turns.guard(this.channel, work),
+      guard: host.guard,
       readFailed: (error) => {
         const { code, message } = problemOf(error);
-        this.logger.error({ code }, message);
+        host.logger.error({ code }, message);
       },
-      oldBlocks: () => needs.oldBlocksOf(this.channel, store),
+      pruningInfo: () => shared.pruner.infoOf(this.channel, store),
     });
   }
 
@@ -125,114 +62,41 @@ export class HostedChannel implements ChannelHost {
     this.#hasEnded = true;
   }
 
-  runInBackground(step: () => void): void {
-    this.#needs.background.add(() => {
-      if (!this.#hasEnded) this.#needs.turns.guard(this.channel, step);
-    });
+  /** Null once the channel has ended, so that a late event cannot serve its subjects again. */
+  get #openEndpoints(): ChannelEndpoints | null {
+    return this.#hasEnded ? null : this.endpoints;
   }
 
-  // Time.
-
-  wallMs(): number {
-    return this.#needs.orderer.ports.clock.wallMs();
-  }
-
-  monotonicMs(): number {
-    return this.#needs.orderer.ports.clock.monotonicMs();
-  }
-
-  after(delayMs: number, callback: () => void): Cancellable {
-    return this.#needs.orderer.ports.clock.after(delayMs, callback);
-  }
-
-  ticksChanged(tickMs: number): void {
-    this.#needs.ticker.retime(this.channel, tickMs);
-  }
-
-  // Turns and the disk.
-
-  markDirty(): void {
-    this.#needs.turns.markDirty(this.channel);
-  }
-
-  write(seq: number, write: ChannelWrite): void {
-    this.#needs.turns.issue(this.channel, seq, write);
-  }
-
-  readonly verifySignatures: Signatures['verify'] = (signed, done) => {
-    const { signatures, turns } = this.#needs;
-    signatures.verify(signed, (isValid) => {
-      turns.guard(this.channel, () => done(isValid));
-      turns.markDirty(this.channel);
-    });
-  };
-
-  // The other orderers.
-
-  peerIdOf(orderer: string): string {
-    return this.#needs.peers.table.idOf(this.channel, orderer);
-  }
-
-  wallMsOf(orderer: string): number | null {
-    return this.#needs.peers.table.of(this.channel, orderer)?.clock.wallMs ?? null;
-  }
-
-  send(message: Message): void {
-    this.#needs.peers.outbound.send(this.channel, message);
-    this.#needs.turns.endSoon();
-  }
-
-  sendHeartbeat(to: MemberId, commit: Index): void {
-    this.#needs.peers.outbound.sendHeartbeat(this.channel, to, commit);
-    this.#needs.turns.endSoon();
-  }
-
-  sendCommitNotice(to: MemberId, notice: CommitNotice): void {
-    this.#needs.peers.outbound.sendCommitNotice(this.channel, to, notice);
-    this.#needs.turns.endSoon();
-  }
-
-  sendHead(to: string, head: Head): void {
-    this.#needs.peers.outbound.addHead(this.channel, to, head);
-    this.#needs.turns.endSoon();
-  }
-
-  catchUpBytesMax(): number {
-    return catchUpBytesOf(this.#needs.orderer.channels().length);
-  }
-
-  // Clients and operators.
-
-  publishEvent(payload: Uint8Array): void {
-    const { ports, subjects } = this.#needs.orderer;
-    ports.bus.publish(subjects.events(this.#name), payload);
-  }
-
-  noticed(event: RaftEvent): void {
-    if (event.type === 'leader') this.#needs.peers.leaderChanged();
-    this.#needs.liveStates.noticed(this.channel, event);
-  }
-
-  leadershipChanged(leads: boolean): void {
-    if (!this.#hasEnded) this.endpoints.setLeading(leads);
-    if (!leads) return;
-    const { height, term } = this.channel;
-    this.logger.info({ term }, `Start accepting requests as Raft leader at block [${height - 1}]`);
-  }
-
-  leaveSharedEndpoints(): void {
-    if (!this.#hasEnded) this.endpoints.leave();
-  }
-
-  standingChanged(): void {
-    if (!this.#hasEnded) this.endpoints.standingChanged();
-  }
-
-  keepEvidence(reason: string, block: Uint8Array): void {
-    this.#needs.telemetry.keepEvidence?.(this.#name, reason, block);
-  }
-
-  keepContradiction(evidence: string): void {
-    this.#needs.telemetry.keepContradiction?.(this.#name, evidence);
+  #createHost(name: string, orderer: OrdererRecord, shared: SharedComponents): ChannelHost {
+    const { turns, telemetry, ports, subjects } = orderer;
+    const guard = (work: () => void): boolean => turns.guard(this.channel, work);
+    return {
+      ...orderer,
+      logger: orderer.logOf(name),
+      observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
+      guard,
+      markDirty: () => turns.markDirty(this.channel),
+      write: (seq, write) => turns.issue(this.channel, seq, write),
+      ticksChanged: (tickMs) => shared.ticker.retime(this.channel, tickMs),
+      runInBackground: (step) =>
+        shared.background.add(() => {
+          if (!this.#hasEnded) guard(step);
+        }),
+      verifySignatures: (signed, done) =>
+        shared.signatures.verify(signed, (isValid) => {
+          guard(() => done(isValid));
+          turns.markDirty(this.channel);
+        }),
+      publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
+      noticed: (event) => {
+        if (event.type === 'leader') shared.peers.leaderChanged();
+        shared.liveStates.noticed(this.channel, event);
+      },
+      leadershipChanged: (leads) => this.#openEndpoints?.setLeading(leads),
+      leaveSharedEndpoints: () => this.#openEndpoints?.leave(),
+      standingChanged: () => this.#openEndpoints?.standingChanged(),
+      keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
+      keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
+    };
   }
 }

@@ -12,9 +12,7 @@
 import type { DrainReply, ErrorCode } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
 import type { Leadership } from './channel/leadership.ts';
-import type { Turns } from './group-commit.ts';
 import type { OrdererRecord } from './peers/orderer-record.ts';
-import { StallWatch } from './stall-watch.ts';
 import type { Logger } from './telemetry.ts';
 
 const PAUSE_MS = 2_000;
@@ -24,28 +22,45 @@ const LED_MS_MIN = 5_000;
  */
 const IMBALANCE_MIN = 2;
 
+/** Far longer than a write to a healthy disk, but short compared with client timeouts. */
+export const STALLED_MS = 1_000;
+
+/**
+ * Detects a disk write that has been pending for so long that another orderer should lead.
+ *
+ * A leader exposes nothing that is not on its own disk. While that disk is stalled, nothing is
+ * acknowledged, even if a majority of disks is healthy.
+ *
+ * Invariant: a process pause does not count as a disk stall. After a pause, the write's completion
+ * may simply not have been processed yet, so a write must be late on two consecutive ticks.
+ */
+export class StallWatch {
+  #wasLate = false;
+
+  /** Called on every tick with the duration of the pending write, or 0 if there is none. */
+  isStalled(writingMs: number): boolean {
+    const isLate = writingMs >= STALLED_MS;
+    const isStalled = isLate && this.#wasLate;
+    this.#wasLate = isLate;
+    return isStalled;
+  }
+}
+
 export class LeaderTransfers {
   readonly #orderer: OrdererRecord;
-  readonly #turns: Turns;
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
   #nextRebalanceAtMs = 0;
   #isStopping = false;
 
-  constructor(orderer: OrdererRecord, turns: Turns, logger: Logger) {
+  constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
-    this.#turns = turns;
-    this.#logger = logger;
+    this.#logger = orderer.logOf(null);
   }
 
   get leads(): number {
     return this.#ledChannels().length;
-  }
-
-  add(channel: Channel): void {
-    if (!this.#orderer.spread.isDrained) return;
-    this.#turns.guard(channel, () => channel.leadership.rest(true));
   }
 
   /** Call this every 100 ms. */
@@ -58,7 +73,7 @@ export class LeaderTransfers {
 
   #watchDisk(): void {
     const wasStalled = this.#isStalled;
-    const isStalled = this.#stallWatch.isStalled(this.#turns.writingMs);
+    const isStalled = this.#stallWatch.isStalled(this.#orderer.turns.writingMs);
     this.#isStalled = isStalled;
     if (isStalled && !wasStalled)
       this.#logger.warn(
@@ -71,7 +86,7 @@ export class LeaderTransfers {
 
   /** Runs `work` for every channel. An error stops only the channel in which it occurs. */
   #each(work: (channel: Channel) => void): void {
-    for (const channel of this.#orderer.channels()) this.#turns.guard(channel, work);
+    for (const channel of this.#orderer.channels()) this.#orderer.turns.guard(channel, work);
   }
 
   #applyDrainState(): void {
@@ -100,7 +115,7 @@ export class LeaderTransfers {
   /** Returns the result of `question`. If it throws, the channel fails and the result is null. */
   #ask<Answer>(channel: Channel, question: (leadership: Leadership) => Answer): Answer | null {
     let answer: Answer | null = null;
-    this.#turns.guard(channel, ({ leadership }) => {
+    this.#orderer.turns.guard(channel, ({ leadership }) => {
       answer = question(leadership);
     });
     return answer;

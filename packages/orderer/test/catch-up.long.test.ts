@@ -3,7 +3,7 @@
  * know their node id until they receive the block that adds their node.
  */
 import { expect, test } from 'vitest';
-import { catchUpBytesOf } from '../src/peers/catch-up-share.ts';
+import { catchUpBytesOf } from '../src/peers/channel-link.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const CHANNEL = 'mychannel';

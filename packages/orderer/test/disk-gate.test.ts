@@ -5,7 +5,7 @@ import type { ChannelRecord } from '../src/record/record.ts';
 
 /** Creates a replica whose writes and messages are only counted. */
 function replica(send: (message: Message) => void) {
-  const channel = { raft: { commit: 1 }, host: { send, write: () => {} } };
+  const channel = { raft: { commit: 1 }, link: { send }, host: { write: () => {} } };
   const copy = new Replica(channel as unknown as ChannelRecord);
   const issue = (seq: number) =>
     copy.write({ seq, hard: null, truncateFrom: toIndex(0), entries: [] });

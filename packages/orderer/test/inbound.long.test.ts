@@ -11,6 +11,7 @@ import { frameIn } from '../../../test/support/forged-frames.ts';
 import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
 import type { ChannelBootstrap } from '../src/channel/bootstrap.ts';
 import type { CatchUp } from '../src/channel/catch-up.ts';
+import type { Channel } from '../src/channel/channel.ts';
 import { DiskReserve } from '../src/disk-reserve.ts';
 import {
   decodeHeartbeats,
@@ -136,11 +137,15 @@ function astray() {
     ports: { memberBus: bus, random: cluster.world.random } as Partial<Ports> as Ports,
     spread: { heard: vi.fn() } as Partial<LeaderSpread> as LeaderSpread,
     catchUp: { received: vi.fn() } as Partial<CatchUp> as CatchUp,
-    turns: { isIdle: false, guard: (_, work) => work() === undefined, endSoon: vi.fn() },
+    turns: {
+      isIdle: false,
+      guard: (channel: Channel, work: (channel: Channel) => void) => work(channel) === undefined,
+      endSoon: vi.fn(),
+    },
     bootstrap: {
       heardOf: () => heard.push('unknown channel'),
     } as Partial<ChannelBootstrap> as ChannelBootstrap,
-  } as Partial<OrdererRecord> as OrdererRecord;
+  } as unknown as OrdererRecord;
   const starts = { received: vi.fn(), marksFor: vi.fn(), mayPromise: () => true };
   const seal = { of: () => new Uint8Array(8) } as never;
   const outbound = new Outbound(orderer, { table, versions, starts, seal });

@@ -2,7 +2,7 @@ import type { HardState, Index } from '@cairn/raft';
 import type { ChannelStore, ChannelWrite } from '@cairn/store';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { mergeWrites } from '../src/group-commit.ts';
+import { mergeWrites } from '../src/channel/turn-scheduler.ts';
 
 const channel = {} as ChannelStore;
 

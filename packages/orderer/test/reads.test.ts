@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Reads, VisibleBlocks } from '../src/blocks/visible.ts';
 
-const host = { monotonicMs: () => 0, markDirty: () => {} };
+const context = { clock: { monotonicMs: () => 0 }, host: { markDirty: () => {} } };
 
 function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[] {
   const outcome: (boolean | null)[] = [];
@@ -11,7 +11,7 @@ function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[]
 
 describe('reads', () => {
   test('are released once, when their height is reached', () => {
-    const reads = new Reads(host, 5);
+    const reads = new Reads(context, 5);
     const [fifth, sixth] = [waiting(reads, 5), waiting(reads, 6)];
     reads.advance(6);
     reads.advance(6);
@@ -23,7 +23,7 @@ describe('reads', () => {
   });
 
   test('end at their timeout, or with the channel', () => {
-    const reads = new Reads(host, 5);
+    const reads = new Reads(context, 5);
     const [soon, later] = [waiting(reads, 5, 100), waiting(reads, 5, 200)];
     reads.sweep(99);
     expect(soon).toEqual([]);
@@ -34,22 +34,22 @@ describe('reads', () => {
   });
 
   test('the height never decreases', () => {
-    const reads = new Reads(host, 5);
+    const reads = new Reads(context, 5);
     reads.advance(3);
     expect(reads.height).toBe(5);
   });
 
   test('justify a write when a reader waits for a committed block', () => {
-    const reads = new Reads(host, 5);
+    const reads = new Reads(context, 5);
     expect(reads.isWantedBelow(9)).toBe(false);
     waiting(reads, 7);
     expect([reads.isWantedBelow(7), reads.isWantedBelow(8)]).toEqual([false, true]);
-    const stop = new Reads(host, 5).follow(() => {});
+    const stop = new Reads(context, 5).follow(() => {});
     stop();
   });
 
   test('followers are notified of every advance until they stop, even if they stop during one', () => {
-    const reads = new Reads(host);
+    const reads = new Reads(context);
     const heard: number[] = [];
     const stop = reads.follow(() => {
       heard.push(reads.height);
@@ -62,7 +62,7 @@ describe('reads', () => {
   });
 
   test('a reader that asks again from its callback does not affect the others', () => {
-    const reads = new Reads(host);
+    const reads = new Reads(context);
     const other: boolean[] = [];
     reads.whenBelow(0, 100, () => reads.whenBelow(5, 100, () => {}));
     reads.whenBelow(0, 100, (visible) => other.push(visible));
@@ -74,7 +74,7 @@ describe('reads', () => {
 
 test('a read of a block in the log waits for its commit, even if the reader did not ask to wait', () => {
   const log = { height: 5, newest: { state: { number: 5 } } };
-  const visible = new VisibleBlocks({ host, log } as never);
+  const visible = new VisibleBlocks({ ...context, log } as never);
   const answers = [5, 6].map((number) => {
     const answer: boolean[] = [];
     visible.whenVisible(number, 0, (isVisible) => answer.push(isVisible));

@@ -25,7 +25,9 @@ function damagedChannel(name: string, members: readonly string[]): Channel {
 }
 
 const ordererWith = (channels: () => readonly Channel[], diskBytes = 0): OrdererRecord => {
-  const turns: Partial<OrdererRecord['turns']> = { guard: (_, work) => work() === undefined };
+  const turns: Partial<OrdererRecord['turns']> = {
+    guard: (channel, work) => work(channel) === undefined,
+  };
   const store = { diskBytes: () => diskBytes, scrubPosition: () => null } as OrdererRecord['store'];
   return {
     ordererName: 'orderer1',

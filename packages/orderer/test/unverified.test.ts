@@ -32,7 +32,8 @@ function waiting(transactionsMax = 100_000) {
   const channel = {
     authors,
     log: { config: { policies: { writers } } },
-    host: { limits: { queue: { transactionsMax } }, monotonicMs: () => 0 },
+    host: { limits: { queue: { transactionsMax } } },
+    clock: { monotonicMs: () => 0 },
   };
   const unverified = new UnverifiedRequests(channel as unknown as ChannelRecord, {
     isKnown: (request, position) => known.has(request.idOf(position)),

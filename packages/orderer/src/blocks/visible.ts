@@ -5,8 +5,10 @@
  * still available after a restart. A read of a block that is expected soon waits instead of
  * returning "not found".
  */
+
 import { Allowance, UNNAMED_USER } from '@cairn/transport';
 import { assert } from '../errors.ts';
+import type { Clock } from '../ports.ts';
 import type { ChainLog } from './chain-log.ts';
 import type { ChannelBlocks } from './channel-blocks.ts';
 
@@ -22,9 +24,10 @@ const COMMIT_MS = 100;
  */
 export const WAITING_READS_MAX = 4_000;
 
-interface WaitingHost {
-  monotonicMs(): number;
-  markDirty(): void;
+/** The parts of a channel that waiting readers need. */
+interface WaitingContext {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly host: { markDirty(): void };
 }
 
 interface WaitingReader {
@@ -38,12 +41,12 @@ export class Reads {
   #waiting: WaitingReader[] = [];
   readonly #shares = new Allowance(WAITING_READS_MAX);
   readonly #followers = new Set<() => void>();
-  readonly #host: WaitingHost;
+  readonly #context: WaitingContext;
   #height: number;
   #isOver = false;
 
-  constructor(host: WaitingHost, height = 0) {
-    this.#host = host;
+  constructor(context: WaitingContext, height = 0) {
+    this.#context = context;
     this.#height = height;
   }
 
@@ -83,16 +86,17 @@ export class Reads {
       return null;
     }
     if (!this.#shares.take(user)) return this.#shares.refusalFor(user);
-    this.#waiting.push({ user, number, deadlineAtMs: this.#host.monotonicMs() + waitMs, done });
+    const deadlineAtMs = this.#context.clock.monotonicMs() + waitMs;
+    this.#waiting.push({ user, number, deadlineAtMs, done });
     // The commit index may have to be written.
-    this.#host.markDirty();
+    this.#context.host.markDirty();
     return null;
   }
 
   /** Calls `onAdvance` whenever the height grows, until the returned function is called. */
   follow(onAdvance: () => void): () => void {
     this.#followers.add(onAdvance);
-    this.#host.markDirty();
+    this.#context.host.markDirty();
     return () => this.#followers.delete(onAdvance);
   }
 
@@ -124,10 +128,9 @@ export class Reads {
 }
 
 /** The parts of a channel that readers need. */
-interface ReadChannel {
+interface ReadChannel extends WaitingContext {
   readonly blocks: ChannelBlocks;
   readonly log: ChainLog;
-  readonly host: WaitingHost;
 }
 
 /**
@@ -138,7 +141,7 @@ export class VisibleBlocks extends Reads {
   readonly #channel: ReadChannel;
 
   constructor(channel: ReadChannel) {
-    super(channel.host, channel.log.height);
+    super(channel, channel.log.height);
     this.#channel = channel;
   }
 

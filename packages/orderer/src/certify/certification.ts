@@ -68,9 +68,9 @@ export class Certification {
 
   constructor(channel: ChannelRecord, forks: ForkSuspicions) {
     this.#channel = channel;
-    const { crypto, store, log, blocks, host } = channel;
-    this.#openedAtMs = host.monotonicMs();
-    this.#waiting = new Reads(host);
+    const { crypto, store, log, blocks, clock } = channel;
+    this.#openedAtMs = clock.monotonicMs();
+    this.#waiting = new Reads(channel);
     const hashOf = (number: number): Hash => blocks.hashOf(number);
     this.tree = new ChannelTree({ crypto, stored: store.tree, hashOf }, log.height);
     this.#cosignatures = new CheckpointSignatures(channel, (from, head, own) =>
@@ -92,9 +92,9 @@ export class Certification {
   }
 
   #sendToAll(head: SignedHead): void {
-    const { channelId, orderer, host } = this.#channel;
+    const { channelId, orderer, link } = this.#channel;
     for (const name of this.#orderers) {
-      if (name !== orderer.ordererName) host.sendHead(name, { ...head, channelId });
+      if (name !== orderer.ordererName) link.sendHead(name, { ...head, channelId });
     }
     this.advance();
   }
@@ -121,11 +121,11 @@ export class Certification {
 
   /** Handles another orderer's signed head, or its request for ours. */
   receive(from: string, head: Head): void {
-    const { channelId, host } = this.#channel;
+    const { channelId, link } = this.#channel;
     if (!this.#orderers.has(from)) return;
     if (head.time === 0) {
       const { newest } = this.#schedule;
-      if (newest !== null) host.sendHead(from, { ...newest, channelId });
+      if (newest !== null) link.sendHead(from, { ...newest, channelId });
       return;
     }
     // Copy the fields, so that they do not keep the much larger message in memory.
@@ -176,11 +176,11 @@ export class Certification {
   #completeSoon(): void {
     if (this.#isCompleting) return;
     this.#isCompleting = true;
-    const { host } = this.#channel;
+    const { host, clock } = this.#channel;
     host.runInBackground(() => {
       this.#isCompleting = false;
-      const untilMs = host.monotonicMs() + STEP_MS;
-      this.complete(() => host.monotonicMs() >= untilMs);
+      const untilMs = clock.monotonicMs() + STEP_MS;
+      this.complete(() => clock.monotonicMs() >= untilMs);
     });
   }
 
@@ -192,7 +192,7 @@ export class Certification {
     if (this.handovers.isOpen) return this.handovers.mayEnd;
     const needsHandover = leavingVoters(next).length > 0;
     if (!needsHandover || this.handovers.isForced || this.#isSigned) return true;
-    this.#heldSinceMs ??= this.#channel.host.monotonicMs();
+    this.#heldSinceMs ??= this.#channel.clock.monotonicMs();
     return false;
   }
 
@@ -227,7 +227,7 @@ export class Certification {
    * null if certification is keeping up.
    */
   delay(shownMs = DELAY_SHOWN_MS): InfoDelay | null {
-    const { log, orderer, host, peers, visible } = this.#channel;
+    const { log, orderer, clock, peers, visible } = this.#channel;
     const { ordererName } = orderer;
     const { isComplete } = this.tree;
     const lateSinceMs = isComplete
@@ -235,7 +235,7 @@ export class Certification {
       : this.#openedAtMs;
     const changeSinceMs = this.handovers.awaitedSinceMs ?? this.#heldSinceMs;
     const sinceMs = lateSinceMs ?? changeSinceMs;
-    const forMs = sinceMs === null ? 0 : Math.floor(host.monotonicMs() - sinceMs);
+    const forMs = sinceMs === null ? 0 : Math.floor(clock.monotonicMs() - sinceMs);
     if (sinceMs === null || forMs < shownMs) return null;
     if (!isComplete) {
       return {

@@ -15,7 +15,6 @@
  */
 import type { ChannelConfig } from '@cairn/ledger';
 import { refusedWith } from '../errors.ts';
-import { SigningPace } from '../record/signing-pace.ts';
 import type { Certification } from './certification.ts';
 
 interface CertifiedChannel {
@@ -46,7 +45,6 @@ const PAUSE_TICKS = 5;
 const POSTPONED_TICKS = 100;
 
 export class Certifier<Channel extends CertifiedChannel> {
-  readonly pace = new SigningPace();
   readonly #needs: CertifierNeeds<Channel>;
   #isInvestigating = false;
   #isAsking = false;

@@ -86,7 +86,7 @@ export class Contradictions {
   }
 
   suspect(from: string, head: SignedHead, own: Collected): void {
-    if (this.#current !== null || this.#needs.channel.host.monotonicMs() < this.#nextAtMs) return;
+    if (this.#current !== null || this.#needs.channel.clock.monotonicMs() < this.#nextAtMs) return;
     this.#current = { from, head, own };
     this.#attempts = 0;
   }
@@ -103,7 +103,7 @@ export class Contradictions {
     const { from, head } = this.#current!;
     this.#ask = (request, answer) => ask(from, request, answer);
     this.#attempts += 1;
-    this.#nextAtMs = this.#needs.channel.host.monotonicMs() + INVESTIGATE_EVERY_MS;
+    this.#nextAtMs = this.#needs.channel.clock.monotonicMs() + INVESTIGATE_EVERY_MS;
     let level = 0;
     while (TILE_WIDTH ** (level + 1) < head.size) level += 1;
     this.#search(level, 0, false);
@@ -190,7 +190,7 @@ export class Contradictions {
 
   /** Ends an attempt. `isResolved` is false if the other orderer did not answer. */
   #done(isResolved: boolean): void {
-    if (isResolved) this.#nextAtMs = this.#needs.channel.host.monotonicMs() + SUSPECT_EVERY_MS;
+    if (isResolved) this.#nextAtMs = this.#needs.channel.clock.monotonicMs() + SUSPECT_EVERY_MS;
     if (isResolved || this.#attempts === INVESTIGATIONS_MAX) this.#current = null;
   }
 

@@ -135,7 +135,7 @@ export class Handovers {
    */
   applied({ number, config }: ConfigAt, isRecovery = false): void {
     const before = isRecovery ? [] : leavingVoters(config);
-    const sinceMs = this.#channel.host.monotonicMs();
+    const sinceMs = this.#channel.clock.monotonicMs();
     const change = { number, before, after: votersOf(config), sinceMs };
     if (before.length > 0) this.#changes.push(change);
     this.#lookAgainAtMs = 0;
@@ -239,7 +239,7 @@ export class Handovers {
   get mayEnd(): boolean {
     if (this.#current === null) return true;
     const { number, after, sinceMs } = this.#current;
-    if (this.isForced && this.#channel.host.monotonicMs() - sinceMs >= FORCED_WAIT_MS) return true;
+    if (this.isForced && this.#channel.clock.monotonicMs() - sinceMs >= FORCED_WAIT_MS) return true;
     const { ordererName } = this.#channel.orderer;
     const keepers = after.filter(({ id, name }) => name === ordererName || this.#confirmed.has(id));
     const kept = keepers.length;
@@ -348,7 +348,7 @@ export class Handovers {
     // This runs twice a second per channel, and most channels have never changed their voters.
     if (this.#changes.length === 0) return NO_NUMBERS;
     const { number: current, sinceMs = 0 } = this.#current ?? {};
-    const early = this.#channel.host.monotonicMs() - sinceMs < LATE_MS ? current : undefined;
+    const early = this.#channel.clock.monotonicMs() - sinceMs < LATE_MS ? current : undefined;
     return this.#changes.flatMap(({ number }) =>
       number === early || this.#stored.has(number) || this.#lost.has(number) ? [] : number,
     );

@@ -88,18 +88,18 @@ export class SigningSchedule {
   }
 
   #signSoon(): void {
-    const { host } = this.#channel;
+    const { host, clock } = this.#channel;
     const delayMs = 2 * host.pace.windowMs;
-    this.#idleAtMs = host.monotonicMs() + delayMs;
-    if (!this.#isEnded) this.#timer ??= host.after(delayMs, this.#signIfIdle);
+    this.#idleAtMs = clock.monotonicMs() + delayMs;
+    if (!this.#isEnded) this.#timer ??= clock.after(delayMs, this.#signIfIdle);
   }
 
   readonly #signIfIdle = (): void => {
-    const { host } = this.#channel;
+    const { clock } = this.#channel;
     this.#timer = null;
     if (this.#isSigned || this.#isEnded) return;
-    const leftMs = this.#idleAtMs - host.monotonicMs();
-    if (leftMs > 0) this.#timer = host.after(leftMs, this.#signIfIdle);
+    const leftMs = this.#idleAtMs - clock.monotonicMs();
+    if (leftMs > 0) this.#timer = clock.after(leftMs, this.#signIfIdle);
     else this.#sign();
   };
 
@@ -114,13 +114,13 @@ export class SigningSchedule {
    * is incomplete.
    */
   #sign(): boolean {
-    const { log, host } = this.#channel;
+    const { log, clock } = this.#channel;
     const { tree, cosignatures } = this.#needs;
     if (!tree.isComplete) return false;
     const { state } = log.base;
     const origin = formatOrigin({ channel: state.config.config.channel, history: this.#history });
     const checkpoint: Checkpoint = { origin, size: tree.size, root: tree.root() };
-    const nowMs = host.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const collected = this.#isSigned
       ? cosignatures.newest!
       : cosignatures.begin(checkpoint, state, nowMs);
@@ -131,11 +131,11 @@ export class SigningSchedule {
   }
 
   #cosign(collected: Collected): void {
-    const { host, time } = this.#channel;
+    const { host, clock, time } = this.#channel;
     const { cosignatures, send } = this.#needs;
     const timeMs = time.nowMs;
     if (timeMs === null || !this.#mayBegin() || !cosignatures.isCosigner(collected)) return;
-    this.#signedAtMs = host.monotonicMs();
+    this.#signedAtMs = clock.monotonicMs();
     host.pace.signed(this.#signedAtMs);
     send(cosignatures.cosign(collected, Math.floor(timeMs / 1000)));
   }

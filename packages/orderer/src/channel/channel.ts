@@ -1,11 +1,11 @@
 /**
  * One channel on one orderer: its inputs, the turn that processes them, and its shutdown.
  *
- * All control flow lives here. An input (a message, a tick, a submission or a completed write)
+ * An input (a message, a tick, a submission, a completed write or one of a component's timers)
  * changes state and marks the channel dirty. `runTurn` then does all work that has become possible,
  * in this order: propose, send, write, apply. The channel's components share one `ChannelRecord`
- * (`record/record.ts`) and hold no reference to the channel itself. Nothing here blocks: the host
- * provides time, randomness, the bus and the disk.
+ * (`record/record.ts`) and hold no reference to the channel itself. Nothing here blocks: time,
+ * randomness, the bus and the disk are all injected.
  *
  * Invariants, in addition to those in `replica.ts`:
  * - Each entry is applied once, in order, and only after it is committed and on the local disk.
@@ -50,8 +50,9 @@ import type { VisibleBlocks } from '../blocks/visible.ts';
 import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
+import type { Clock } from '../ports.ts';
 import type { Proved } from '../record/leader-proof.ts';
-import type { ChannelHost } from '../record/orderer-services.ts';
+import type { ChannelHost, ChannelLink } from '../record/orderer-services.ts';
 import type { PeerActivity } from '../record/peer-activity.ts';
 import { type ChannelProblem, type ChannelState, isDataLost } from '../record/problem.ts';
 import type { Quiescence } from '../record/quiescence.ts';
@@ -84,7 +85,7 @@ import { UnverifiedAppends } from './unverified-appends.ts';
 const MEMBERS = ' members';
 
 export class Channel {
-  /** Whether the channel is scheduled for the next turn. Only `Turns` changes this flag. */
+  /** Whether the channel is scheduled for the next turn. Only `TurnScheduler` changes this flag. */
   isDue = false;
   readonly identity: ChannelIdentity;
   readonly damage: Damage;
@@ -105,6 +106,8 @@ export class Channel {
   readonly certification: Certification;
   readonly #record: ChannelRecord;
   readonly #host: ChannelHost;
+  readonly #clock: Clock;
+  readonly #link: ChannelLink;
   readonly #raft: RaftCore;
   readonly #replica: Replica;
   readonly #joining: JoiningNodes;
@@ -119,6 +122,8 @@ export class Channel {
     this.#record = record;
     const { host, raft, log, channelId } = record;
     this.#host = host;
+    this.#clock = record.clock;
+    this.#link = record.link;
     this.#raft = raft;
     this.identity = { channel: log.config.channel, channelId: toHex(channelId) };
     this.damage = record.damage;
@@ -242,7 +247,7 @@ export class Channel {
   }
 
   newTransactionId(): string {
-    return txIdUuidV7(this.#host.wallMs(), this.#host.random.bytes(10));
+    return txIdUuidV7(this.#clock.wallMs(), this.#record.random.bytes(10));
   }
 
   // Inputs.
@@ -268,7 +273,7 @@ export class Channel {
     }
     this.#raft.tick();
     if (this.#replica.isCommitBehind) this.#raft.persistCommit();
-    const nowMs = this.#host.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     this.leadership.leaveFullDisk();
     this.submissions.sweep(nowMs);
     if (this.isLeader) this.#record.leaderProof.askAgain();
@@ -278,7 +283,7 @@ export class Channel {
   }
 
   readonly #sendHeartbeat = (to: MemberId, commit: Index): void =>
-    this.#host.sendHeartbeat(to, commit);
+    this.#link.sendHeartbeat(to, commit);
 
   /**
    * Sends messages that need no disk write immediately, and schedules a turn for any other work.
@@ -286,7 +291,7 @@ export class Channel {
   #scheduleTurnIfNeeded(nowMs: number): void {
     if (this.#isFailed()) return;
     if (this.#raft.hasOnlyMessages) {
-      for (const message of this.#raft.takeMessages()) this.#host.send(message);
+      for (const message of this.#raft.takeMessages()) this.#link.send(message);
     }
     if (this.#hasWork(nowMs)) this.#host.markDirty();
   }
@@ -309,7 +314,7 @@ export class Channel {
       if (this.quiescence.isQuiescent) this.quiescence.begin(this.#raft.quietTicks);
     } else if (heartbeat.probe !== 0) return false;
     else if (!this.#raft.hearQuietResponse(from, heartbeat.term as Term)) return false;
-    this.peers.received(from, this.#host.monotonicMs());
+    this.peers.received(from, this.#clock.monotonicMs());
     return true;
   }
 
@@ -338,7 +343,7 @@ export class Channel {
 
   #step(message: Message): void {
     this.quiescence.wake(this.#raft);
-    const nowMs = this.#host.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     this.peers.receivedMessage(message, nowMs);
     if (message.type === 'timeoutNow') this.leadership.wakeToLead();
     const outcome = this.#replica.step(message);
@@ -411,12 +416,12 @@ export class Channel {
   /** Called when the staged batch of the id index is on disk. */
   indexed(): void {
     const { ids, backlog } = this.#record;
-    for (const block of backlog.staged(this.#host.monotonicMs())) ids.remove(block);
+    for (const block of backlog.staged(this.#clock.monotonicMs())) ids.remove(block);
     this.certification.tree.staged();
   }
 
   submit(frame: SubmittedFrame, timeoutMs: number, reply: ReplyToRequest, user?: string): void {
-    const nowMs = this.#host.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     const { sentWithinMs } = frame;
     const firstSentAtMs =
       sentWithinMs === undefined ? undefined : (this.time.nowMs ?? 0) - sentWithinMs;
@@ -458,7 +463,7 @@ export class Channel {
   }
 
   get unreadMembers(): readonly UnreadOrderer[] {
-    return this.#host.versions.unreadAmong(this.config.members);
+    return this.#link.versions.unreadAmong(this.config.members);
   }
 
   get #stoppedCode(): StoppedCode {
@@ -544,7 +549,7 @@ export class Channel {
 
   #runEffects(effects: Effects): void {
     for (const event of effects.events) this.#handleRaftEvent(event);
-    for (const message of effects.send) this.#host.send(message);
+    for (const message of effects.send) this.#link.send(message);
     if (effects.write !== null) this.#replica.write(effects.write);
     if (effects.afterWrite.length > 0) this.#replica.sendAfterWrite(effects.afterWrite);
     if (effects.commit.length > 0) this.#apply(effects.commit);
@@ -556,7 +561,7 @@ export class Channel {
    */
   #apply(entries: readonly Entry[]): void {
     const { backlog, blocks } = this.#record;
-    const nowMs = this.#host.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     for (const { index } of entries) {
       const { timestampMs: previousMs, config: before } = this.#record.log.base.state;
       const { term, kind, block, state } = this.#record.log.advance(index);
@@ -594,7 +599,7 @@ export class Channel {
   /** Writes a batch of the id index together with a commit index that covers the batch. */
   #writeIndexIfDue(): void {
     const { backlog } = this.#record;
-    if (!backlog.isDue(this.#host.monotonicMs())) return;
+    if (!backlog.isDue(this.#clock.monotonicMs())) return;
     if (this.#replica.isCommitBehind) {
       this.#raft.persistCommit();
       if (this.#raft.hasEffects()) this.#runEffects(this.#raft.take());
@@ -607,8 +612,14 @@ export class Channel {
     this.leadership.notice(event);
     if (event.type === 'leader' && event.to !== NO_MEMBER) {
       this.membership.leaderKnown();
-      if (event.to === this.nodeId) this.#host.leadershipChanged(true);
+      if (event.to === this.nodeId) this.#leadershipGained();
     } else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
+  }
+
+  #leadershipGained(): void {
+    this.#host.leadershipChanged(true);
+    const text = `Start accepting requests as Raft leader at block [${this.height - 1}]`;
+    this.#host.logger.info({ term: this.term }, text);
   }
 
   #leadershipLost(): void {

@@ -41,14 +41,14 @@ export class ForkWatch {
 
   /** Called when the leader's append contradicts a locally committed entry. */
   suspect(conflict: Conflict): void {
-    const { raft, host } = this.#channel;
+    const { raft, clock, link } = this.#channel;
     this.#conflict = conflict;
-    const nowMs = host.monotonicMs();
+    const nowMs = clock.monotonicMs();
     if (nowMs - this.#askedAtMs < ASK_EVERY_MS) return;
     this.#askedAtMs = nowMs;
     const question = { kind: 'question', index: this.#channel.log.base.index } as const;
     for (const member of this.#voters.flat()) {
-      if (member !== raft.id) host.sendCommitNotice(member, question);
+      if (member !== raft.id) link.sendCommitNotice(member, question);
     }
   }
 
@@ -59,7 +59,7 @@ export class ForkWatch {
   receive(from: MemberId, notice: CommitNotice): number | null {
     if (notice.kind === 'question') {
       const answer = { kind: 'answer', ...this.#pointAt(notice.index) } as const;
-      this.#channel.host.sendCommitNotice(from, answer);
+      this.#channel.link.sendCommitNotice(from, answer);
       return null;
     }
     return this.#conflict === null ? null : this.#recordAnswer(from, notice, this.#conflict);

@@ -47,7 +47,7 @@ export class IndexRebuild {
   readonly #continue = (): void => this.#channel.host.runInBackground(() => this.#step());
 
   #step(): void {
-    const { store, host } = this.#channel;
+    const { store, host, clock } = this.#channel;
     if (!store.index.needsRebuild) return this.#finish();
     this.#logProgress();
     const { rebuild } = store.index.manifest;
@@ -56,14 +56,14 @@ export class IndexRebuild {
     if (isReplaced ? host.diskReserve.isSpent : host.diskReserve.isLow)
       return this.#wait('free disk space');
     if (rebuild === null || isReplaced) return this.#write(null);
-    const untilMs = host.monotonicMs() + STEP_MS;
+    const untilMs = clock.monotonicMs() + STEP_MS;
     do {
       const number = rebuild.nextBlock + this.#batch.blocks;
       if (!this.#read(number)) return this.#fetch(number);
       const { sources, blocks, ids, bytes } = this.#batch;
       const isFull = ids >= BATCH_IDS || bytes >= BATCH_BYTES || blocks >= BATCH_BLOCKS;
       if (isFull || number === rebuild.lastBlock) return this.#write({ mark: number, sources });
-    } while (host.monotonicMs() < untilMs);
+    } while (clock.monotonicMs() < untilMs);
     this.#continue();
   }
 
@@ -99,7 +99,7 @@ export class IndexRebuild {
 
   #wait(reason: string): void {
     this.#waitingFor = reason;
-    this.#channel.host.after(RETRY_MS, this.#continue);
+    this.#channel.clock.after(RETRY_MS, this.#continue);
   }
 
   #write(batch: IndexBatch | null): void {
@@ -109,9 +109,9 @@ export class IndexRebuild {
   }
 
   #logProgress(): void {
-    const { host } = this.#channel;
+    const { host, clock } = this.#channel;
     const { progress } = this;
-    const nowMs = host.monotonicMs();
+    const nowMs = clock.monotonicMs();
     if (progress === null || nowMs - this.#loggedAtMs < LOG_EVERY_MS) return;
     this.#loggedAtMs = nowMs;
     host.logger.info({}, progress);

@@ -48,7 +48,7 @@ export class Leadership {
   constructor(channel: ChannelRecord, membership: Membership) {
     this.#channel = channel;
     this.#membership = membership;
-    this.#heardLeaderAtMs = channel.host.monotonicMs();
+    this.#heardLeaderAtMs = channel.clock.monotonicMs();
   }
 
   // The leader.
@@ -71,7 +71,7 @@ export class Leadership {
 
   get leaderForMs(): number | null {
     const atMs = this.#leaderKnownAtMs;
-    return atMs === null ? null : Math.floor(this.#channel.host.monotonicMs() - atMs);
+    return atMs === null ? null : Math.floor(this.#channel.clock.monotonicMs() - atMs);
   }
 
   /** Whether the channel has a leader, or enough active voters to elect one. */
@@ -113,7 +113,7 @@ export class Leadership {
   }
 
   notice(event: RaftEvent): void {
-    const { host, raft, counters } = this.#channel;
+    const { host, clock, raft, counters } = this.#channel;
     if (event.type === 'trace') {
       // Raft may have written the text before a configuration assigned a node id to this directory.
       const self = raft.id === UNNAMED ? 'this new node' : `${raft.id}`;
@@ -124,8 +124,8 @@ export class Leadership {
     if (event.type === 'electionStarted') counters.elections += 1;
     if (event.type !== 'leader') return;
     const isKnown = event.to !== NO_MEMBER;
-    this.#leaderSinceMs = isKnown ? host.wallMs() : 0;
-    this.#leaderKnownAtMs = isKnown ? host.monotonicMs() : null;
+    this.#leaderSinceMs = isKnown ? clock.wallMs() : 0;
+    this.#leaderKnownAtMs = isKnown ? clock.monotonicMs() : null;
     if (!isKnown) return;
     // Each term has one leader, so rediscovering the leader of the same term is not a change.
     if (this.#leaderTerm !== 0 && raft.term > this.#leaderTerm) counters.leaderChanges += 1;
@@ -163,9 +163,9 @@ export class Leadership {
     pauseMs: number,
     rounds: number,
   ): void {
-    const { host, raft } = this.#channel;
+    const { host, clock, random, raft } = this.#channel;
     const { term } = raft;
-    host.after(pauseMs + host.random.below(EARLY_CAMPAIGN_MS), () => {
+    clock.after(pauseMs + random.below(EARLY_CAMPAIGN_MS), () => {
       const { leader } = raft;
       // The former leader may have restarted and been re-elected in a later term.
       const isFormer = leader === former.leader && raft.term === former.term;
@@ -215,8 +215,8 @@ export class Leadership {
    * happens at most every ten seconds, because the next leader may have damaged data too.
    */
   requestHandOver(): void {
-    const { host } = this.#channel;
-    const nowMs = host.monotonicMs();
+    const { host, clock } = this.#channel;
+    const nowMs = clock.monotonicMs();
     if (!this.isLeader || nowMs < this.#nextTransferAtMs) return;
     this.#nextTransferAtMs = nowMs + HAND_OVER_EVERY_MS;
     this.#isHandOverDue = true;
@@ -268,7 +268,7 @@ export class Leadership {
   };
 
   #peerIdOf(id: MemberId): string {
-    return this.#channel.host.peerIdOf(this.#channel.nodes.nameOf(id) ?? '');
+    return this.#channel.link.peerIdOf(this.#channel.nodes.nameOf(id) ?? '');
   }
 
   #giveTo(member: MemberId): void {
@@ -315,9 +315,9 @@ export class Leadership {
 
   /** Called every 100 ms while this orderer is drained, and once when draining ends. */
   rest(isDrained: boolean): void {
-    const { host, raft, peers, state } = this.#channel;
+    const { clock, raft, peers, state } = this.#channel;
     if (state === 'failed') return;
-    const nowMs = host.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const { leader } = raft;
     if (leader !== NO_MEMBER && peers.isActive(leader)) this.#heardLeaderAtMs = nowMs;
     const yieldForMs = OTHERS_FIRST_ELECTIONS * peers.electionTimeoutMs;

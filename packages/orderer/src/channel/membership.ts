@@ -134,10 +134,10 @@ export class Membership {
 
   /** Called when the channel starts. Enables shared reads, after a delay if one is needed. */
   confirmSoon(): void {
-    const { host, log } = this.#channel;
+    const { clock, log } = this.#channel;
     // While block 0 is the only block, no member can have been removed.
     if (log.height === 1) this.#confirm();
-    else host.after(CONFIRMED_AFTER_MS, () => this.#confirm());
+    else clock.after(CONFIRMED_AFTER_MS, () => this.#confirm());
   }
 
   #confirm(): void {

@@ -31,40 +31,45 @@ import { TransactionIds } from '../blocks/transaction-ids.ts';
 import { VisibleBlocks } from '../blocks/visible.ts';
 import { StartError } from '../errors.ts';
 import { LeaderProof } from '../record/leader-proof.ts';
-import type { ChannelHost } from '../record/orderer-services.ts';
+import type { ChannelLink } from '../record/orderer-services.ts';
 import { PeerActivity } from '../record/peer-activity.ts';
 import { Quiescence } from '../record/quiescence.ts';
 import { confChangeReader, confStateOf } from '../record/raft-configuration.ts';
-import type { Identity } from '../record/record.ts';
+import type { ChannelRecord } from '../record/record.ts';
 import { ChannelTime } from '../record/time.ts';
 import { newChannelCounters } from '../telemetry.ts';
 import { Channel } from './channel.ts';
 import { ownNodeOf } from './membership.ts';
 
-export interface OpenOptions {
-  readonly store: ChannelStore;
-  readonly identity: Identity;
-  readonly host: ChannelHost;
-}
+/** The parts of a channel's record that its orderer supplies. */
+export type ChannelContext = Pick<
+  ChannelRecord,
+  'store' | 'orderer' | 'host' | 'link' | 'clock' | 'random'
+>;
 
 /**
  * Opens a channel. Throws `DATA_DAMAGED` if the Raft state cannot be read, and `BAD_CONFIGURATION`
  * if a configuration lists this data directory under a different name or key.
  */
-export function openChannel({ store, identity: orderer, host }: OpenOptions): Channel {
+export function openChannel(context: ChannelContext): Channel {
+  const { store, orderer, host, link, clock, random } = context;
   const { crypto } = host;
-  const idSeed = host.random.below(SEEDS);
+  const idSeed = random.below(SEEDS);
   const channelId = store.channelId as Hash;
   const authors = new AuthorSignatures(crypto, channelId, host.verifySignatures);
-  const recovered = recover(store, crypto, authors, idSeed, host.monotonicMs());
+  const recovered = recover(store, crypto, authors, idSeed, clock.monotonicMs());
   const { log, ids, backlog, configs, raftInit } = recovered;
   const damage = new Damage(
     (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
     () => channel.indexRebuild.start(),
   );
   const old = new OldBlocks({
-    ...host.prunedBlocks,
     store,
+    clock,
+    cache: host.cache,
+    archives: host.archives,
+    guard: host.guard,
+    askMember: link.fetchBlock,
     isBlock: (number, bytes) => channel.blocks.isBlock(number, bytes),
     members: () => {
       const names = log.config.members.map(({ name }) => name);
@@ -75,7 +80,7 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
   const chain = { channelId, crypto, store, log, nodes, ids, backlog, damage, old, configs };
   const quiescence = new Quiescence();
   const { id } = ownNodeOf(orderer, configs);
-  const raft = new RaftCore(raftOptions(id, log.config, host), raftInit, {
+  const raft = new RaftCore(raftOptions(id, log.config, link), raftInit, {
     reader: logReader({
       log,
       store,
@@ -83,16 +88,15 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
       unreadable: (error) => channel.leadership.noteDamage(error),
       missing: (number) => channel.fetchForMember(number),
     }),
-    random: host.random,
+    random,
     confChangeOf: confChangeReader(crypto),
     idleHeartbeatIn: (ticksMax) => quiescence.ticksToBeat(ticksMax),
   });
-  const group = { host, raft, log, nodes, blocks: new ChannelBlocks(chain) };
+  const group = { ...context, raft, log, nodes, blocks: new ChannelBlocks(chain) };
   const peers = new PeerActivity(group);
   const channel: Channel = new Channel({
     ...chain,
     ...group,
-    orderer,
     authors,
     quiescence,
     idSeed,
@@ -204,7 +208,7 @@ function damaged(what: string): StartError {
 function raftOptions(
   id: MemberId,
   { raft }: ChannelConfig,
-  host: Pick<ChannelHost, 'catchUpBytesMax'>,
+  { catchUpBytesMax }: ChannelLink,
 ): RaftOptions {
   const { electionTicks, heartbeatTicks } = raft;
   return {
@@ -219,6 +223,6 @@ function raftOptions(
     inflightAppendsMax: 64,
     inflightBytesMax: 16 * 1024 * 1024,
     applyBytesMax: 64 * 1024 * 1024,
-    catchUpBytesMax: () => host.catchUpBytesMax(),
+    catchUpBytesMax,
   };
 }

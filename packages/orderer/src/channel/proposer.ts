@@ -130,7 +130,7 @@ export class Proposer {
   }
 
   #mayCut(): boolean {
-    const { log, host } = this.#channel;
+    const { log, host, clock } = this.#channel;
     const { submissions } = this.#needs;
     const { queue } = submissions;
     if (queue.count === 0) return false;
@@ -138,7 +138,7 @@ export class Proposer {
       {
         waitingTransactions: queue.count,
         waitingBytes: queue.bytes,
-        waitedMs: host.monotonicMs() - (queue.oldestAtMs ?? 0),
+        waitedMs: clock.monotonicMs() - (queue.oldestAtMs ?? 0),
         blocksInFlight: log.blocksInTail,
         bytesInFlight: submissions.bytesInFlight,
       },
@@ -156,8 +156,8 @@ export class Proposer {
   }
 
   #wakeIn(delayMs: number): void {
-    const { host } = this.#channel;
-    this.#timer ??= host.after(delayMs, () => {
+    const { host, clock } = this.#channel;
+    this.#timer ??= clock.after(delayMs, () => {
       this.#timer = null;
       host.markDirty();
     });
@@ -168,10 +168,10 @@ export class Proposer {
    * proposal.
    */
   #cut(): boolean {
-    const { log, host, counters } = this.#channel;
+    const { log, host, clock, counters } = this.#channel;
     const { submissions } = this.#needs;
     const { queue } = submissions;
-    const nowMs = host.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const waitedMs = nowMs - (queue.oldestAtMs ?? nowMs);
     const taken = queue.takeFor(log.config.batch);
     const runs = submissions.dropInvalid(taken, nowMs);

@@ -120,8 +120,8 @@ export class Replica {
    * clocks.
    */
   #checkClock(entry: LogEntry): void {
-    const { host, counters } = this.#channel;
-    const skewMs = Math.abs(entry.state.timestampMs - host.wallMs());
+    const { host, clock, counters } = this.#channel;
+    const skewMs = Math.abs(entry.state.timestampMs - clock.wallMs());
     if (entry.block !== null && skewMs > host.limits.clockSkewMsMax) counters.clockSkewed += 1;
   }
 
@@ -169,7 +169,7 @@ export class Replica {
   }
 
   #send(messages: readonly Message[]): void {
-    for (const message of messages) this.#channel.host.send(message);
+    for (const message of messages) this.#channel.link.send(message);
   }
 
   /**

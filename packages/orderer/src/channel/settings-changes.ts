@@ -156,7 +156,7 @@ export class SettingsChanges {
     settledBy,
     force,
   }: SettingsChange): ChannelConfig | ChangeRefusal {
-    const { crypto, channelId, log, host } = this.#channel;
+    const { crypto, channelId, log, link } = this.#channel;
     const before = log.configAt;
     if (settledBy !== toHex(before.settledBy)) return { code: 'CONFIG_STALE' };
     if (sameSettings(before.config, settings)) return { code: 'NO_CHANGE' };
@@ -169,7 +169,7 @@ export class SettingsChanges {
     if (next instanceof LedgerError) {
       return { code: 'MALFORMED_REQUEST', message: sentenceOf(next.message) };
     }
-    const tooOld = host.versions.whyTooOld(before.config, next);
+    const tooOld = link.versions.whyTooOld(before.config, next);
     if (tooOld !== null) return { code: 'ORDERER_TOO_OLD', message: tooOld };
     const unapproved = checkApprovals(crypto, channelId, before, { config: next, approvals });
     if (unapproved !== null) return notApproved(unapproved);

@@ -14,9 +14,8 @@ import type { Clock } from '../ports.ts';
 import type { RequestSlices } from './request-slices.ts';
 import type { Traces } from './traces.ts';
 
-/** The services that the orderer provides to a channel's endpoints. */
-export interface ChannelServices {
-  readonly channel: Channel;
+/** The services that the endpoints of all channels share. */
+export interface EndpointServices {
   readonly ordererName: string;
   readonly version: string;
   readonly bus: Bus;
@@ -29,6 +28,12 @@ export interface ChannelServices {
   readonly streams: Allowance;
   /** Counts each user's unacknowledged messages across all streams. */
   readonly unacknowledged: Allowance;
+  readonly diskOutlook: () => DiskOutlook;
+}
+
+/** The services that the orderer provides to one channel's endpoints. */
+export interface ChannelServices extends EndpointServices {
+  readonly channel: Channel;
   /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
   readonly guard: (work: () => void) => boolean;
   /**
@@ -36,10 +41,11 @@ export interface ChannelServices {
    * request.
    */
   readonly readFailed: (error: unknown) => void;
-  readonly diskOutlook: () => DiskOutlook;
   /** Reports which of the channel's blocks are pruned and archived. */
-  readonly oldBlocks: () => Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'>;
+  readonly pruningInfo: () => PruningInfo;
 }
+
+export type PruningInfo = Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'>;
 
 /** The channel's state according to the leader, after a quorum check. */
 export interface LeaderAnswer {

@@ -54,8 +54,8 @@ function respondInfo(
   request: ServiceRequest,
   known: Partial<Pick<InfoReply, 'leader'>> = {},
 ): void {
-  const { channel, oldBlocks } = context;
-  const info = { ...channelInfo(channel), ...oldBlocks(), ...known };
+  const { channel, pruningInfo } = context;
+  const info = { ...channelInfo(channel), ...pruningInfo(), ...known };
   respondJson(request, channel.identity, info, headersOf(context));
 }
 

@@ -37,25 +37,20 @@ import { z } from 'zod';
 import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../channel/bootstrap.ts';
 import { recover } from '../channel/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
+import type { Peers } from '../peers/peers.ts';
 import { respondRefusal } from './replies.ts';
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
 
-export interface OrdererEndpointsNeeds extends OrdererRecord {
-  readonly version: string;
-  /**
-   * Transfers leadership to the named member, or to the best one. Returns an error code, or null on
-   * success.
-   */
-  readonly transfer: (channel: string, to: string | null) => ErrorCode | null;
-  /** Starts or stops draining, which moves leadership to other voters where possible. */
-  readonly drain: (isDrained: boolean) => DrainReply;
-  /** Copies the data directory. Null if backups are not supported. */
-  readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | null;
-  /**
-   * Answers for a channel that is open on this orderer. Returns false if the channel is not open.
-   */
-  readonly answerInfo: (channel: string, request: ServiceRequest) => boolean;
+interface AdminContext extends OrdererRecord {
+  readonly peers: Peers;
+  /** Copies the data directory. Undefined if backups are not supported. */
+  readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
+  readonly transfers: {
+    transfer(channel: string, to: string | null): ErrorCode | null;
+    drain(isDrained: boolean): DrainReply;
+  };
+  readonly registry: { answerInfo(channel: string, request: ServiceRequest): boolean };
 }
 
 /** Large enough for a base64 genesis block and the surrounding fields. */
@@ -115,8 +110,8 @@ const usage = {
   transfer: 'transfer takes JSON {"channel", "to"}; "to" is the name of a voter, or null.',
 };
 
-export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
-  const { bootstrap, ports, subjects, ordererName: orderer, version } = needs;
+export function serveOrderer(admin: AdminContext): Subscription {
+  const { bootstrap, ports, subjects, ordererName: orderer, version } = admin;
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
     name,
     subject: subjects.admin(orderer, name),
@@ -136,7 +131,7 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
     payloadBytesMax: JOIN_BYTES_MAX,
   });
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
-    respond(request, needs.drain(isDrained));
+    respond(request, admin.transfers.drain(isDrained));
   return ports.bus.serve({
     version,
     description: 'Cairn: an orderer, independent of its channels',
@@ -149,11 +144,11 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
       endpoint('drain', drain(true)),
       endpoint('undrain', drain(false)),
       jsonEndpoint('recover', recoverSchema, (body, request) =>
-        recover(needs, body, answerTo(request)),
+        recover(admin, body, answerTo(request)),
       ),
-      endpoint('backup', (request) => handleBackup(needs, request)),
+      endpoint('backup', (request) => handleBackup(admin, request)),
       jsonEndpoint('transfer', transferSchema, (body, request) => {
-        const code = needs.transfer(body.channel, body.to);
+        const code = admin.transfers.transfer(body.channel, body.to);
         // The reply confirms only that the transfer has started. `info` shows the result.
         if (code === null) respond(request, { status: 200, orderer, ...body });
         else refuse(request, code);
@@ -161,7 +156,7 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
       ...[subjects, subjectsOf(subjects.prefix, EVERY_USER)].map((asked, at) => ({
         name: at === 0 ? 'info-any' : 'info-any-user',
         subject: asked.infoFrom('*', orderer),
-        handle: (request: ServiceRequest) => handleInfo(needs, request),
+        handle: (request: ServiceRequest) => handleInfo(admin, request),
       })),
     ],
   });
@@ -185,21 +180,22 @@ const answerTo =
   };
 
 function handleBackup(
-  { ordererName: orderer, backUp }: OrdererEndpointsNeeds,
+  { ordererName: orderer, backUp, peers }: AdminContext,
   request: ServiceRequest,
 ) {
-  if (backUp === null) return refuse(request, 'BACKUP_FAILED');
+  if (backUp === undefined) return refuse(request, 'BACKUP_FAILED');
   backUp((outcome) => {
     if ('fault' in outcome) return refuse(request, 'BACKUP_FAILED', outcome.fault);
     const reply: BackupReply = { status: 200, orderer, path: outcome.path };
-    respond(request, reply);
+    // The copy must be recognizable as older than this directory before anyone can restore it.
+    peers.outdateCopies(() => respond(request, reply));
   });
 }
 
-function handleInfo(needs: OrdererEndpointsNeeds, request: ServiceRequest): void {
+function handleInfo(admin: AdminContext, request: ServiceRequest): void {
   const [, channel = ''] = request.subject.split('.');
-  if (!needs.answerInfo(channel, request)) {
-    refuse(request, 'NOT_FOUNDED', noDataMessage(needs.ordererName, channel));
+  if (!admin.registry.answerInfo(channel, request)) {
+    refuse(request, 'NOT_FOUNDED', noDataMessage(admin.ordererName, channel));
   }
 }
 

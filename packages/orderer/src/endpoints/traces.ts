@@ -8,6 +8,7 @@
  * Without a `traceparent` header, this costs one lookup per request. An unsampled trace is logged
  * at debug level, and the other members are not notified.
  */
+
 import {
   type ErrorCode,
   headerNames,
@@ -18,14 +19,11 @@ import {
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { TraceNotice } from '../frames/index.ts';
+import type { Clock } from '../ports.ts';
 import type { Part } from '../submissions/reply-writer.ts';
 import type { Logger } from '../telemetry.ts';
 
-export interface TracesNeeds {
-  logOf(channel: Channel): Logger;
-  monotonicMs(): number;
-  notify(channel: Channel, notice: TraceNotice): void;
-}
+type Notify = (channel: Channel, notice: TraceNotice) => void;
 
 /** How long a member waits for the block that a notice refers to. */
 const WAIT_MS = 10_000;
@@ -43,26 +41,30 @@ export type Answered = (outcome: readonly Part[] | ErrorCode) => void;
 const untraced = (): void => {};
 
 export class Traces {
-  readonly #needs: TracesNeeds;
+  readonly #clock: Clock;
+  readonly #logOf: (channel: string) => Logger;
+  readonly #notify: Notify;
   #waiting = 0;
   #second = 0;
   #noticesInSecond = 0;
 
-  constructor(needs: TracesNeeds) {
-    this.#needs = needs;
+  constructor(clock: Clock, logOf: (channel: string) => Logger, notify: Notify) {
+    this.#clock = clock;
+    this.#logOf = logOf;
+    this.#notify = notify;
   }
 
   follow(channel: Channel, request: ServiceRequest): Answered {
     const trace = parseTraceparent(request.header(headerNames.traceparent));
     if (trace === null) return untraced;
-    const startedMs = this.#needs.monotonicMs();
+    const startedMs = this.#clock.monotonicMs();
     this.#write(channel, trace, {}, 'Received a traced submission');
     return (outcome) => {
-      const tookMs = Math.round(this.#needs.monotonicMs() - startedMs);
+      const tookMs = Math.round(this.#clock.monotonicMs() - startedMs);
       const answer = summaryOf(outcome);
       this.#write(channel, trace, { ...answer, tookMs }, describeAnswer(answer));
       if (!trace.isSampled) return;
-      for (const block of answer.blocks) this.#needs.notify(channel, { block, trace });
+      for (const block of answer.blocks) this.#notify(channel, { block, trace });
     };
   }
 
@@ -80,7 +82,7 @@ export class Traces {
   }
 
   #isFlooded(): boolean {
-    const second = Math.floor(this.#needs.monotonicMs() / 1_000);
+    const second = Math.floor(this.#clock.monotonicMs() / 1_000);
     if (second !== this.#second) this.#noticesInSecond = 0;
     this.#second = second;
     this.#noticesInSecond += 1;
@@ -89,7 +91,7 @@ export class Traces {
 
   #write(channel: Channel, trace: Trace, fields: Readonly<Record<string, unknown>>, text: string) {
     const level = trace.isSampled ? 'info' : 'debug';
-    const logger = this.#needs.logOf(channel);
+    const logger = this.#logOf(channel.name);
     logger[level]({ term: channel.term, ...traceFields(trace), ...fields }, text);
   }
 }

@@ -30,12 +30,10 @@ interface UnopenedChannel {
 
 export class UnopenedChannels {
   readonly #orderer: OrdererRecord;
-  readonly #version: string;
   readonly #byName = new Map<string, UnopenedChannel>();
 
-  constructor(orderer: OrdererRecord, version: string) {
+  constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
-    this.#version = version;
   }
 
   get names(): readonly string[] {
@@ -54,7 +52,7 @@ export class UnopenedChannels {
   }
 
   add(place: ChannelPlace, problem: ChannelProblem): void {
-    const { ports, subjects, ordererName: orderer } = this.#orderer;
+    const { ports, subjects, ordererName: orderer, version } = this.#orderer;
     const { name } = place;
     const identity = { channel: name, channelId: toHex(place.channelId) };
     const handle = (request: ServiceRequest): void =>
@@ -70,7 +68,6 @@ export class UnopenedChannels {
     });
     const description = 'Cairn: a channel whose data is damaged';
     const metadata = { channel: name, orderer };
-    const version = this.#version;
     const service = ports.bus.serve({ version, description, metadata, endpoints });
     this.#byName.set(name, { place, problem, service });
   }

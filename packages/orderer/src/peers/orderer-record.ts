@@ -1,41 +1,37 @@
-/**
- * The orderer-wide state that the peer components share: this orderer's name, keys, ports, store
- * and channels.
- */
-import type { Crypto, KeyPair } from '@cairn/ledger';
+/** The state and services that all components of one orderer share. */
+
+import type { KeyPair } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
 import type { Subjects } from '@cairn/transport';
 import type { ChannelBootstrap } from '../channel/bootstrap.ts';
 import type { CatchUp } from '../channel/catch-up.ts';
 import type { Channel } from '../channel/channel.ts';
-import type { DiskReserve } from '../disk-reserve.ts';
+import type { TurnScheduler } from '../channel/turn-scheduler.ts';
 import type { TraceNotice } from '../frames/index.ts';
-import type { LeaderSpread } from '../leader-spread.ts';
 import type { Ports } from '../ports.ts';
+import type { OrdererServices } from '../record/orderer-services.ts';
+import type { Identity } from '../record/record.ts';
 import type { Release } from '../release.ts';
+import type { Logger, OrdererTelemetry } from '../telemetry.ts';
 import type { Traffic } from './traffic.ts';
 
-export interface OrdererRecord {
+export interface OrdererRecord extends OrdererServices {
   readonly ordererName: string;
+  readonly identity: Identity;
+  readonly version: string;
   readonly release: Release;
-  readonly crypto: Crypto;
   readonly signer: KeyPair;
   readonly ports: Ports;
   readonly subjects: Subjects;
   readonly store: Store;
   readonly bootstrap: ChannelBootstrap;
-  readonly turns: {
-    readonly isIdle: boolean;
-    /** Runs `work` for a channel. If it throws, only that channel fails. */
-    guard(channel: Channel, work: () => void): boolean;
-    /** Schedules queued messages to be sent at the end of this event loop iteration. */
-    endSoon(): void;
-  };
+  readonly turns: TurnScheduler;
   readonly traffic: Traffic;
-  readonly diskReserve: DiskReserve;
-  readonly spread: LeaderSpread;
   readonly catchUp: CatchUp;
   readonly traces: { receive(channel: Channel, notice: TraceNotice): void };
+  readonly telemetry: OrdererTelemetry;
+  /** Returns a channel's logger, or the orderer's own if `channel` is null. */
+  logOf(channel: string | null): Logger;
   channels(): readonly Channel[];
   /** Number of channels that this orderer leads. */
   leads(): number;

@@ -1,17 +1,15 @@
-/**
- * The services that an orderer provides to each channel: clocks, randomness, the disk, and
- * communication with other members.
- */
+/** The interfaces through which a channel uses its orderer and reaches the other members. */
+
 import type { Crypto, Signer } from '@cairn/ledger';
-import type { Cancellable } from '@cairn/platform';
 import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelWrite } from '@cairn/store';
-import type { OldBlocksNeeds } from '../archive/reading/old-blocks.ts';
+import type { Archives } from '../archive/reading/archives.ts';
+import type { BlockCache } from '../archive/reading/block-cache.ts';
 import type { DiskGrowth } from '../disk-growth.ts';
 import type { DiskReserve } from '../disk-reserve.ts';
 import type { CommitNotice, Head } from '../frames/index.ts';
 import type { LeaderSpread } from '../leader-spread.ts';
-import type { Random, Signatures } from '../ports.ts';
+import type { Signatures } from '../ports.ts';
 import type { OtherReleases } from '../release.ts';
 import type { ChannelObserver, Logger } from '../telemetry.ts';
 import type { SigningPace } from './signing-pace.ts';
@@ -36,46 +34,55 @@ export interface ChannelLimits {
   readonly clockSkewMsMax: number;
 }
 
-export interface ChannelHost {
+/** The services that all channels of an orderer share. */
+export interface OrdererServices {
   readonly limits: ChannelLimits;
   readonly crypto: Crypto;
   readonly signer: Signer;
   readonly pace: SigningPace;
-  readonly random: Random;
   readonly diskReserve: DiskReserve;
   readonly spread: LeaderSpread;
-  readonly versions: OtherReleases;
   readonly diskGrowth: DiskGrowth;
-  /** The sources of blocks that have been pruned from this disk. */
-  readonly prunedBlocks: Omit<OldBlocksNeeds, 'store' | 'isBlock' | 'members'>;
-  readonly logger: Logger;
-  readonly observer: ChannelObserver;
-  wallMs(): number;
+  readonly cache: BlockCache;
+  readonly archives: Archives;
+}
+
+/** One channel's connection to its other members. */
+export interface ChannelLink {
+  readonly versions: OtherReleases;
   /**
    * Returns another orderer's id in the tables that all channels share (`diskReserve`, `spread`). A
    * name is not enough, because channels can list the same name with different keys.
    */
   peerIdOf(orderer: string): string;
   wallMsOf(orderer: string): number | null;
-  monotonicMs(): number;
-  after(delayMs: number, callback: () => void): Cancellable;
-  /** Queues a step of maintenance. It is dropped if the channel or the orderer stops first. */
-  runInBackground(step: () => void): void;
-  /** Requests a turn for the channel. The turn runs after all pending input has been handled. */
-  markDirty(): void;
-  /** Verifies signatures, and requests a turn once the results have been delivered. */
-  readonly verifySignatures: Signatures['verify'];
   send(message: Message): void;
   /** Equivalent to `send` with a heartbeat that has the channel's current term and no probe. */
   sendHeartbeat(to: MemberId, commit: Index): void;
   sendCommitNotice(to: MemberId, notice: CommitNotice): void;
   /** Sends this orderer's signed tree head. Heads for the same orderer share a frame. */
   sendHead(to: string, head: Head): void;
+  /** Requests a block from a member. `done` receives null if the member does not respond. */
+  fetchBlock(from: string, number: number, done: (bytes: Uint8Array | null) => void): void;
   /**
    * Returns the limit on committed bytes in flight to one member. The limit shrinks as the number
    * of channels grows, because they share connections.
    */
   catchUpBytesMax(): number;
+}
+
+/** The shared services, plus the operations that the orderer performs for one channel. */
+export interface ChannelHost extends OrdererServices {
+  readonly logger: Logger;
+  readonly observer: ChannelObserver;
+  /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
+  guard(work: () => void): boolean;
+  /** Queues a step of maintenance. It is dropped if the channel or the orderer stops first. */
+  runInBackground(step: () => void): void;
+  /** Requests a turn for the channel. The turn runs after all pending input has been handled. */
+  markDirty(): void;
+  /** Verifies signatures, and requests a turn once the results have been delivered. */
+  readonly verifySignatures: Signatures['verify'];
   /** Queues a write; `persisted(seq)` follows once it is on disk. */
   write(seq: number, write: ChannelWrite): void;
   publishEvent(payload: Uint8Array): void;

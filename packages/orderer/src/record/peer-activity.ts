@@ -9,11 +9,13 @@ import type { MemberId, Message, RaftCore } from '@cairn/raft';
 import type { ChainLog } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
-import type { ChannelHost } from './orderer-services.ts';
+import type { Clock } from '../ports.ts';
+import type { ChannelLink } from './orderer-services.ts';
 
 /** The part of `ChannelRecord` that describes the members and Raft's view of them. */
 export interface RaftGroup {
-  readonly host: ChannelHost;
+  readonly clock: Clock;
+  readonly link: ChannelLink;
   readonly raft: RaftCore;
   readonly log: ChainLog;
   readonly blocks: ChannelBlocks;
@@ -70,8 +72,8 @@ export class PeerActivity {
   }
 
   #isWithin(atMs: number | undefined, timeouts: number): boolean {
-    const { host } = this.#channel;
-    return atMs !== undefined && host.monotonicMs() - atMs <= timeouts * this.electionTimeoutMs;
+    const { clock } = this.#channel;
+    return atMs !== undefined && clock.monotonicMs() - atMs <= timeouts * this.electionTimeoutMs;
   }
 
   /**

@@ -5,14 +5,17 @@
  * components that it calls. State that only one component needs stays in that component. The record
  * does not refer to the components.
  */
+
 import type { Block, ChannelConfig } from '@cairn/ledger';
 import { type MemberId, toMemberId } from '@cairn/raft';
 import type { OldBlocks } from '../archive/reading/old-blocks.ts';
 import type { AuthorSignatures } from '../blocks/author-signatures.ts';
 import type { ChainRecord } from '../blocks/channel-blocks.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
+import type { Random } from '../ports.ts';
 import type { ChannelCounters } from '../telemetry.ts';
 import type { LeaderProof } from './leader-proof.ts';
+import type { ChannelHost } from './orderer-services.ts';
 import type { PeerActivity, RaftGroup } from './peer-activity.ts';
 import type { ChannelProblem, ChannelState } from './problem.ts';
 import type { Quiescence } from './quiescence.ts';
@@ -32,6 +35,8 @@ export function ownNodeIn({ nodes }: ChannelConfig, { directory }: Identity): Me
 
 export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly orderer: Identity;
+  readonly host: ChannelHost;
+  readonly random: Random;
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
   readonly old: OldBlocks;

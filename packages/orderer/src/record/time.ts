@@ -50,11 +50,11 @@ export class ChannelTime {
   /** This orderer's clock minus channel time, or 0 while channel time is unknown. */
   get ownOffsetMs(): number {
     const { nowMs } = this;
-    return nowMs === null ? 0 : this.#channel.host.wallMs() - nowMs;
+    return nowMs === null ? 0 : this.#channel.clock.wallMs() - nowMs;
   }
 
   elected(): void {
-    this.#leadsSinceMs = this.#channel.host.monotonicMs();
+    this.#leadsSinceMs = this.#channel.clock.monotonicMs();
   }
 
   /**
@@ -63,17 +63,17 @@ export class ChannelTime {
    * clocks of the other active voters.
    */
   get blockTimestampMs(): number | null {
-    const leadsForMs = this.#channel.host.monotonicMs() - this.#leadsSinceMs;
+    const leadsForMs = this.#channel.clock.monotonicMs() - this.#leadsSinceMs;
     const isNew = leadsForMs < this.#peers.electionTimeoutMs;
     const awaitsClock = (id: MemberId) => this.#clockOf(id) === null && this.#peers.isActive(id);
     return isNew && this.#voterSets.some((ids) => ids.some(awaitsClock)) ? null : this.nowMs;
   }
 
   #clockOf(id: MemberId): number | null {
-    const { host, raft, nodes } = this.#channel;
-    if (id === raft.id) return host.wallMs();
+    const { clock, link, raft, nodes } = this.#channel;
+    if (id === raft.id) return clock.wallMs();
     const name = nodes.nameOf(id);
-    return name === null ? null : host.wallMsOf(name);
+    return name === null ? null : link.wallMsOf(name);
   }
 
   /**

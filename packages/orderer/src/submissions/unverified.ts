@@ -92,7 +92,7 @@ export class UnverifiedRequests {
   advance(): void {
     for (const [user, lane] of this.#waiting) {
       const begun = this.#transactionsVerifying + this.#admission.admitted();
-      if (this.#work.isReachedBy(begun, this.#channel.host.monotonicMs())) return;
+      if (this.#work.isReachedBy(begun, this.#channel.clock.monotonicMs())) return;
       const [request] = this.#takeFrom(lane, 0, 1) as [SubmitRequest];
       this.#waiting.served(user);
       this.#verify(request);

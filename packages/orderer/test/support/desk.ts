@@ -82,7 +82,8 @@ export class Desk {
         },
       },
       leaderProof: this.proof,
-      host: { limits: { queue: limits }, observer: silentChannelObserver, monotonicMs: () => 0 },
+      host: { limits: { queue: limits }, observer: silentChannelObserver },
+      clock: { monotonicMs: () => 0 },
     };
     this.submissions = new Submissions(channel as unknown as ChannelRecord, {
       leaderName: 'orderer2',

@@ -8,19 +8,11 @@
 import type { NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
 import type { Channel } from '../../channel/channel.ts';
-import type { Clock } from '../../ports.ts';
-import type { Logger } from '../../telemetry.ts';
+import type { PruningInfo } from '../../endpoints/context.ts';
+import type { OrdererRecord } from '../../peers/orderer-record.ts';
+import type { Archive, ArchiveSettings } from '../../ports.ts';
 import { isOfFile, type WantedBlocks } from '../reading/archives.ts';
-import { ChannelPruner, type ChannelPrunerNeeds } from './channel-pruner.ts';
-
-type CommonNeeds = Pick<ChannelPrunerNeeds, 'archive' | 'settings' | 'random' | 'left'>;
-
-export interface PrunerNeeds extends CommonNeeds {
-  readonly clock: Clock;
-  logOf(channel: string): Logger;
-  /** Runs `work`. If it throws, the channel fails and this returns false. */
-  guard(channel: Channel, work: () => void): boolean;
-}
+import { ChannelPruner, type ChannelPrunerNeeds, type CutSettings } from './channel-pruner.ts';
 
 interface Backoff {
   readonly untilMs: number;
@@ -31,7 +23,8 @@ const LOOK_EVERY_MS = 1_000;
 const BACKOFF_MS = 60_000;
 
 export class Pruner {
-  readonly #needs: PrunerNeeds;
+  readonly #orderer: OrdererRecord;
+  readonly #settings: ArchiveSettings | undefined;
   readonly #channels = new Map<Channel, ChannelPruner>();
   readonly #backoffs = new Map<string, Backoff>();
   readonly #heardAtMs = new Map<string, number>();
@@ -39,12 +32,18 @@ export class Pruner {
   #busy: Channel | null = null;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(needs: PrunerNeeds) {
-    this.#needs = needs;
+  constructor(orderer: OrdererRecord, settings: ArchiveSettings | undefined) {
+    this.#orderer = orderer;
+    this.#settings = settings;
   }
 
+  /** Starts pruning a channel, if the settings specify an archive and a retention period. */
   add(channel: Channel, store: ChannelStore): void {
-    this.#channels.set(channel, new ChannelPruner(this.#needsOf(channel), channel, store));
+    const { archive } = this.#orderer.ports;
+    const { keepMs = null, addresses = [] } = this.#settings ?? {};
+    if (archive === undefined || keepMs === null || addresses.length === 0) return;
+    const needs = this.#needsOf(channel, archive, { ...this.#settings, addresses, keepMs });
+    this.#channels.set(channel, new ChannelPruner(needs, channel, store));
   }
 
   remove(channel: Channel): void {
@@ -59,8 +58,8 @@ export class Pruner {
 
   /** Called when an archive responded to a reader but did not have the block. */
   missed(address: string, { channelId, number }: Pick<WantedBlocks, 'channelId' | 'number'>): void {
-    for (const [channel, cuts] of this.#channels) {
-      if (channel.identity.channelId === channelId) cuts.missed(address, number);
+    for (const [channel, pruner] of this.#channels) {
+      if (channel.identity.channelId === channelId) pruner.missed(address, number);
     }
   }
 
@@ -68,29 +67,41 @@ export class Pruner {
     return this.#channels.get(channel);
   }
 
+  /** Returns the fields of an `info` reply that describe which blocks are pruned and archived. */
+  infoOf(channel: Channel, { kept }: ChannelStore): PruningInfo {
+    const pruner = this.of(channel);
+    const isReadable = (this.#settings?.addresses ?? []).length > 0;
+    const staying = kept > 0 && !isReadable ? describeMissingArchive(kept) : pruner?.staying;
+    return {
+      kept,
+      ...(staying !== undefined && { staying }),
+      ...(pruner?.archivedHeight !== undefined && { archivedHeight: pruner.archivedHeight }),
+    };
+  }
+
   tick(): void {
-    const nowMs = this.#needs.clock.monotonicMs();
+    const nowMs = this.#orderer.ports.clock.monotonicMs();
     if (this.#busy !== null || nowMs - this.#lookedAtMs < LOOK_EVERY_MS) return;
     this.#lookedAtMs = nowMs;
     this.#begin();
   }
 
   #begin(): void {
-    for (const [channel, cuts] of [...this.#channels]) {
-      const step = this.#run(channel, () => cuts.next());
+    for (const [channel, pruner] of [...this.#channels]) {
+      const step = this.#run(channel, () => pruner.next());
       if (step == null) continue;
       this.#busy = channel;
-      this.#run(channel, () => step(() => this.#ended(channel, cuts)));
+      this.#run(channel, () => step(() => this.#ended(channel, pruner)));
       return;
     }
   }
 
   /** Moves the channel to the end of the rotation and starts the next step. */
-  #ended(channel: Channel, cuts: ChannelPruner): void {
+  #ended(channel: Channel, pruner: ChannelPruner): void {
     this.#channels.delete(channel);
-    this.#channels.set(channel, cuts);
+    this.#channels.set(channel, pruner);
     this.#busy = null;
-    this.#needs.clock.soon(() => {
+    this.#orderer.ports.clock.soon(() => {
       if (this.#busy === null) this.#begin();
     });
   }
@@ -99,20 +110,21 @@ export class Pruner {
   #run<Result>(channel: Channel, work: () => Result): Result | undefined {
     if (!this.#channels.has(channel)) return undefined;
     let result: Result | undefined;
-    const isSound = this.#needs.guard(channel, () => {
+    const isSound = this.#orderer.turns.guard(channel, () => {
       result = work();
     });
     if (!isSound && this.#busy === channel) this.#busy = null;
     return result;
   }
 
-  #needsOf(channel: Channel): ChannelPrunerNeeds {
-    const { archive, clock, random, settings, left } = this.#needs;
+  #needsOf(channel: Channel, archive: Archive, settings: CutSettings): ChannelPrunerNeeds {
+    const { ports, diskGrowth, logOf } = this.#orderer;
+    const { clock, random } = ports;
     return {
       random,
       settings,
-      left,
-      logger: this.#needs.logOf(channel.name),
+      left: (sinceMs, bytes) => diskGrowth.left(sinceMs, bytes),
+      logger: logOf(channel.name),
       archive: {
         read: (request, done) =>
           archive.read(request, (answer) => {
@@ -132,7 +144,7 @@ export class Pruner {
       unanswered: (address, why) => {
         if (this.#backoffs.get(address)?.why.text !== why.text) {
           const text = `Pruning is paused: ${address} cannot be read: ${why.text}`;
-          this.#needs.logOf(channel.name).warn({ address }, text);
+          logOf(channel.name).warn({ address }, text);
         }
         this.#backoffs.set(address, { untilMs: clock.monotonicMs() + BACKOFF_MS, why });
       },
@@ -140,7 +152,10 @@ export class Pruner {
   }
 
   #heard(address: string): void {
-    this.#heardAtMs.set(address, this.#needs.clock.monotonicMs());
+    this.#heardAtMs.set(address, this.#orderer.ports.clock.monotonicMs());
     this.#backoffs.delete(address);
   }
 }
+
+const describeMissingArchive = (kept: number): string =>
+  `its configuration has no "archive" where it can read the blocks before ${kept}. Add it, and restart the orderer.`;

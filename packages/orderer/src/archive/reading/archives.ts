@@ -20,10 +20,9 @@ import { type NetworkFailure, networkFailure, type Random } from '@cairn/platfor
 import { getOrCreate } from '../../get-or-create.ts';
 import {
   ARCHIVE_READ_BYTES_MAX,
-  type Archive,
   type ArchiveAnswer,
   type ArchiveSettings,
-  type Clock,
+  type Ports,
 } from '../../ports.ts';
 
 const BACKOFF_MS = 3_000;
@@ -83,30 +82,24 @@ interface ArchivedFile {
   readonly question: string | null;
 }
 
-interface ArchivesNeeds {
-  readonly archive: Archive | undefined;
-  readonly settings: ArchiveSettings | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly missed: Missed;
-}
-
 interface Backoff {
   readonly untilMs: number;
   readonly why: NetworkFailure;
 }
 
 export class Archives {
-  readonly #needs: ArchivesNeeds;
+  readonly #ports: Ports;
+  readonly #missed: Missed;
   /** The most recently successful address comes first. */
   #addresses: readonly string[];
   readonly #backoffs = new Map<string, Backoff>();
   readonly #ranges = new Map<string, readonly ByteRange[]>();
   #bytesMax = ARCHIVE_READ_BYTES_MAX;
 
-  constructor(needs: ArchivesNeeds) {
-    this.#needs = needs;
-    this.#addresses = needs.settings?.addresses ?? [];
+  constructor(ports: Ports, settings: ArchiveSettings | undefined, missed: Missed) {
+    this.#ports = ports;
+    this.#missed = missed;
+    this.#addresses = settings?.addresses ?? [];
   }
 
   /** Returns the worst-case memory use of a request for `bytesMax` bytes. */
@@ -122,7 +115,7 @@ export class Archives {
 
   #backoffOf(address: string): Backoff | null {
     const backoff = this.#backoffs.get(address);
-    return backoff !== undefined && backoff.untilMs > this.#needs.clock.monotonicMs()
+    return backoff !== undefined && backoff.untilMs > this.#ports.clock.monotonicMs()
       ? backoff
       : null;
   }
@@ -141,13 +134,13 @@ export class Archives {
         return done({ blocks: found });
       }
       if (isLack(found) && !isUncached) {
-        const question = newQuestion(this.#needs.random);
+        const question = newQuestion(this.#ports.random);
         return this.#readVerified({ address, path, question }, wanted, (again) =>
           // Some servers return "not found" for any URL with a query string.
           take('cause' in again && isLack(again) ? found : again, true),
         );
       }
-      if (isOfFile(found)) this.#needs.missed(address, wanted);
+      if (isOfFile(found)) this.#missed(address, wanted);
       this.#readFrom(others, wanted, [...failures, found], done);
     };
     this.#readVerified({ address, path, question: null }, wanted, (found) => take(found, false));
@@ -209,7 +202,7 @@ export class Archives {
     to: number,
     take: (answer: ArchiveAnswer) => void,
   ): void {
-    const { archive, clock } = this.#needs;
+    const { archive, clock } = this.#ports;
     const askedAtMs = clock.monotonicMs();
     archive!.read({ ...file, from, to }, (answer) => {
       const nowMs = clock.monotonicMs();

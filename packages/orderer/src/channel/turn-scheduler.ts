@@ -8,12 +8,14 @@
  * Invariant: writes reach the disk in the order in which they were issued, and a channel's
  * `persisted` is called only for writes that are on disk.
  */
+
 import type { HardState, Index } from '@cairn/raft';
 import type { ChannelWrite, Store } from '@cairn/store';
-import type { Channel } from './channel/channel.ts';
-import { assert } from './errors.ts';
-import type { Clock } from './ports.ts';
-import type { StoreObserver } from './telemetry.ts';
+import { assert } from '../errors.ts';
+import type { Clock } from '../ports.ts';
+import { problemOf } from '../record/problem.ts';
+import type { StoreObserver } from '../telemetry.ts';
+import type { Channel } from './channel.ts';
 
 /** Longer than the usual gap between two transactions under normal load. */
 const IDLE_AFTER_MS = 5_000;
@@ -24,18 +26,16 @@ interface IssuedWrite {
   readonly write: ChannelWrite;
 }
 
-export interface TurnsNeeds {
+export interface TurnSchedulerOptions {
   readonly clock: Clock;
   readonly observer: StoreObserver;
   readonly store: Pick<Store, 'commit' | 'check'>;
   /** Called after a turn has queued all of its messages. */
   endTurn(): void;
-  /** Called when a channel violates an invariant or encounters damaged data. */
-  fail(channel: Channel, error: unknown): void;
 }
 
-export class Turns {
-  readonly #needs: TurnsNeeds;
+export class TurnScheduler {
+  readonly #options: TurnSchedulerOptions;
   /**
    * The channels scheduled for the next turn. Each has `isDue` set until its part of the turn
    * begins.
@@ -52,8 +52,8 @@ export class Turns {
   #afterCommit: (() => void)[] = [];
   #isEnded = false;
 
-  constructor(needs: TurnsNeeds) {
-    this.#needs = needs;
+  constructor(options: TurnSchedulerOptions) {
+    this.#options = options;
   }
 
   markDirty(channel: Channel): void {
@@ -66,7 +66,7 @@ export class Turns {
   endSoon(): void {
     if (this.#scheduled || this.#running) return;
     this.#scheduled = true;
-    this.#needs.clock.soon(this.#runScheduled);
+    this.#options.clock.soon(this.#runScheduled);
   }
 
   /** Created once, to avoid allocating a closure per turn. */
@@ -81,12 +81,12 @@ export class Turns {
 
   /** How long the current commit has been running, or 0 if none is in progress. */
   get writingMs(): number {
-    return this.#writing.length > 0 ? this.#needs.clock.monotonicMs() - this.#writingSinceMs : 0;
+    return this.#writing.length > 0 ? this.#options.clock.monotonicMs() - this.#writingSinceMs : 0;
   }
 
   /** Whether all channels have been idle for several seconds. */
   get isIdle(): boolean {
-    return this.#needs.clock.monotonicMs() - this.#workedAtMs > IDLE_AFTER_MS;
+    return this.#options.clock.monotonicMs() - this.#workedAtMs > IDLE_AFTER_MS;
   }
 
   isWriting(channel: Channel): boolean {
@@ -112,7 +112,7 @@ export class Turns {
       work(channel);
       return true;
     } catch (error) {
-      this.#needs.fail(channel, error);
+      channel.fail(problemOf(error));
       return false;
     }
   }
@@ -128,10 +128,10 @@ export class Turns {
     }
     if (this.#dirty.length > 0) {
       this.#dirty = [];
-      this.#workedAtMs = this.#needs.clock.monotonicMs();
+      this.#workedAtMs = this.#options.clock.monotonicMs();
     }
     this.#running = false;
-    this.#needs.endTurn();
+    this.#options.endTurn();
     this.#commitIssued();
   }
 
@@ -144,15 +144,15 @@ export class Turns {
     }
     this.#issued = [];
     this.#writing = issued;
-    this.#writingSinceMs = this.#needs.clock.monotonicMs();
+    this.#writingSinceMs = this.#options.clock.monotonicMs();
     const synced = (): void => {
-      this.#needs.observer.persisted(this.writingMs / 1000);
+      this.#options.observer.persisted(this.writingMs / 1000);
       this.#writing = [];
       this.#report(issued);
       this.#run();
     };
     try {
-      this.#needs.store.commit(mergedByChannel(issued), synced);
+      this.#options.store.commit(mergedByChannel(issued), synced);
     } catch (error) {
       this.#writing = [];
       this.#commitWithoutFaulty(issued, error);
@@ -167,7 +167,7 @@ export class Turns {
     const faulty = new Set<Channel>();
     for (const write of mergedByChannel(issued)) {
       const { channel } = issued.find((each) => each.write.channel === write.channel)!;
-      if (!this.guard(channel, () => this.#needs.store.check(write))) faulty.add(channel);
+      if (!this.guard(channel, () => this.#options.store.check(write))) faulty.add(channel);
     }
     if (faulty.size === 0) throw error;
     this.#issued = [...issued.filter(({ channel }) => !faulty.has(channel)), ...this.#issued];

@@ -1,11 +1,11 @@
 /** Tests group commit during shutdown. The whole-cluster tests cover everything else. */
 import { expect, test, vi } from 'vitest';
 import type { Channel } from '../src/channel/channel.ts';
-import { Turns, type TurnsNeeds } from '../src/group-commit.ts';
+import { TurnScheduler, type TurnSchedulerOptions } from '../src/channel/turn-scheduler.ts';
 
 test('a turn that is due after the orderer has stopped writes nothing, because the disk may be closed', () => {
   const scheduled: (() => void)[] = [];
-  const dependencies: Partial<TurnsNeeds> = {
+  const dependencies: Partial<TurnSchedulerOptions> = {
     clock: {
       monotonicMs: () => 0,
       wallMs: () => 0,
@@ -14,7 +14,7 @@ test('a turn that is due after the orderer has stopped writes nothing, because t
     },
     endTurn: vi.fn(),
   };
-  const turns = new Turns(dependencies as TurnsNeeds);
+  const turns = new TurnScheduler(dependencies as TurnSchedulerOptions);
   const runTurn = vi.fn();
   turns.markDirty({ isDue: false, runTurn } as Partial<Channel> as Channel);
   const stopped = vi.fn();

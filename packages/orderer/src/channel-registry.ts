@@ -1,0 +1,136 @@
+/**
+ * The channels in an orderer's data directory. Opens and closes them, and registers each open
+ * channel with the orderer-wide components.
+ */
+import { equalBytes, type Genesis } from '@cairn/ledger';
+import type { ChannelStore } from '@cairn/store';
+import type { ServiceRequest } from '@cairn/transport';
+import { toCreate } from './channel/bootstrap.ts';
+import type { Channel } from './channel/channel.ts';
+import { UnopenedChannels } from './endpoints/unopened-channels.ts';
+import { StartError } from './errors.ts';
+import { HostedChannel, type SharedComponents } from './hosted-channel.ts';
+import type { OrdererRecord } from './peers/orderer-record.ts';
+import type { Clock } from './ports.ts';
+import { problemOf } from './record/problem.ts';
+
+/** Grace period for pending work when the orderer stops and before a channel is deleted. */
+export const OPEN_WORK_MS = 500;
+const POLL_MS = 5;
+
+export class ChannelRegistry {
+  readonly unopened: UnopenedChannels;
+  /** Set when the orderer begins to shut down. */
+  isStopping = false;
+  readonly #orderer: OrdererRecord;
+  readonly #shared: SharedComponents;
+  readonly #open = new Map<string, HostedChannel>();
+  /** The channels in `#open`, cached as an array because they are iterated very often. */
+  #channels: readonly Channel[] = [];
+
+  constructor(orderer: OrdererRecord, shared: SharedComponents) {
+    this.#orderer = orderer;
+    this.#shared = shared;
+    this.unopened = new UnopenedChannels(orderer);
+  }
+
+  get channels(): readonly Channel[] {
+    return this.#channels;
+  }
+
+  channel(name: string): Channel | undefined {
+    return this.#open.get(name)?.channel;
+  }
+
+  /** Returns the code of the problem that keeps a channel from running here, if there is one. */
+  problemOf(name: string): string | undefined {
+    return (this.channel(name)?.problem ?? this.unopened.problemOf(name))?.code;
+  }
+
+  /** Answers an `info` request. Returns false if the channel is not in this data directory. */
+  answerInfo(name: string, request: ServiceRequest): boolean {
+    const endpoints = this.#open.get(name)?.endpoints;
+    return endpoints?.answerInfo(request) ?? this.unopened.answerInfo(name, request);
+  }
+
+  /** Stores a new channel and opens it. */
+  create(genesis: Genesis, done: () => void): void {
+    this.#orderer.store.createChannel(toCreate(genesis), (store) => {
+      this.#start(store);
+      done();
+    });
+  }
+
+  /** Opens a stored channel. If its data is damaged, only this channel stays closed. */
+  open(channelId: Uint8Array): void {
+    const { store, logOf } = this.#orderer;
+    try {
+      this.#start(store.channel(channelId));
+    } catch (error) {
+      if (error instanceof StartError && error.code !== 'DATA_DAMAGED') throw error;
+      const place = store.channels().find((each) => equalBytes(each.channelId, channelId))!;
+      const problem = problemOf(error);
+      logOf(place.name).error({ code: problem.code }, problem.message);
+      this.unopened.add(place, problem);
+    }
+  }
+
+  #start(store: ChannelStore): void {
+    const { turns, spread } = this.#orderer;
+    const { peers, ticker, pruner } = this.#shared;
+    const hosted = new HostedChannel(store, this.#orderer, this.#shared);
+    const { channel } = hosted;
+    this.#open.set(channel.name, hosted);
+    this.#channels = [...this.#channels, channel];
+    peers.add(channel);
+    ticker.add(channel, channel.config.raft.tickMs);
+    if (spread.isDrained) turns.guard(channel, () => channel.leadership.rest(true));
+    pruner.add(channel, store);
+    turns.guard(channel, () => channel.start());
+  }
+
+  /**
+   * Closes a channel. Calls `done` after its last write completes, unless the process stops first.
+   */
+  close(name: string, done: () => void): void {
+    if (this.unopened.remove(name)) return done();
+    const { ports, turns, telemetry } = this.#orderer;
+    const { peers, ticker, pruner } = this.#shared;
+    const hosted = this.#open.get(name)!;
+    const { channel } = hosted;
+    hosted.end();
+    this.#open.delete(name);
+    this.#channels = this.#channels.filter((each) => each !== channel);
+    peers.remove(channel);
+    ticker.remove(channel);
+    pruner.remove(channel);
+    ports.clock.after(OPEN_WORK_MS, () => {
+      const isWritten = (): boolean => !turns.isWriting(channel);
+      waitUntil(ports.clock, isWritten, Number.POSITIVE_INFINITY, () => {
+        if (this.isStopping) return;
+        telemetry.channelLeft?.(name);
+        done();
+      });
+    });
+  }
+
+  /** Ends the pending requests of every channel, and closes their endpoints. */
+  closeAll(): void {
+    for (const { channel, endpoints } of this.#open.values()) {
+      channel.endAll();
+      endpoints.close();
+    }
+    this.unopened.close();
+  }
+}
+
+/** Calls `then` once the condition holds or the timeout has passed. */
+export function waitUntil(
+  clock: Pick<Clock, 'after'>,
+  condition: () => boolean,
+  timeoutMs: number,
+  then: () => void,
+): void {
+  if (condition() || timeoutMs <= 0) return then();
+  clock.after(POLL_MS, () => waitUntil(clock, condition, timeoutMs - POLL_MS, then));
+}

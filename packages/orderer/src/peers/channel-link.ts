@@ -1,0 +1,57 @@
+/** Binds the orderer's peer components to one channel, which uses them as its `ChannelLink`. */
+import type { Channel } from '../channel/channel.ts';
+import type { ChannelLink } from '../record/orderer-services.ts';
+import type { OrdererRecord } from './orderer-record.ts';
+import type { Peers } from './peers.ts';
+
+/**
+ * Limits the bytes of committed blocks in flight to one member, across all channels.
+ *
+ * If a member hangs, these bytes queue up in the NATS server. Above 64 MiB, the server closes the
+ * member's connection. Above half of that, it throttles everyone who publishes to that member,
+ * which also delays a leader's messages to healthy members. All of a member's channels share one
+ * connection, and their leaders are spread over several orderers.
+ *
+ * Raft starts with a sixteenth of this limit. A limit of 4 MiB is too low for a member to catch up
+ * while the others receive 70 MB/s.
+ */
+const ALL_CHANNELS_BYTES = 16 * 1024 * 1024;
+/** With a smaller share, a channel would need too many round trips. */
+const CHANNEL_BYTES_MIN = 16 * 1024;
+
+export function catchUpBytesOf(channels: number): number {
+  return Math.max(CHANNEL_BYTES_MIN, Math.floor(ALL_CHANNELS_BYTES / Math.max(1, channels)));
+}
+
+/** `channel` is a function because a channel needs its link in order to be opened. */
+export function createLink(
+  orderer: OrdererRecord,
+  peers: Peers,
+  channel: () => Channel,
+): ChannelLink {
+  const { table, outbound, versions } = peers;
+  const { turns } = orderer;
+  return {
+    versions,
+    peerIdOf: (name) => table.idOf(channel(), name),
+    wallMsOf: (name) => table.of(channel(), name)?.clock.wallMs ?? null,
+    send(message) {
+      outbound.send(channel(), message);
+      turns.endSoon();
+    },
+    sendHeartbeat(to, commit) {
+      outbound.sendHeartbeat(channel(), to, commit);
+      turns.endSoon();
+    },
+    sendCommitNotice(to, notice) {
+      outbound.sendCommitNotice(channel(), to, notice);
+      turns.endSoon();
+    },
+    sendHead(to, head) {
+      outbound.addHead(channel(), to, head);
+      turns.endSoon();
+    },
+    fetchBlock: (from, number, done) => peers.fetch(from, channel().name, `${number}`, done),
+    catchUpBytesMax: () => catchUpBytesOf(orderer.channels().length),
+  };
+}
