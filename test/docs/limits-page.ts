@@ -11,7 +11,7 @@ import { code, generatedNote, table } from './markdown.ts';
 
 interface LimitSource {
   /** The path under `packages/`, without `src/` and `.ts`. */
-  readonly file: readonly [room: string, name: string];
+  readonly file: readonly [packageName: string, name: string];
   readonly limits: readonly (readonly [constant: string, meaning: string])[];
 }
 
@@ -141,7 +141,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['gateway', 'callers'],
+        file: ['http', 'callers'],
         limits: [
           [
             'CONNECTIONS_MAX',
@@ -240,14 +240,15 @@ function readable(name: string, value: number): string {
   return value % 1024 === 0 ? `${value / 1024} KiB` : `${value} bytes`;
 }
 
-async function rowsOf({ file: [room, name], limits }: LimitSource): Promise<string[][]> {
+async function rowsOf({ file: [packageName, name], limits }: LimitSource): Promise<string[][]> {
   const built = isBuilt ? ['dist', `${name}.js`] : ['src', `${name}.ts`];
-  const url = pathToFileURL(join(checkout, 'packages', room, ...built)).href;
+  const url = pathToFileURL(join(checkout, 'packages', packageName, ...built)).href;
   const values: Readonly<Record<string, unknown>> = await import(/* @vite-ignore */ url);
   return limits.map(([constant, meaning]) => {
     const value = values[constant];
-    if (typeof value !== 'number') throw new Error(`${room}/${name} has no number ${constant}`);
-    return [meaning, readable(constant, value), `${code(constant)} (${room})`];
+    if (typeof value !== 'number')
+      throw new Error(`${packageName}/${name} has no number ${constant}`);
+    return [meaning, readable(constant, value), `${code(constant)} (${packageName})`];
   });
 }
 

@@ -4,7 +4,7 @@
 export async function readAtMost(
   chunks: AsyncIterable<Uint8Array>,
   bytesMax: number,
-): Promise<Buffer | null> {
+): Promise<Buffer<ArrayBuffer> | null> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {

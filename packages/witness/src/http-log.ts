@@ -38,6 +38,6 @@ export async function boundedGet(
   // A `Response` with status 204 or 304 cannot have a body, not even an empty one.
   if (body === null) return new Response(null, { status, headers: given });
   const bytes = await readAtMost(body, ANSWER_BYTES_MAX);
-  if (bytes !== null) return new Response(new Uint8Array(bytes), { status, headers: given });
+  if (bytes !== null) return new Response(bytes, { status, headers: given });
   throw cairnError('BAD_REPLY', { message: `The response from ${url} exceeds 16 MiB.` });
 }
