@@ -7,7 +7,7 @@
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
+import { linkFile, movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
 import { lockDirectory } from './directory-lock.ts';
 import type { Disk } from './disk.ts';
 import { isDamage, type StoreError } from './errors.ts';
@@ -51,7 +51,7 @@ export async function openDataDirectory(
   }
 }
 
-/** Returns whether records were salvaged. An interruption while they are copied changes nothing. */
+/** Returns whether records were salvaged. After an interruption, the next start tries again. */
 async function replaceDataFile(options: LmdbDiskOptions, keptPath: string): Promise<boolean> {
   const { directory } = options;
   const path = join(directory, DATA_FILE);
@@ -59,11 +59,22 @@ async function replaceDataFile(options: LmdbDiskOptions, keptPath: string): Prom
   const lock = await lockDirectory(directory);
   try {
     const isSalvaged = await salvageRecords(path, { ...options, directory: unfinished });
-    movePath(path, keptPath);
+    // With a link, a crash never leaves the directory without a data file, which would start empty.
+    if (!isSalvaged || !tryLink(path, keptPath)) movePath(path, keptPath);
     if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
     return isSalvaged;
   } finally {
     await removeTree(unfinished).finally(lock.release);
+  }
+}
+
+/** Some file systems have no hard links. */
+function tryLink(target: string, path: string): boolean {
+  try {
+    linkFile(target, path, 'hard');
+    return true;
+  } catch {
+    return false;
   }
 }
 

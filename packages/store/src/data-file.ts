@@ -22,6 +22,7 @@ import { endianness } from 'node:os';
 import { StoreError } from './errors.ts';
 
 const MAGIC = 0xbeefc0de;
+const SWAPPED_MAGIC = 0xdec0efbe;
 const DATA_VERSION = 2;
 export const PAGE_HEADER_BYTES = 24;
 const META_PAGE_BYTES = PAGE_HEADER_BYTES + 144;
@@ -121,7 +122,8 @@ function pageSizeOf(path: string, file: number): number {
     PAGE_SIZES.find((size) => isMetaPage(readAt(file, size, META_PAGE_BYTES), size)) ??
     PAGE_SIZES.find((size) => isMetaPage(first, size));
   if (pageBytes !== undefined) return pageBytes;
-  if (u32(first, 24) !== MAGIC) throw unusable(path, 'it does not begin like a data file of Cairn');
+  if (u32(first, 24) === SWAPPED_MAGIC) throw unusable(path, 'its format has another byte order');
+  if (u32(first, 24) !== MAGIC) throw damagedFile(path, 'it does not begin like a data file');
   const version = u32(first, 28) & 0xffff;
   if (version !== DATA_VERSION) throw unusable(path, `its LMDB format is ${version}, not 2`);
   throw damagedFile(path, 'both of its headers are invalid');

@@ -396,10 +396,25 @@ function childrenOf(branch: Buffer, { from, to }: PageReference): PageReference[
 }
 
 /** Returns the offsets of a page's records, leaving out any that lie outside the page. */
-export function nodesOf(page: Buffer): number[] {
+function nodesOf(page: Buffer): number[] {
   const length = Math.min(u16(page, 20), page.length - HEADER_BYTES) >> 1;
   const nodes = Array.from({ length }, (_, at) => nodeAt(page, at));
   return nodes.filter((node) => node + NODE_BYTES <= page.length);
+}
+
+/**
+ * Returns the offsets of a damaged leaf's records. The unused space of a page can hold outdated
+ * records, which a damaged offset or record count would expose. The page header specifies where that
+ * space ends, and is overruled only by records that fill the end of the page exactly (I5).
+ */
+export function liveNodesOf(leaf: Buffer): number[] {
+  const nodes = nodesOf(leaf).sort((a, b) => a - b);
+  const isContiguous = nodes.every((node, at) => {
+    const isBig = u16(leaf, node + 4) === BIG;
+    const end = keyOf(leaf, node).end + (isBig ? OVERFLOW_REFERENCE_BYTES : u32(leaf, node));
+    return end + (end % 2) === (nodes[at + 1] ?? leaf.length);
+  });
+  return isContiguous ? nodes : nodes.filter((node) => node >= HEADER_BYTES + u16(leaf, 22));
 }
 
 /** The free list's keys are compared as transaction ids, and all other keys bytewise. */

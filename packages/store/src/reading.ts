@@ -19,7 +19,7 @@ import {
 } from './records.ts';
 import type { ChannelPlace, ChannelState, ConfigBlockPlace } from './types.ts';
 
-export function readRecord<T>(
+function readRecord<T>(
   disk: Disk,
   place: ChannelPlace,
   key: Uint8Array,
@@ -81,6 +81,11 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
   if (terms.length !== termCount) throw damagedRecord(place, 'terms', null, 'contradiction');
   if (configBlocks.length !== configCount) {
     throw damagedRecord(place, 'list of config blocks', null, 'missing');
+  }
+  // An entry after the last one shows that the state is outdated, and so may be its vote.
+  const nextKey = numberedKey(slot, TABLES.log, core.last + 1);
+  if (open(nextKey, disk.get(nextKey), FORMS.log) !== null) {
+    throw damagedRecord(place, 'state', null, 'contradiction');
   }
   const newest = neededLogRecord(disk, place, core.last);
   if (newest.term !== terms.at(-1)?.term || newest.newestNumber !== core.newestNumber) {

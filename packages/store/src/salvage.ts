@@ -2,15 +2,20 @@
  * Copies the intact records of a damaged data file into a new one, without letting LMDB read the
  * damaged file. One bad page then costs only the records that it hides, not the whole ledger.
  *
- * The new file keeps the directory number, so it must not contain outdated votes or logs. It does
- * not: `findDamagedPage` proves that every leaf belongs to the latest transaction, and the store
- * detects a record that is missing.
+ * The new file keeps the directory number, so it must not contain outdated votes or logs. The store
+ * detects a record that is missing, but an outdated record passes its checksum. It can come from:
+ *
+ * - a freed page, which `findDamagedPage` finds in the free list;
+ * - the unused space of a leaf, which `liveNodesOf` excludes;
+ * - a page whose last write the disk lost. Two versions of a record then end the salvage, and
+ *   `readChannelState` rejects a state that is older than the log.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { equalBytes, toHex } from '@cairn/ledger';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import { damagedFile, PAGE_HEADER_BYTES, u16, u32, u64 } from './data-file.ts';
-import { BIG, findDamagedPage, keyOf, nodesOf } from './data-pages.ts';
+import { BIG, findDamagedPage, keyOf, liveNodesOf } from './data-pages.ts';
 import { type Disk, type DiskOperation, type DiskRecord, KEY_BYTES_MAX } from './disk.ts';
 import { isDamage } from './errors.ts';
 import { hasOwnChecksum } from './keys.ts';
@@ -45,19 +50,27 @@ export async function salvageRecords(path: string, options: LmdbDiskOptions): Pr
 }
 
 async function copyLeaves(path: string, file: FileHandle, leaves: readonly Buffer[], disk: Disk) {
-  const batch: DiskOperation[] = [];
+  const batch = new Map<string, DiskOperation & DiskRecord>();
   let batchBytes = 0;
   const flush = (): Promise<void> => {
     if (freeBytesAt(dirname(path)) < 2 * batchBytes) throw damagedFile(path, 'no copy of it fits');
+    const operations = [...batch.values()];
+    batch.clear();
     batchBytes = 0;
-    return new Promise((done) => disk.commit(batch.splice(0), done));
+    return new Promise((done) => disk.commit(operations, done));
   };
   for (const leaf of leaves) {
-    for (const node of nodesOf(leaf)) {
+    for (const node of liveNodesOf(leaf)) {
       const record = await readIntactRecord(file, leaf, node);
       if (record === null) continue;
-      batch.push({ type: 'put', ...record });
-      batchBytes += record.value.length;
+      const { key, value } = record;
+      const name = toHex(key);
+      const other = hasOwnChecksum(key) ? (batch.get(name)?.value ?? disk.get(key)) : undefined;
+      if (other !== undefined && !equalBytes(other, value)) {
+        throw damagedFile(path, 'it has two versions of a record');
+      }
+      batch.set(name, { type: 'put', key, value });
+      batchBytes += value.length;
       if (batchBytes >= BATCH_BYTES) await flush();
     }
   }

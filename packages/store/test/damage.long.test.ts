@@ -96,15 +96,16 @@ describe("another application's file", () => {
     text: Buffer.from('root:x:0:0\n'.repeat(2_000)),
     zeros: Buffer.alloc(3 * PAGE_BYTES),
     'a database of another format': otherFormat(),
-    'a database of another page order': Buffer.from(header(0xbeefc0de)).reverse(),
+    'a database of another byte order': Buffer.from(header(0xdec0efbe)),
   };
-  test.each(Object.entries(foreign))('is rejected with a message: %s', async (_, bytes) => {
+  test.each(Object.entries(foreign))('is rejected with a message: %s', async (name, bytes) => {
     const place = emptyDirectory();
     writeFileSync(`${place}/data.mdb`, bytes);
     const opened = openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
     await expect(opened).rejects.toBeInstanceOf(StoreError);
-    await expect(opened).rejects.toMatchObject({ code: 'DATA_FILE_UNUSABLE' });
-    await expect(opened).rejects.toThrow(/cannot be used: it.* (format|begin like a data file)/);
+    const code = name.includes('database') ? 'DATA_FILE_UNUSABLE' : 'DATA_FILE_DAMAGED';
+    await expect(opened).rejects.toMatchObject({ code });
+    await expect(opened).rejects.toThrow(/: it.* (format|begin like a data file)/);
     expect(Buffer.compare(readFileSync(`${place}/data.mdb`), bytes)).toBe(0);
   });
 

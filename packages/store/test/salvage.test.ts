@@ -1,7 +1,8 @@
 /** Opening a damaged data directory: which files are replaced, and which records are kept. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import fs, { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, test, vi } from 'vitest';
 import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-flips.ts';
 import type { DataSetAside } from '../src/damaged-data.ts';
 import { openDataDirectory, openLmdbDisk } from '../src/index.ts';
@@ -28,27 +29,47 @@ async function createLedger(name: string) {
   return { directory, path, file, startOf };
 }
 
+/** Returns the previous transaction's state record with its node header, and the page that holds it. */
+function previousState({ file, startOf }: Awaited<ReturnType<typeof createLedger>>) {
+  const previous = Buffer.from(file);
+  previous.writeBigUInt64LE(0n, startOf('newer meta page') + 152);
+  const regions = regionsOf(previous);
+  const { start } = regions.find(({ name }) => name === 'node of S')!;
+  const value = regions.find(({ name }) => name === 'value of S')!;
+  const pageBytes = file.readUInt32LE(48);
+  const pageStart = start - (start % pageBytes);
+  return {
+    record: previous.subarray(start, value.start + value.length),
+    page: previous.subarray(pageStart, pageStart + pageBytes),
+  };
+}
+
 /** Returns what was set aside, and the first fault in the ledger, which is null if it is intact. */
 async function reopen(directory: string) {
   const setAside: DataSetAside[] = [];
   const disk = await openDataDirectory(
     { directory, fatal },
     {
-      wallMs: () => 1,
+      wallMs: Date.now,
       setAside: (data) => setAside.push(data),
       numbers: () => ({ known: 1, fresh: 2 }),
       migrated: () => {},
     },
   );
-  const fault = firstWrong(await openStore(disk), BLOCKS);
-  await disk.close();
-  return { setAside, fault };
+  try {
+    return { setAside, fault: firstWrong(await openStore(disk), BLOCKS) };
+  } catch (error) {
+    return { setAside, fault: (error as Error).message };
+  } finally {
+    await disk.close();
+  }
 }
 
 describe('a damaged data file', () => {
   test.each([
     ['a page flag', 'header of leaf page', 18, 6],
     ['the flags of the data tree', 'newer meta page', 100, 1],
+    ["the end of a page's unused space", 'header of leaf page', 22, 6],
     ['a page count', 'newer meta page', 106, 0],
     ['a magic number', 'older meta page', 24, 0],
   ])('loses no record to a flip in %s, and is kept', async (name, region, byte, bit) => {
@@ -79,6 +100,73 @@ describe('a damaged data file', () => {
     writeFileSync(path, file);
     expect((await reopen(directory)).setAside).toMatchObject([{ isSalvaged: false }]);
   });
+
+  test.each(['record count', 'record offset'])(
+    'does not get an outdated vote from the unused space of a page through a damaged %s',
+    async (damaged) => {
+      const ledger = await createLedger(damaged);
+      const { directory, path, file, startOf } = ledger;
+      const { record, page } = previousState(ledger);
+      const start = startOf('node of S') - (startOf('node of S') % page.length);
+      const [lower, upper] = [file.readUInt16LE(start + 20), file.readUInt16LE(start + 22)];
+      // LMDB reuses page buffers without clearing the space between the offsets and the records.
+      const offset = lower + 2;
+      expect(offset + record.length).toBeLessThan(upper);
+      record.copy(file, start + 24 + offset);
+      if (damaged === 'record offset') file.writeUInt16LE(offset, startOf('offset of S'));
+      else {
+        file.writeUInt16LE(offset, start + 24 + lower);
+        file.writeUInt16LE(lower + 2, start + 20);
+      }
+      writeFileSync(path, file);
+      const { setAside, fault } = await reopen(directory);
+      expect(setAside).toMatchObject([{ isSalvaged: true }]);
+      if (damaged === 'record count') expect(fault).toBeNull();
+      else expect(fault).toMatch(/state.*missing/);
+    },
+  );
+
+  test('is not salvaged if a lost write left a second version of the vote in another page', async () => {
+    const ledger = await createLedger('lost write');
+    const { directory, path, file, startOf } = ledger;
+    const { page } = previousState(ledger);
+    page.copy(file, startOf('node of p') - (startOf('node of p') % page.length));
+    writeFileSync(path, file);
+    expect((await reopen(directory)).setAside).toMatchObject([{ isSalvaged: false }]);
+  });
+
+  test('does not open a channel whose state is older than its log', async () => {
+    const ledger = await createLedger('older state');
+    const { directory, path, file, startOf } = ledger;
+    const { record } = previousState(ledger);
+    record.copy(file, startOf('node of S'));
+    writeFileSync(path, file);
+    expect((await reopen(directory)).fault).toMatch(/is damaged/);
+  });
+
+  test('is salvaged at the next start if the orderer is killed while it replaces the file', async () => {
+    const { directory, path, startOf } = await createLedger('killed');
+    flipBits(path, [(startOf('header of leaf page') + 18) * 8 + 6]);
+    const { renameSync } = fs;
+    const rename = vi.spyOn(fs, 'renameSync').mockImplementation((from, to) => {
+      if (`${to}`.endsWith('data.mdb')) throw new Error('killed');
+      renameSync(from, to);
+    });
+    syncBuiltinESMExports();
+    const outcome = await reopen(directory).catch((error: Error) => error.message);
+    rename.mockRestore();
+    syncBuiltinESMExports();
+    expect(outcome).toMatch(/killed/);
+    expect((await reopen(directory)).fault).toBeNull();
+  });
+
+  test.each([0, 0x5a])('is set aside if both headers are overwritten with %i', async (byte) => {
+    const { directory, path, file } = await createLedger(`overwritten ${byte}`);
+    writeFileSync(path, file.fill(byte, 0, 2 * file.readUInt32LE(48)));
+    const { setAside } = await reopen(directory);
+    expect(setAside).toMatchObject([{ isSalvaged: false }]);
+    expect(readFileSync(setAside[0]!.path).equals(file)).toBe(true);
+  });
 });
 
 test('repeated crashes do not replace an intact data file', async () => {
@@ -87,7 +175,7 @@ test('repeated crashes do not replace an intact data file', async () => {
     writeFileSync(join(directory, 'open'), 'recovering\n');
     expect(await reopen(directory)).toEqual({ setAside: [], fault: null });
   }
-  expect(existsSync(join(directory, 'damaged-1.mdb'))).toBe(false);
+  expect(readdirSync(directory).filter((name) => name.startsWith('damaged-'))).toEqual([]);
 });
 
 test('a damaged lock does not prevent a start', async () => {
