@@ -96,6 +96,20 @@ describe('a fork', () => {
     expectStopped(fork);
   });
 
+  test('keeps its blocks, and is detected again, if the record of it is damaged', () => {
+    const fork = forked(5);
+    const { cluster, alone } = fork;
+    cluster.start(alone);
+    expectStopped(fork);
+    cluster.kill(alone);
+    const { content } = cluster.node(alone);
+    const [key, record] = [...content].find(([each]) => each[0] === '\x10' && each[5] === 'F')!;
+    content.set(key, record.with(7, record[7]! ^ 1));
+    cluster.start(alone);
+    cluster.world.runFor(10_000);
+    expectStopped(fork);
+  });
+
   test('that was committed first is detected as soon as the leader sends a message', () => {
     const fork = forked(6);
     for (let more = 0; more < 70; more++) fork.cluster.ask(subjects.submit(CHANNEL), 'more');

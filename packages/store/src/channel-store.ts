@@ -28,7 +28,7 @@ import type { IndexUpdate } from './id-index/update.ts';
 import { numberedKey, soleKey, TABLES } from './keys.ts';
 import { entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
 import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
-import { neededBlock, neededLogRecord, neededNumber, readRecord } from './reading.ts';
+import { neededBlock, neededLogRecord, neededNumber } from './reading.ts';
 import {
   FORMAT_VERSION_CUT,
   FORMAT_VERSION_RUNS,
@@ -336,10 +336,14 @@ export class StoredChannel implements ChannelPlace {
     this.#disk.commit([operation], done);
   }
 
-  /** Returns the number last passed to `markForked`, or null if no fork is recorded. */
+  /**
+   * Returns the number last passed to `markForked`, or null if no fork is recorded. A damaged record
+   * counts as none, and the fork is detected again. Reporting it as damage would make the orderer
+   * discard the channel, with the only copy of the forked blocks.
+   */
   forkedAt(): number | null {
     const key = numberedKey(this.slot, TABLES.fork, 0);
-    return readRecord(this.#disk, this, key, FORMS.fork, 'fork');
+    return openRecord(key, this.#disk.get(key), FORMS.fork);
   }
 
   /** Durably records that this orderer's copy of the channel forks at this block number. */
