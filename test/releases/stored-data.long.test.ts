@@ -79,6 +79,30 @@ test('migrated data can be downgraded to the first release, byte for byte', asyn
   }
 });
 
+test.each(['damaged', 'missing'])(
+  'a downgrade to the first release changes nothing if a saved record is %s',
+  async (fault) => {
+    const data = unpack('ff68859');
+    try {
+      const directory = data.data('orderer1');
+      await migrateHere(directory);
+      const disk = await openLmdbDisk({ directory, fatal: (error) => expect.fail(error.message) });
+      const key = Uint8Array.of(0x06, 0x01);
+      const value = disk.get(key)!.with(5, disk.get(key)![5]! ^ 1);
+      disk.commit(
+        [fault === 'damaged' ? { type: 'put', key, value } : { type: 'remove', key }],
+        () => {},
+      );
+      await disk.close();
+      const before = await recordsIn(directory);
+      await expect(returnToFirstRelease(directory)).rejects.toThrow(/damaged or missing/);
+      expect((await recordsIn(directory)).join('\n') === before.join('\n')).toBe(true);
+    } finally {
+      await data.remove();
+    }
+  },
+);
+
 test('a migrated directory keeps its voting identity only if it never lost data', async () => {
   const data = unpack('ff68859');
   try {

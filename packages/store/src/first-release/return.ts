@@ -9,10 +9,19 @@
 import { Buffer } from 'node:buffer';
 import type { Disk, DiskOperation, DiskRange } from '../disk.ts';
 import { StoreError } from '../errors.ts';
-import { formerRange, numberedKey, soleKey, TABLES, tableRange } from '../keys.ts';
+import {
+  channelKey,
+  formerKey,
+  formerRange,
+  numberedKey,
+  soleKey,
+  storeKey,
+  TABLES,
+  tableRange,
+} from '../keys.ts';
 import { changeData } from '../lmdb-disk.ts';
 import { allIn, readChannelState } from '../reading.ts';
-import { FORMAT_VERSION, FORMAT_VERSION_RUNS, put } from '../records.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_RUNS, isSound, put } from '../records.ts';
 import { type FoundPlaces, readPlaces, readStoreRecord } from '../store.ts';
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './format.ts';
@@ -41,16 +50,18 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
   if (unreadable !== undefined) throw unreadable;
   if (found.left.length > 0)
     throw rollbackError('this orderer has left a channel since the migration');
+  const states = found.places.flatMap((place) => channelRollbackOperations(disk, place));
+  const replaced = [storeKey(), ...found.places.map(({ slot }) => channelKey(slot))];
+  const isIntact = savedRecords.every(({ key, value }) => isSound(key.subarray(1), value));
+  if (!isIntact || replaced.some((key) => disk.get(formerKey(key)) === undefined)) {
+    throw rollbackError('a record that the migration saved is damaged or missing');
+  }
   const kept = savedRecords.map(({ key, value }): DiskOperation => {
     return { type: 'put', key: key.subarray(1), value };
   });
   // Deletes prepared channels, growth statistics, peer start records and the saved old records.
   const later = removalsOf(disk, { from: Uint8Array.of(3), to: formerRange().to });
-  return [
-    ...kept,
-    ...found.places.flatMap((place) => channelRollbackOperations(disk, place)),
-    ...later,
-  ];
+  return [...kept, ...states, ...later];
 }
 
 function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperation[] {
