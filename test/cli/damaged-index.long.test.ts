@@ -78,3 +78,11 @@ test('a rebuilt index is intact, and can be converted for release 0.5', async ()
   expect(readdirSync(data).filter((name) => name.endsWith('.part'))).toEqual([]);
   await done('verify', '--data', data);
 }, 60_000);
+
+test('orderer start fails if a channel stays stopped', async () => {
+  expect(await flipBits(data, 'S')).toBeGreaterThan(0);
+  expect(await here('orderer', 'start', 'orderer1')).toMatchObject({
+    exitCode: 4,
+    stderr: expect.stringMatching(/orderer1 is running, but \w+ has stopped.*damaged/s),
+  });
+}, 60_000);

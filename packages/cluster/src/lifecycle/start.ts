@@ -233,7 +233,10 @@ export const ELECTION_MS = 4_000;
 /** Limits progress messages, because the height of a busy channel changes on every poll. */
 const PROGRESS_INTERVAL_MS = 2_000;
 
-/** Waits until the orderer has caught up and is voting, or clearly cannot without intervention. */
+/**
+ * Waits until the orderer has caught up and is voting, or clearly cannot without intervention.
+ * Rejects if a channel has stopped on the orderer and will not rejoin by itself.
+ */
 export const waitForCatchUp = (
   clusterDir: ClusterDirectory,
   name: string,
@@ -244,6 +247,7 @@ export const waitForCatchUp = (
     const running = orderers.filter((each) => runningProcess(clusterDir, each.name) !== null);
     const isMinority = 2 * running.length <= orderers.length;
     const electionDeadlineMs = performance.now() + (isMinority ? 0 : ELECTION_MS);
+    let stuckDeadlineMs = performance.now() + ELECTION_MS;
     let reportAtMs = 0;
     let reported = '';
     const look = async (): Promise<PollResult<CatchUpResult>> => {
@@ -258,11 +262,13 @@ export const waitForCatchUp = (
         const names = waiting.map(({ channel }) => channel).join(', ');
         return why === null ? { problem: `a leader of ${names}` } : { result: why };
       }
-      const isStopped = channels.some(({ answers }) =>
-        answers.some(({ orderer, info }) => orderer === name && info.state === 'stopped'),
-      );
-      const text = ', but one of its channels has stopped; run "cairn status" for details';
-      if (isStopped) return { result: { standing: text, stale: [] } };
+      const stopped = channels.flatMap((asked) => stoppedIn(asked, name));
+      const stuck = stopped.find(({ willRejoin }) => !willRejoin);
+      if (stuck === undefined) stuckDeadlineMs = performance.now() + ELECTION_MS;
+      else if (performance.now() > stuckDeadlineMs) {
+        throw unavailable('START_FAILED', `${name} is running, but ${stuck.problem}`);
+      }
+      if (stopped[0] !== undefined) return { problem: stopped[0].problem };
       const share = catchUpProgress(channels, name);
       if (share === null) return { result: { standing: '; it has no channel', stale: [] } };
       const lacking = share.lacking.join('; ');
@@ -276,6 +282,18 @@ export const waitForCatchUp = (
     };
     return await waitFor(clusterDir, { name, started, timeoutMs, look });
   });
+
+/** Describes the channel if it has stopped on the orderer. Only a leader can replace lost data. */
+function stoppedIn({ channel, answers }: ChannelAnswers, name: string) {
+  const own = answers.find(({ orderer }) => orderer === name)?.info;
+  if (own?.state !== 'stopped') return [];
+  const { code = '', message = 'run "cairn status" for details.' } = own.problem ?? {};
+  const isDataLost = code === 'DATA_DAMAGED' || code === 'DATA_OLDER_THAN_ACKNOWLEDGED';
+  const isInvited = answers.some(
+    ({ orderer, info }) => info.leader === orderer && info.members.some((it) => it.name === name),
+  );
+  return [{ problem: `${channel} has stopped: ${message}`, willRejoin: isDataLost && isInvited }];
+}
 
 /**
  * Returns whether the orderer is unresponsive in the channel, or considers itself a member but
