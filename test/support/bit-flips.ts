@@ -16,7 +16,7 @@ const HEADER_BYTES = 24;
 const META_BYTES = 168;
 const NODE_BYTES = 8;
 const CHANNEL_RECORDS = 0x10;
-const STORE_RECORDS = ['', 'store', 'channel', 'prepared', 'growth', 'peer', 'former'];
+const STORE_RECORDS = ['', 'store', 'channel', 'prepared', 'growth', 'peer', 'former', 'scrub'];
 
 /** Returns the used part of a data file, without the sparse extension behind it. */
 export function readDataFile(path: string): Buffer {

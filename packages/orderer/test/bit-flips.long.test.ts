@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { type Region, randomBit, regionsOf } from '../../../test/support/bit-flips.ts';
 import {
+  addLegacyRecords,
   createDataFile,
   createScenario,
   describeDamage,
@@ -60,6 +61,7 @@ async function run(scenario: Scenario, trialsIn: (regions: Region[]) => Trial[])
   const intact = scenario.cluster.node(VICTIM).content;
   const file = await createDataFile(join(root, 'intact'), intact);
   const trials = trialsIn(regionsOf(file));
+  expect(trials).not.toEqual([]);
   const outcomes = { opened: 0, salvaged: 0, emptied: 0 };
   const simulated = new Set<string>();
   const failures: string[] = [];
@@ -116,7 +118,26 @@ test(
     const archives = ['http://archive.example'];
     const pruning = { keepMs: 1_000, durableAfterMs: 1_000 };
     const scenario = createScenario({ seed: 3, orderers: 3, batch, archives, pruning }, 520);
-    return run(scenario, (regions) => eachBit(regions, /(node|key|value) of [EHK]$/, 1));
+    return run(scenario, (regions) => eachBit(regions, /(node|key|value) of [DEHK]$/, 1));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a single voter repairs the records of earlier releases, or does not need them',
+  async () => {
+    const scenario = createScenario({ seed: 4, orderers: 1, batch }, 8);
+    await addLegacyRecords(scenario, join(root, 'legacy'));
+    return run(scenario, (regions) => eachBit(regions, / of (X|former)$/, 2));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a member stays stopped after a fork, unless the record of the fork is lost',
+  () => {
+    const scenario = createScenario({ seed: 5, orderers: 3, batch }, 8, true);
+    return run(scenario, (regions) => eachBit(regions, / of F$|header of leaf/, 2));
   },
   TIMEOUT_MS,
 );

@@ -6,7 +6,13 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toHex, utf8 } from '@cairn/ledger';
-import { type Disk, type DiskOperation, openDataDirectory, openLmdbDisk } from '@cairn/store';
+import {
+  type Disk,
+  type DiskOperation,
+  downgradeData,
+  openDataDirectory,
+  openLmdbDisk,
+} from '@cairn/store';
 import { expect } from 'vitest';
 import { flipBits, readDataFile } from '../../../../test/support/bit-flips.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './memory-cluster.ts';
@@ -45,6 +51,26 @@ export async function createDataFile(directory: string, content: Content): Promi
   const file = readDataFile(join(directory, 'data.mdb'));
   rmSync(directory, { recursive: true });
   return file;
+}
+
+/**
+ * Rewrites the victim's data as earlier releases leave it: with the id index of release 0.5, and
+ * with the copies of records that the migration from release 0.1 saves.
+ */
+export async function addLegacyRecords({ cluster }: Scenario, directory: string): Promise<void> {
+  const node = cluster.node(VICTIM);
+  const file = await createDataFile(directory, node.content);
+  mkdirSync(directory);
+  writeFileSync(join(directory, 'data.mdb'), file);
+  await downgradeData(directory, () => {});
+  const disk = await openLmdbDisk({ directory, fatal });
+  node.content = new Map();
+  for (const { key, value } of disk.range(ALL_KEYS)) {
+    const text = textOf(key);
+    if (!(key[0] === 0x10 && 'efmp'.includes(text[5]!))) node.content.set(text, value);
+    if (key[0]! <= 2) node.content.set(`\x06${text}`, value);
+  }
+  await disk.close();
 }
 
 export interface Opened {
@@ -124,10 +150,21 @@ export function startWith(scenario: Scenario, content: Content): MemoryCluster {
   return cluster;
 }
 
+/** A recorded fork keeps the channel stopped. If the record is lost, the channel must run again. */
+const hasIntactFork = ({ cluster }: Scenario, content: Content): boolean =>
+  [...cluster.node(VICTIM).content].some(
+    ([key, value]) =>
+      key[0] === '\x10' && key[5] === 'F' && Buffer.from(content.get(key) ?? []).equals(value),
+  );
+
 export function expectRecovery(scenario: Scenario, content: Content): void {
   const cluster = startWith(scenario, content);
   cluster.world.runFor(300);
   expectNoFalseAnswer(scenario, cluster);
+  if (hasIntactFork(scenario, content)) {
+    expect(cluster.channelOf(VICTIM).problem?.code).toBe('CHANNEL_FORKED');
+    return;
+  }
   const isHealthy = (): boolean => {
     const channel = cluster.node(VICTIM).orderer!.channel(CHANNEL);
     if (channel?.state !== 'active' || channel.leaderName === null) return false;
@@ -192,7 +229,11 @@ function expectNoFalseAnswer({ hashes, receipts }: Scenario, cluster: MemoryClus
 }
 
 /** Runs a cluster until its disks hold records of every kind that `options` can produce. */
-export function createScenario(options: ClusterOptions, blockCount: number): Scenario {
+export function createScenario(
+  options: ClusterOptions,
+  blockCount: number,
+  isForked = false,
+): Scenario {
   const cluster = new MemoryCluster(options);
   cluster.start();
   cluster.awaitLeader();
@@ -219,6 +260,9 @@ export function createScenario(options: ClusterOptions, blockCount: number): Sce
     const stored = cluster.node(VICTIM).orderer!.store.channel(blocks[0]!.hash);
     expect(cluster.world.runUntil(() => stored.kept > 0, 300_000)).toBe(true);
   }
+  const stored = cluster.node(VICTIM).orderer!.store.channel(blocks[0]!.hash);
+  if (stored.kept > 0) stored.markDoubted(3, () => {});
+  if (isForked) stored.markForked(blockCount, () => {});
   const prepared = { name: 'prepared', channelId: new Uint8Array(32).fill(1), genesis: utf8('x') };
   cluster.node(VICTIM).orderer!.store.prepareChannel(prepared, () => {});
   for (const { name } of cluster.nodes) cluster.stop(name);
