@@ -62,4 +62,14 @@ export const diskMutants: readonly Mutant[] = [
     profile: 'disks',
     scenario: 'B-17 newest',
   },
+  {
+    name: 'invited without a complete quorum',
+    bug: 'last copy',
+    does: 'a leader lets a damaged member discard its data before a quorum of the others has it',
+    file: 'packages/orderer/src/peers/invitations.ts',
+    find: '|| !channel.leadership.isSafeWithoutSilentMembers',
+    replace: '',
+    expects: ['scenario'],
+    scenario: 'last copy',
+  },
 ];

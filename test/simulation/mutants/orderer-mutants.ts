@@ -312,4 +312,14 @@ export const ordererMutants: readonly Mutant[] = [
     expects: ['I-8', 'I-10', 'I-14', 'scenario'],
     scenario: 'B-18 wiped',
   },
+  {
+    name: 'small transaction overtakes a rejected one',
+    bug: 'batch order',
+    does: 'a full queue admits a later transaction of a batch because it is small enough',
+    file: 'packages/orderer/src/submissions/submissions.ts',
+    find: 'request.hasOverflowed ||=',
+    replace: 'request.hasOverflowed =',
+    expects: ['scenario'],
+    scenario: 'prefix of a batch',
+  },
 ];

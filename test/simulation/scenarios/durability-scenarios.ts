@@ -5,6 +5,17 @@ import type { Scenario } from './scenario.ts';
 
 const five = { orderers: 5 };
 
+/** Commits a block on orderers 1 to 3 of five, and keeps it from reaching the other two. */
+function commitOnBareQuorum(harness: Harness): void {
+  harness.begin();
+  const behind = ['orderer4', 'orderer5'];
+  harness.interceptor.rule = dropping(
+    ({ to, message }) =>
+      behind.includes(to) && message.type === 'append' && message.entries.length > 0,
+  );
+  harness.committed('kept', 'orderer1');
+}
+
 export const durabilityScenarios: readonly Scenario[] = [
   {
     key: 'stalled disk',
@@ -328,28 +339,43 @@ export const durabilityScenarios: readonly Scenario[] = [
     },
   },
   {
+    key: 'last copy',
+    name: 'a damaged member keeps its data until a quorum without it has every committed block',
+    bugs: [],
+    options: five,
+    play(harness) {
+      commitOnBareQuorum(harness);
+      harness.crash('orderer3');
+      harness.allowedErrors.add('DATA_DAMAGED');
+      harness.damage('orderer3', 'S', (state) => state.fill(0));
+      harness.start('orderer3');
+      const hasDiscarded = () => harness.node('orderer3').orderer!.store.left().length > 0;
+      harness.run(10_000);
+      harness.check(
+        !hasDiscarded(),
+        'orderer3 keeps its copy while only two others have the block',
+      );
+      harness.pass();
+      harness.until('orderer3 discards its copy once the others have the block', hasDiscarded);
+      harness.finish();
+    },
+  },
+  {
     key: 'B-18 wiped',
     name: 'a new directory does not vote as the one that it replaces',
     bugs: ['B-18'],
     options: five,
     play(harness) {
-      harness.begin();
-      const behind = ['orderer4', 'orderer5'];
-      harness.interceptor.rule = dropping(
-        ({ to, message }) =>
-          behind.includes(to) && message.type === 'append' && message.entries.length > 0,
-      );
-      harness.committed('kept', 'orderer1');
+      commitOnBareQuorum(harness);
       harness.crash('orderer3');
-      harness.node('orderer3').disk.wipe();
+      const wiped = harness.node('orderer3');
+      wiped.disk.wipe();
       harness.start('orderer3');
-      const isInvited = () => harness.node('orderer3').channel(CHANNEL) !== undefined;
       harness.run(3_000);
-      harness.check(!isInvited(), 'no invitation is sent until a quorum has every committed block');
-      // A leader of release 0.6 invites regardless, so the new directory must still not vote.
-      const { leadership } = harness.channel('orderer1');
-      Object.defineProperty(leadership, 'isSafeWithoutSilentMembers', { value: true });
-      harness.until('the leader has invited it', isInvited);
+      // This leader sends no invitation yet, but a leader of release 0.6 would.
+      const { channelId } = harness.channel('orderer1');
+      wiped.orderer!.bootstrap.invited('orderer1', CHANNEL, channelId, true);
+      harness.until('orderer3 has the channel', () => wiped.channel(CHANNEL) !== undefined);
       harness.crash('orderer1', 'orderer2');
       harness.pass();
       harness.run(6_000);

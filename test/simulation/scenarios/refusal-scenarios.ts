@@ -1,12 +1,13 @@
 /**
  * Scenarios in which a submission with an unknown outcome is retried under the same id. The reply
  * to the retry must remain true when the first attempt commits. There is one scenario for each row
- * of `submissions/outcomes.ts` that could get this wrong.
+ * of `submissions/outcomes.ts` that could get this wrong, and one for the order of a batch.
  */
-import { changeSettings } from '@cairn/ledger';
+import { changeSettings, encodeBodyTransaction, parseTxId } from '@cairn/ledger';
+import { encodeBatch } from '@cairn/transport';
 import { propose } from '../faults/admin.ts';
-import { standardLimits } from '../world/cluster.ts';
-import { dropping, type Harness, partition, type Submitted } from './harness.ts';
+import { standardLimits, subjects } from '../world/cluster.ts';
+import { CHANNEL, dropping, type Harness, partition, type Submitted } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
 const ID = 'pay-1';
@@ -97,6 +98,33 @@ export const refusalScenarios: readonly Scenario[] = [
       harness.interceptor.rule = dropping(({ message }) => message.type === 'append');
       strand(harness, 'orderer1');
       checkRetry(harness, harness.submit(ID, 'orderer2'));
+    },
+  },
+  {
+    key: 'prefix of a batch',
+    name: 'a full queue admits no transaction of a batch after one that it rejected',
+    bugs: [],
+    options: { limits: { ...standardLimits, queue: { transactionsMax: 100, bytesMax: 1_024 } } },
+    play(harness) {
+      harness.begin();
+      const members = [600, 600, 1].map((bytes, at) => {
+        const transaction = { id: parseTxId(`row-${at}`), payload: new Uint8Array(bytes) };
+        return { transaction, bodyBytes: encodeBodyTransaction(transaction).length };
+      });
+      const subject = subjects.batchTo(CHANNEL, 'orderer1');
+      const client = harness.cluster.connectClient('client');
+      client.request(subject, encodeBatch(members), { timeoutMs: 5_000 }, () => {});
+      harness.run(2_000);
+      const isOrdered = (id: string): boolean =>
+        harness
+          .node('orderer1')
+          .orderer!.store.channel(harness.channel('orderer1').channelId)
+          .lookup(id) !== null;
+      harness.check(isOrdered('row-0') && !isOrdered('row-1'), 'only one large transaction fits');
+      harness.check(
+        !isOrdered('row-2'),
+        'the small transaction does not overtake the rejected one',
+      );
     },
   },
 ];
