@@ -60,6 +60,15 @@ describe('the status of a channel', () => {
     expect(statusOf([outdated])).not.toHaveProperty('frozen');
   });
 
+  test('does not recommend a recovery if no orderer can open the channel', () => {
+    const problem = { code: 'DATA_DAMAGED', message: 'The state is missing.' };
+    const unopened = { state: 'stopped' as const, leader: null, members: [], voters: [], problem };
+    const { problems } = statusOf([answer('orderer1', unopened)]);
+    expect(problems.find(({ code }) => code === 'MAJORITY_LOST')?.message).toMatch(
+      /^No running orderer can open mychannel/,
+    );
+  });
+
   test('reports where old blocks are, and why they are not pruned', () => {
     const own = answer('orderer1', { kept: 512, archivedHeight: 1_024 });
     const other = answer('orderer2', { kept: 0, archivedHeight: 768, staying: 'It is away.' });
