@@ -84,7 +84,7 @@ export class ChannelRegistry {
     this.#channels = [...this.#channels, channel];
     peers.add(channel);
     ticker.add(channel, channel.config.raft.tickMs);
-    if (spread.isDrained) turns.guard(channel, () => channel.leadership.rest(true));
+    if (spread.isDrained) turns.guard(channel, () => channel.applyDrainState());
     pruner.add(channel, store);
     turns.guard(channel, () => channel.start());
   }

@@ -67,7 +67,7 @@ export class LeaderTransfers {
   tick(): void {
     this.#watchDisk();
     if (this.#isStopping) return;
-    if (this.#orderer.spread.isDrained) this.#applyDrainState();
+    if (this.#orderer.spread.isDrained) this.#each((channel) => channel.applyDrainState());
     else this.#rebalance();
   }
 
@@ -89,11 +89,6 @@ export class LeaderTransfers {
     for (const channel of this.#orderer.channels()) this.#orderer.turns.guard(channel, work);
   }
 
-  #applyDrainState(): void {
-    const { isDrained } = this.#orderer.spread;
-    this.#each(({ leadership }) => leadership.rest(isDrained));
-  }
-
   #ledChannels(): readonly Channel[] {
     return this.#orderer.channels().filter(({ isLeader }) => isLeader);
   }
@@ -105,20 +100,22 @@ export class LeaderTransfers {
     const nowMs = ports.clock.monotonicMs();
     if (nowMs < this.#nextRebalanceAtMs || !spread.isAnyBelow(leadsMax)) return;
     this.#nextRebalanceAtMs = nowMs + PAUSE_MS + ports.random.below(PAUSE_MS);
-    const ledMs = ({ leadership }: Channel): number => leadership.leaderForMs ?? 0;
+    const ledMs = ({ leader }: Channel): number => leader.knownForMs ?? 0;
     this.#ledChannels()
       .filter((channel) => ledMs(channel) >= LED_MS_MIN)
       .sort((left, right) => ledMs(right) - ledMs(left))
-      .some((channel) => this.#ask(channel, (leadership) => leadership.relieve(leadsMax)));
+      .some((channel) =>
+        this.#attempt(channel, (leadership) => leadership.transferToCaughtUp(leadsMax)),
+      );
   }
 
-  /** Returns the result of `question`. If it throws, the channel fails and the result is null. */
-  #ask<Answer>(channel: Channel, question: (leadership: Leadership) => Answer): Answer | null {
-    let answer: Answer | null = null;
+  /** Returns the result of `action`. If it throws, the channel fails and the result is null. */
+  #attempt<Result>(channel: Channel, action: (leadership: Leadership) => Result): Result | null {
+    let result: Result | null = null;
     this.#orderer.turns.guard(channel, ({ leadership }) => {
-      answer = question(leadership);
+      result = action(leadership);
     });
-    return answer;
+    return result;
   }
 
   /** Sets the drained state. A drained orderer leads only channels that no other voter can lead. */
@@ -131,10 +128,10 @@ export class LeaderTransfers {
       );
     }
     spread.isDrained = isDrained;
-    this.#applyDrainState();
+    this.#each((channel) => channel.applyDrainState());
     const led = this.#ledChannels();
     const stays = led.filter(
-      ({ leadership }) => !leadership.isTransferring && !leadership.isRelievable,
+      ({ leadership }) => !leadership.isTransferring && !leadership.hasSuccessor,
     );
     return {
       status: 200,
@@ -152,7 +149,7 @@ export class LeaderTransfers {
   transfer(name: string, to: string | null): ErrorCode | null {
     const channel = this.#orderer.channels().find((each) => each.name === name);
     if (channel === undefined) return 'NOT_FOUNDED';
-    const result = this.#ask(channel, (leadership) => ({ code: leadership.transfer(to) }));
+    const result = this.#attempt(channel, (leadership) => ({ code: leadership.transfer(to) }));
     // Without a result, the channel has failed on this orderer, and no transfer has started.
     return result === null ? 'NOT_LEADER' : result.code;
   }

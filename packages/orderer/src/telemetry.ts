@@ -68,7 +68,7 @@ export type LinkDropReason = (typeof linkDropReasons)[number] | 'notSent';
 export const newChannelCounters = () => ({
   leaderChanges: 0,
   /** Number of times this orderer became the leader through a leadership transfer. */
-  handovers: 0,
+  transfersReceived: 0,
   elections: 0,
   proposalsData: 0,
   proposalsConfig: 0,

@@ -80,7 +80,10 @@ class Fixture {
     const disk = new MemoryDisk({ schedule: () => {} }, this.cluster.node(NAME).content);
     expect([...verifyStore(disk)].filter(({ type }) => type === 'damage')).toEqual([]);
     for (let number = 1; number < this.height; number += 1) {
-      expect(this.channel.blocks.find(`id-${number}`)).toMatchObject({ block: number, index: 0 });
+      expect(this.channel.transactions.find(`id-${number}`)).toMatchObject({
+        block: number,
+        index: 0,
+      });
     }
     expect(this.info.problem ?? null).toBeNull();
   }
@@ -96,7 +99,7 @@ describe('with one voter', () => {
   ] as const)('a flipped bit in %s is repaired', (_, table, where) => {
     const fixture = new Fixture(20);
     fixture.restartWithFlip(table, where);
-    expect(fixture.channel.blocks.unindexed, 'the chain is not loaded into memory').toBe(0);
+    expect(fixture.channel.transactions.unindexed, 'the chain is not loaded into memory').toBe(0);
     fixture.expectRepaired();
     fixture.cluster.awaitLeader();
     expect(fixture.submit(19)).toMatchObject({ block: 19, duplicate: true });

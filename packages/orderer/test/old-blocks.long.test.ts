@@ -149,8 +149,8 @@ describe('a block that all orderers have pruned', () => {
     const next = (at: number): void => {
       const number = places[at]! + read[at]!;
       if (number >= 250) return;
-      old.bring(number, (isFound) => {
-        expect([isFound, old.find(number)]).toEqual([true, blocks[number]]);
+      fetcher.fetch(number, (isFound) => {
+        expect([isFound, fetcher.find(number)]).toEqual([true, blocks[number]]);
         read[at]! += 1;
         cluster.world.after(1, () => next(at));
       });
@@ -203,7 +203,7 @@ describe('while no archive responds', () => {
       const channel = cluster.channelOf(name);
       let isFound: boolean | null = null;
       if (name === 'orderer3') continue;
-      channel.old.bring(100, (found) => {
+      channel.fetcher.fetch(100, (found) => {
         isFound = found;
       });
       cluster.world.runFor(5_000);

@@ -52,7 +52,7 @@ describe('a leader', () => {
     const { term } = cluster.channelOf(leader);
     for (const other of cluster.nodes) {
       if (other.name === leader) continue;
-      cluster.node(other.name).orderer!.channel('mychannel')!.leadership.leaderEnded();
+      cluster.node(other.name).orderer!.channel('mychannel')!.campaigns.leaderExited();
       break;
     }
     cluster.world.runFor(3_000);
@@ -84,7 +84,7 @@ describe('probes', () => {
     };
     const channels = ['orderer1', 'orderer2', null].map((leaderName) => ({
       leaderName,
-      leadership: { leaderEnded: () => ended.push(leaderName!) },
+      leadership: { leaderExited: () => ended.push(leaderName!) },
     }));
     const probes = new Probes({
       subjects,

@@ -88,7 +88,7 @@ describe('after the loss of a majority', () => {
     cluster.kill(voter);
     cluster.world.runFor(5_000);
     const channel = cluster.channelOf(learner);
-    expect([channel.leaderName, channel.leadership.hasMajority]).toEqual([null, false]);
+    expect([channel.leaderName, channel.quorum.isResponding]).toEqual([null, false]);
     expect(recover(cluster, learner)).toMatchObject({ recovered: true });
     expect(cluster.awaitLeader()).toBe(learner);
     expect(submit(cluster, 'a')).toMatchObject({ duplicate: true });

@@ -1,7 +1,7 @@
 /** Looks up transactions on orderers that do not have their block yet. */
 import { subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { WAITING_QUESTIONS_MAX } from '../src/endpoints/leader-questions.ts';
+import { LINEARIZABLE_READS_MAX } from '../src/endpoints/linearizable-reads.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const CHANNEL = 'mychannel';
@@ -44,7 +44,7 @@ test('every orderer reports "committed" for a transaction that has a receipt', (
     const receipt = cluster.ask(subjects.submit(CHANNEL), 'hello', { 'Nats-Msg-Id': id });
     expect(receipt.status).toBe(200);
     for (const { name } of cluster.nodes) {
-      if (cluster.channelOf(name).blocks.find(id)?.kind === 'tail') undecided++;
+      if (cluster.channelOf(name).transactions.find(id)?.kind === 'tail') undecided++;
     }
     const answers = Array.from({ length: 6 }, () =>
       cluster.request(subjects.transaction(CHANNEL), id),
@@ -63,7 +63,7 @@ test('queries of one user that wait for the leader do not crowd out those of ano
   cluster.isCut = (from, to) => from === leader || to === leader;
   const ask = (user: string, id: string) =>
     cluster.request(subjectsOf('cairn', user).transaction(CHANNEL), id);
-  for (let count = 0; count < 3 * WAITING_QUESTIONS_MAX; count++) ask('clumsy', `none-${count}`);
+  for (let count = 0; count < 3 * LINEARIZABLE_READS_MAX; count++) ask('clumsy', `none-${count}`);
   cluster.world.runFor(50);
   const others = Array.from({ length: 12 }, (_, at) => ask('billing', `none-${at}`));
   cluster.world.runFor(5_000);

@@ -33,7 +33,7 @@ export class Progress {
   ballot: Ballot = null;
   /** Whether the member has responded since the last quorum check. New members start as active. */
   active = true;
-  /** The latest leadership check that the member has answered. See `RaftCore.askMembers`. */
+  /** The latest quorum check that the member has answered. See `RaftCore.startQuorumCheck`. */
   answered = 0;
   state: ProgressStatus['state'] = 'probe';
   match: Index = NO_INDEX;

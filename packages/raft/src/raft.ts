@@ -84,7 +84,7 @@ export class RaftCore {
       ownVoteSeq: 0,
       acknowledged: { index: NO_INDEX, term: NO_TERM },
       transferee: NO_MEMBER,
-      question: 0,
+      checkRound: 0,
       isHeldBack: false,
     };
     this.#hardIssued = init.hard;
@@ -95,8 +95,9 @@ export class RaftCore {
     tickOnce(this.#state);
   }
 
-  // Fast paths for idle groups, of which a process may have thousands. Each one either has exactly
-  // the effect of `tick` or `step`, or returns false and changes nothing.
+  // Fast paths for idle groups, of which a process may have thousands. Each one either has the
+  // effect of `tick` or `step`, or returns false and changes nothing. The one exception is that
+  // `tickQuietly` skips `adaptCatchUp`.
 
   /** The number of upcoming ticks that will have no effect unless other input arrives. */
   get quietTicks(): number {
@@ -202,28 +203,27 @@ export class RaftCore {
   }
 
   /**
-   * Starts a leadership check for a linearizable read (thesis 6.4) and returns its number. A leader
+   * Starts a quorum check for a linearizable read (thesis 6.4) and returns its number. A leader
    * that was paused or partitioned may have been replaced without knowing it. The leader therefore
    * sends the number in a heartbeat, and each member that still follows it echoes the number.
    */
-  askMembers(): number {
+  startQuorumCheck(): number {
     const state = this.#state;
-    assert(state.role === 'leader', 'only a leader can start a leadership check');
-    state.question += 1;
-    broadcastHeartbeat(state, state.question);
-    return state.question;
+    assert(state.role === 'leader', 'only a leader can start a quorum check');
+    state.checkRound += 1;
+    broadcastHeartbeat(state, state.checkRound);
+    return state.checkRound;
   }
 
   /**
-   * Returns true if this node was the only leader when it started the given leadership check. The
+   * Returns true if this node was the only leader when it started the given quorum check. The
    * result does not depend on clocks. A leader is not confirmed until it has committed an entry of
-   * its own term, because entries from earlier terms that are missing from its log may still
-   * commit.
+   * its own term, because until then it does not know which entries in its log are committed.
    */
-  isConfirmed(question: number): boolean {
+  isConfirmed(checkRound: number): boolean {
     const { role, log, term, tracker, id } = this.#state;
     if (role !== 'leader' || log.termAt(log.commit) !== term) return false;
-    return quorumAnswered(tracker, id, question);
+    return quorumAnswered(tracker, id, checkRound);
   }
 
   /** While set, the node does not campaign, not even for a leadership transfer. */
@@ -236,7 +236,7 @@ export class RaftCore {
    * effect at most once per term, so a false detection costs one election. Returns true if this
    * node may campaign immediately.
    */
-  leaderEnded(): boolean {
+  leaderExited(): boolean {
     const state = this.#state;
     const isFollowing = state.role === 'follower' && state.leader !== NO_MEMBER;
     if (!isFollowing || state.endedTerm === state.term) return false;

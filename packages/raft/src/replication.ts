@@ -61,7 +61,7 @@ function entriesFor(state: RaftState, member: Progress): readonly Entry[] | null
   return state.log.from(member.next, bytesMax);
 }
 
-/** Sends heartbeats. Members echo `probe` in their responses; 0 means no leadership check. */
+/** Sends heartbeats. Members echo `probe` in their responses; 0 means no quorum check. */
 export function broadcastHeartbeat(state: RaftState, probe = 0): void {
   const { id: from, term } = state;
   for (const member of state.tracker.members) {
@@ -163,8 +163,8 @@ export function handleHeartbeatResponse(
   const member = find(state.tracker.members, message.from);
   if (member === undefined || member.id === state.id) return;
   member.active = true;
-  // Ignore a number that belongs to a leadership check this leader never started.
-  if (message.probe <= state.question) member.answered = Math.max(member.answered, message.probe);
+  // Ignore a number that belongs to a quorum check this leader never started.
+  if (message.probe <= state.checkRound) member.answered = Math.max(member.answered, message.probe);
   member.resume();
   if (member.match < state.log.last || member.state === 'probe') sendAppend(state, member, true);
 }

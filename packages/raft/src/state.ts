@@ -42,7 +42,7 @@ export interface RaftState {
    * may still have skipped ticks to apply.
    */
   heartbeatEvery: number;
-  /** The last term in which the leader's lease was canceled. See `RaftCore.leaderEnded`. */
+  /** The last term in which the leader's lease was canceled. See `RaftCore.leaderExited`. */
   endedTerm: Term;
   /** A random value in [electionTicks, 2 * electionTicks - 1], chosen on first use in each role. */
   electionTimeout: number;
@@ -51,8 +51,8 @@ export interface RaftState {
   /** The last acknowledgement that this follower sent. */
   acknowledged: { readonly index: Index; readonly term: Term };
   transferee: MemberId;
-  /** The number of the latest leadership check. See `RaftCore.askMembers`. */
-  question: number;
+  /** The number of the latest quorum check. See `RaftCore.startQuorumCheck`. */
+  checkRound: number;
   /** Set while the disk is stalled or the node is drained. The node still votes and replicates. */
   isHeldBack: boolean;
 }

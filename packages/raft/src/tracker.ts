@@ -69,9 +69,9 @@ export function tally(tracker: Tracker) {
   };
 }
 
-/** Returns true if a quorum has answered the given leadership check of the leader `self`. */
-export const quorumAnswered = (tracker: Tracker, self: MemberId, question: number): boolean =>
-  voteBy(tracker, (member) => member.id === self || member.answered >= question) === 'won';
+/** Returns true if a quorum has answered the given quorum check of the leader `self`. */
+export const quorumAnswered = (tracker: Tracker, self: MemberId, checkRound: number): boolean =>
+  voteBy(tracker, (member) => member.id === self || member.answered >= checkRound) === 'won';
 
 /** Returns true if a quorum has been active since the last check (CheckQuorum). */
 export const quorumActive = (tracker: Tracker): boolean =>

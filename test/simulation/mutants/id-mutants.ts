@@ -15,7 +15,7 @@ export const idMutants: readonly Mutant[] = [
     name: 'ids in the tail ignored',
     bug: 'promise 2',
     does: 'an id in a proposed block is ordered again',
-    file: 'packages/orderer/src/blocks/channel-blocks.ts',
+    file: 'packages/orderer/src/blocks/transaction-lookup.ts',
     find: ': this.#findRecent(place.block, place.index);',
     replace: `: place.block > this.#chain.log.base.state.number
         ? null
@@ -26,7 +26,7 @@ export const idMutants: readonly Mutant[] = [
     name: 'recent ids ignored',
     bug: 'promise 2',
     does: 'an id that is committed and not yet in the index is ordered again',
-    file: 'packages/orderer/src/blocks/channel-blocks.ts',
+    file: 'packages/orderer/src/blocks/transaction-lookup.ts',
     find: ': this.#findRecent(place.block, place.index);',
     replace: `: place.block > this.#chain.log.base.state.number
         ? this.#findRecent(place.block, place.index)
@@ -37,7 +37,7 @@ export const idMutants: readonly Mutant[] = [
     name: 'indexed ids ignored',
     bug: 'promise 2',
     does: 'an id in the index is ordered again',
-    file: 'packages/orderer/src/blocks/channel-blocks.ts',
+    file: 'packages/orderer/src/blocks/transaction-lookup.ts',
     find: 'const record = this.#chain.store.index.find(bytes, start, length);',
     replace: 'const record = this.#chain.store.index.find(bytes, start, length * 0);',
     expects: ['promise 2', 'I-16'],

@@ -27,8 +27,8 @@ export const soundReleases: readonly Mutant[] = [
     name: 'a new rule for leaders',
     does: 'leaders of the next release reject transactions that current leaders accept',
     file: 'packages/orderer/src/submissions/submissions.ts',
-    find: "if (this.#leadership.isGroupOutOfSpace) return { code: 'DISK_FULL' };",
-    replace: `if (this.#leadership.isGroupOutOfSpace) return { code: 'DISK_FULL' };
+    find: "if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' };",
+    replace: `if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' };
     if (request.endOf(position) - request.transactionStartOf(position) > 200) {
       return { code: 'TRANSACTION_TOO_LARGE' };
     }`,

@@ -364,7 +364,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface LogSources {
   readonly log: ChainLog;
   readonly store: ChannelStore;
-  readonly old: Pick<PrunedBlocks, 'find'>;
+  readonly fetcher: Pick<PrunedBlocks, 'find'>;
   /** Called for each damaged entry that a member needs. */
   unreadable(error: unknown): void;
   /** Called for each pruned block that must be fetched before it can be sent to a member. */
@@ -372,7 +372,7 @@ export interface LogSources {
 }
 
 /** Returns the reader through which Raft accesses the log. */
-export function logReader({ log, store, old, unreadable, missing }: LogSources): EntryReader {
+export function logReader({ log, store, fetcher, unreadable, missing }: LogSources): EntryReader {
   const storedAt = (at: Index): Entry | null => {
     try {
       return entryOf(store.entries(at, toIndex(at + 1), 0)[0]!);
@@ -382,7 +382,7 @@ export function logReader({ log, store, old, unreadable, missing }: LogSources):
         unreadable(error);
         return null;
       }
-      const block = old.find(number);
+      const block = fetcher.find(number);
       if (block !== null) return entryOf({ ...store.entryAt(at)!, block });
       missing(number);
       return null;

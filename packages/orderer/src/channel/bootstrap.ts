@@ -221,7 +221,7 @@ export class ChannelBootstrap {
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());
       }
-      this.#needs.fetchBlock({ orderer: leader, channel: name, number: OLD_BLOCK }, (answer) => {
+      this.#needs.fetchBlock({ orderer: leader, channel: name, number: EARLY_BLOCK }, (answer) => {
         if (answer === null || !this.#canServeAllBlocks(answer)) return finish();
         stop(name, () =>
           store.leaveChannel(channelId, () => {
@@ -234,13 +234,13 @@ export class ChannelBootstrap {
   }
 
   /**
-   * Returns whether a reply to a request for `OLD_BLOCK` shows that the sender can serve every
+   * Returns whether a reply to a request for `EARLY_BLOCK` shows that the sender can serve every
    * block. Errors other than BLOCK_NOT_FOUND prove nothing.
    */
   #canServeAllBlocks(answer: Uint8Array): boolean {
     if (refusedWith(answer) === 'BLOCK_NOT_FOUND') return true;
     const block = decodeBlock(this.#needs.crypto, answer);
-    return !(block instanceof LedgerError) && block.header.number === OLD_BLOCK;
+    return !(block instanceof LedgerError) && block.header.number === EARLY_BLOCK;
   }
 
   /**
@@ -346,7 +346,7 @@ export class ChannelBootstrap {
 /**
  * One of the first blocks to be pruned. A channel that is too short to have it has pruned nothing.
  */
-const OLD_BLOCK = 128;
+const EARLY_BLOCK = 128;
 
 const UNOPENED =
   'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Keep its data directory, and read CairnDataDamaged in docs/operations/alerts.md.';
@@ -413,11 +413,11 @@ function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal 
  */
 function whyNotEnded(
   crypto: Crypto,
-  { name, identity, channelId, leadership, configAt }: Channel,
+  { name, identity, channelId, quorum, configAt }: Channel,
   { channelId: ended, approvals }: EndedLedger,
 ): string | null {
   if (identity.channelId !== ended) return `This orderer holds a different channel named ${name}.`;
-  if (leadership.hasMajority)
+  if (quorum.isResponding)
     return `A majority of the voters of ${name} is still responding. Remove the channel through them instead.`;
   const config = { ...configAt.config, removed: true as const };
   const unapproved = checkApprovals(crypto, channelId, configAt, { config, approvals });

@@ -15,7 +15,9 @@
  * - The ids of an applied block stay in memory until the id index has persisted them.
  * - A channel is quiescent only while Raft is the only component that depends on ticks.
  */
+
 import {
+  type BlockNaming,
   type ChannelConfig,
   type ConfigAt,
   type Hash,
@@ -40,22 +42,25 @@ import {
   type Term,
 } from '@cairn/raft';
 import type { ScrubPosition, ScrubStep } from '@cairn/store';
-import type { OldBlocks } from '../archive/reading/old-blocks.ts';
+import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
+import { encodeHeaderReply } from '../blocks/block-json.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { Damage } from '../blocks/damage.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import { BlockRepair } from '../blocks/repair.ts';
+import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
 import type { Clock } from '../ports.ts';
-import type { Proved } from '../record/leader-proof.ts';
+import type { LeaderStatus } from '../record/leader-status.ts';
 import type { ChannelHost, ChannelLink } from '../record/orderer-services.ts';
 import type { PeerActivity } from '../record/peer-activity.ts';
 import { type ChannelProblem, type ChannelState, isDataLost } from '../record/problem.ts';
 import type { Quiescence } from '../record/quiescence.ts';
+import type { QuorumCheckCallback } from '../record/quorum-checks.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import type { ChannelTime } from '../record/time.ts';
 import type { UnreadOrderer } from '../release.ts';
@@ -67,12 +72,14 @@ import {
   Submissions,
 } from '../submissions/submissions.ts';
 import type { ChannelCounters } from '../telemetry.ts';
+import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
 import { IndexRebuild } from './index-rebuild.ts';
 import { JoiningNodes, type JoinRequest } from './joining.ts';
 import { Leadership } from './leadership.ts';
-import { Membership } from './membership.ts';
+import { Membership, UNNAMED } from './membership.ts';
 import { Proposer } from './proposer.ts';
+import { QuorumHealth } from './quorum-health.ts';
 import { Replica } from './replica.ts';
 import { type ChangeOutcome, type SettingsChange, SettingsChanges } from './settings-changes.ts';
 import { TermLimit } from './term-limit.ts';
@@ -91,8 +98,11 @@ export class Channel {
   readonly damage: Damage;
   readonly log: LogView;
   readonly blocks: ChannelBlocks;
+  readonly transactions: TransactionLookup;
+  /** The names that the JSON form of a block uses in place of ids. */
+  readonly naming: BlockNaming;
   readonly nodes: KnownNodes;
-  readonly old: OldBlocks;
+  readonly fetcher: BlockFetcher;
   readonly counters: ChannelCounters;
   readonly quiescence: Quiescence;
   readonly repair: BlockRepair;
@@ -101,6 +111,9 @@ export class Channel {
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
   readonly membership: Membership;
+  readonly leader: LeaderStatus;
+  readonly quorum: QuorumHealth;
+  readonly campaigns: Campaigns;
   readonly leadership: Leadership;
   readonly submissions: Submissions;
   readonly certification: Certification;
@@ -116,7 +129,7 @@ export class Channel {
   readonly #settings: SettingsChanges;
   readonly #termLimit: TermLimit;
   readonly #appends: UnverifiedAppends;
-  #hasFetchedOldBlocks = false;
+  #hasFetchedPrunedBlocks = false;
 
   constructor(record: ChannelRecord) {
     this.#record = record;
@@ -129,8 +142,10 @@ export class Channel {
     this.damage = record.damage;
     this.log = log;
     this.blocks = record.blocks;
+    this.transactions = record.transactions;
     this.nodes = record.nodes;
-    this.old = record.old;
+    this.naming = { channel: this.name, channelId, nameOf: (id) => this.nodes.nameOf(id) };
+    this.fetcher = record.fetcher;
     this.counters = record.counters;
     this.quiescence = record.quiescence;
     this.repair = new BlockRepair(record);
@@ -139,8 +154,13 @@ export class Channel {
     this.peers = record.peers;
     this.time = record.time;
     this.membership = new Membership(record);
+    this.leader = record.leader;
+    this.quorum = new QuorumHealth(record);
+    this.campaigns = new Campaigns(record);
     this.leadership = new Leadership(record, this.membership);
-    this.submissions = new Submissions(record, this.leadership);
+    this.submissions = new Submissions(record, this.quorum, (error) =>
+      this.leadership.noteDamage(error),
+    );
     this.#replica = new Replica(record);
     this.#joining = new JoiningNodes(record);
     this.#forks = new ForkWatch(record);
@@ -188,11 +208,11 @@ export class Channel {
   }
 
   get isLeader(): boolean {
-    return this.leadership.isLeader;
+    return this.leader.isSelf;
   }
 
   get leaderName(): OrdererName | null {
-    return this.leadership.leaderName;
+    return this.leader.name;
   }
 
   /**
@@ -211,6 +231,14 @@ export class Channel {
     if (isOutdated || !isInMembers) return false;
     if (this.#record.state === 'failed') return isDataLost(this.#record.problem?.code);
     return !isNamed && this.leaderName === null;
+  }
+
+  get isDrained(): boolean {
+    return this.#host.spread.isDrained;
+  }
+
+  get isOutOfSpace(): boolean {
+    return this.#host.diskReserve.isLow;
   }
 
   get height(): number {
@@ -274,9 +302,11 @@ export class Channel {
     this.#raft.tick();
     if (this.#replica.isCommitBehind) this.#raft.persistCommit();
     const nowMs = this.#clock.monotonicMs();
-    this.leadership.leaveFullDisk();
+    this.campaigns.updateHoldBack();
+    // A leader with a full disk steps aside, unless no majority has space for new blocks.
+    if (this.isOutOfSpace && !this.quorum.isOutOfSpace) this.leadership.requestTransfer();
     this.submissions.sweep(nowMs);
-    if (this.isLeader) this.#record.leaderProof.askAgain();
+    if (this.isLeader) this.#record.quorumChecks.retransmit();
     this.visible.sweep(nowMs);
     this.#scheduleTurnIfNeeded(nowMs);
     if (this.#isIdle) this.quiescence.begin(this.#raft.quietTicks);
@@ -345,7 +375,7 @@ export class Channel {
     this.quiescence.wake(this.#raft);
     const nowMs = this.#clock.monotonicMs();
     this.peers.receivedMessage(message, nowMs);
-    if (message.type === 'timeoutNow') this.leadership.wakeToLead();
+    if (message.type === 'timeoutNow') this.campaigns.acceptTransfer();
     const outcome = this.#replica.step(message);
     if (outcome?.kind === 'conflict') this.#forks.suspect(outcome.conflict);
     else if (outcome !== null) {
@@ -395,10 +425,10 @@ export class Channel {
    */
   fetchForMember(number: number): void {
     const done = (isFound: boolean): void => {
-      this.#hasFetchedOldBlocks ||= isFound;
+      this.#hasFetchedPrunedBlocks ||= isFound;
       if (isFound) this.#host.markDirty();
     };
-    this.old.bring(number, done, { user: MEMBERS });
+    this.fetcher.fetch(number, done, { user: MEMBERS });
   }
 
   /** Called when all writes up to `seq` are on disk. */
@@ -436,13 +466,13 @@ export class Channel {
    * Runs a quorum check to confirm that this orderer is still the leader. Call this on the leader
    * before giving an answer that must be linearizable.
    */
-  proveLeadership(done: Proved): void {
-    this.#record.leaderProof.whenProved(done);
+  checkQuorum(done: QuorumCheckCallback): void {
+    this.#record.quorumChecks.request(done);
     this.#host.markDirty();
   }
 
   configure(change: SettingsChange, reply: (outcome: ChangeOutcome) => void): void {
-    const refusal = this.refusalNow() ?? (this.leadership.isGroupOutOfSpace ? 'DISK_FULL' : null);
+    const refusal = this.refusalNow() ?? (this.quorum.isOutOfSpace ? 'DISK_FULL' : null);
     if (refusal !== null) return reply({ code: refusal });
     this.quiescence.wake(this.#raft);
     this.#settings.receive(change, reply);
@@ -479,17 +509,18 @@ export class Channel {
   runTurn(): void {
     if (this.#record.state === 'failed') return;
     this.quiescence.wake(this.#raft);
-    this.leadership.beginWhatIsDue();
-    if (this.#hasFetchedOldBlocks) this.#raft.readable();
-    this.#hasFetchedOldBlocks = false;
+    this.leadership.transferIfDue();
+    this.campaigns.startIfDue();
+    if (this.#hasFetchedPrunedBlocks) this.#raft.readable();
+    this.#hasFetchedPrunedBlocks = false;
     for (;;) {
       if (this.#mayPropose) {
-        const isHandedOver = this.#proposer.isLeaving && this.leadership.transferToAny();
-        if (!isHandedOver) this.#proposer.proposeWhatIsDue();
+        const isTransferring = this.#proposer.isLeaving && this.leadership.transferToAny();
+        if (!isTransferring) this.#proposer.proposeWhatIsDue();
       }
       // A waiting reader may need a block that was applied just now.
       if (this.#isCommitWanted) this.#raft.persistCommit();
-      if (this.isLeader) this.#record.leaderProof.prove();
+      if (this.isLeader) this.#record.quorumChecks.advance();
       if (!this.#raft.hasEffects()) break;
       this.#runEffects(this.#raft.take());
       if (this.#isFailed()) return;
@@ -507,7 +538,7 @@ export class Channel {
   #hasWork(nowMs: number): boolean {
     return (
       this.#raft.hasEffects() ||
-      this.#record.leaderProof.isWanted ||
+      this.#record.quorumChecks.isPending ||
       this.submissions.queue.count > 0 ||
       (this.#raft.isLeader && this.#proposer.isPending) ||
       this.#record.backlog.isDue(nowMs) ||
@@ -529,7 +560,7 @@ export class Channel {
     return (
       !this.#replica.isCommitBehind &&
       this.submissions.openRequests === 0 &&
-      !this.#record.leaderProof.isWanted &&
+      !this.#record.quorumChecks.isPending &&
       this.submissions.queue.count === 0 &&
       this.visible.waiting === 0 &&
       this.#record.backlog.blocks === 0
@@ -560,7 +591,7 @@ export class Channel {
    * disk.
    */
   #apply(entries: readonly Entry[]): void {
-    const { backlog, blocks } = this.#record;
+    const { backlog } = this.#record;
     const nowMs = this.#clock.monotonicMs();
     for (const { index } of entries) {
       const { timestampMs: previousMs, config: before } = this.#record.log.base.state;
@@ -577,7 +608,7 @@ export class Channel {
           // the genesis block, long before the data began to grow.
           this.#host.diskGrowth.committed(block.header.timestampMs, block.bytes.length);
         }
-        if (this.#raft.isLeader) this.#host.publishEvent(blocks.eventOf(block));
+        if (this.#raft.isLeader) this.#host.publishEvent(encodeHeaderReply(block, this.naming));
         const text = `Writing block [${block.header.number}] (Raft index: ${index}) to ledger`;
         this.#host.logger.info({ term: this.#raft.term }, text);
       }
@@ -587,7 +618,7 @@ export class Channel {
   }
 
   #applyConfig(config: ConfigAt, before: ConfigAt, index: Index): void {
-    this.blocks.addConfig(config);
+    this.transactions.addConfig(config);
     this.nodes.addConfig(config);
     const { raft } = config.config;
     this.#raft.setTicks(raft);
@@ -609,11 +640,20 @@ export class Channel {
   }
 
   #handleRaftEvent(event: RaftEvent): void {
-    this.leadership.notice(event);
+    if (event.type === 'trace') this.#logTrace(event);
+    this.#host.noticed(event);
+    this.leader.observe(event, this.counters);
+    if (event.type === 'leader' && event.to === this.nodeId) this.time.elected();
     if (event.type === 'leader' && event.to !== NO_MEMBER) {
       this.membership.leaderKnown();
       if (event.to === this.nodeId) this.#leadershipGained();
     } else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
+  }
+
+  #logTrace({ level, text }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
+    // Raft may have written the text before a configuration assigned a node id to this directory.
+    const self = this.nodeId === UNNAMED ? 'this new node' : `${this.nodeId}`;
+    this.#host.logger[level]({ term: this.term }, text.replaceAll(`${UNNAMED}`, self));
   }
 
   #leadershipGained(): void {
@@ -632,8 +672,17 @@ export class Channel {
   /** Called on every tick while the disk is stalled, and once after it recovers. */
   diskStalled(isStalled: boolean): void {
     if (this.#record.state === 'failed') return;
-    this.leadership.diskStalled(isStalled);
-    if (isStalled && !this.isLeader) this.submissions.endAll('NOT_LEADER');
+    this.campaigns.setStalled(isStalled);
+    if (!isStalled) return;
+    if (this.isLeader) this.leadership.transferToAny();
+    else this.submissions.endAll('NOT_LEADER');
+  }
+
+  /** Called every 100 ms while this orderer is drained, and once when draining ends. */
+  applyDrainState(): void {
+    if (this.#record.state === 'failed') return;
+    this.campaigns.setDrained(this.isDrained);
+    if (this.isDrained) this.leadership.transferWhileDrained();
   }
 
   // Shutdown.

@@ -91,7 +91,7 @@ export class IndexRebuild {
   }
 
   #fetch(number: number): void {
-    this.#channel.old.bring(number, (isFound) => {
+    this.#channel.fetcher.fetch(number, (isFound) => {
       if (isFound) this.#continue();
       else this.#wait(`an archive or another member to supply block ${number}`);
     });

@@ -4,6 +4,7 @@
  * Invariant: after opening, `TransactionIds` holds exactly the ids of the blocks that the id index
  * does not cover. Otherwise, a transaction could be ordered twice.
  */
+
 import {
   type Block,
   type ChannelConfig,
@@ -19,7 +20,7 @@ import {
 } from '@cairn/ledger';
 import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord, ID_INDEX } from '@cairn/store';
-import { OldBlocks } from '../archive/reading/old-blocks.ts';
+import { BlockFetcher } from '../archive/reading/block-fetcher.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
 import { ChainLog, logReader } from '../blocks/chain-log.ts';
 import { ChannelBlocks } from '../blocks/channel-blocks.ts';
@@ -28,12 +29,14 @@ import { SEEDS } from '../blocks/id-table.ts';
 import { IndexBacklog } from '../blocks/index-backlog.ts';
 import { KnownNodes } from '../blocks/known-nodes.ts';
 import { TransactionIds } from '../blocks/transaction-ids.ts';
+import { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import { VisibleBlocks } from '../blocks/visible.ts';
 import { StartError } from '../errors.ts';
-import { LeaderProof } from '../record/leader-proof.ts';
+import { LeaderStatus } from '../record/leader-status.ts';
 import type { ChannelLink } from '../record/orderer-services.ts';
 import { PeerActivity } from '../record/peer-activity.ts';
 import { Quiescence } from '../record/quiescence.ts';
+import { QuorumChecks } from '../record/quorum-checks.ts';
 import { confChangeReader, confStateOf } from '../record/raft-configuration.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import { ChannelTime } from '../record/time.ts';
@@ -63,7 +66,7 @@ export function openChannel(context: ChannelContext): Channel {
     (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
     () => channel.indexRebuild.start(),
   );
-  const old = new OldBlocks({
+  const fetcher = new BlockFetcher({
     store,
     clock,
     cache: host.cache,
@@ -77,14 +80,14 @@ export function openChannel(context: ChannelContext): Channel {
     },
   });
   const nodes = new KnownNodes(log, configs);
-  const chain = { channelId, crypto, store, log, nodes, ids, backlog, damage, old, configs };
+  const chain = { channelId, crypto, store, log, nodes, ids, backlog, damage, fetcher, configs };
   const quiescence = new Quiescence();
   const { id } = ownNodeOf(orderer, configs);
   const raft = new RaftCore(raftOptions(id, log.config, link), raftInit, {
     reader: logReader({
       log,
       store,
-      old,
+      fetcher,
       unreadable: (error) => channel.leadership.noteDamage(error),
       missing: (number) => channel.fetchForMember(number),
     }),
@@ -101,9 +104,11 @@ export function openChannel(context: ChannelContext): Channel {
     quiescence,
     idSeed,
     peers,
+    transactions: new TransactionLookup(chain, group.blocks),
+    leader: new LeaderStatus(group, () => channel.state),
     time: new ChannelTime(group, peers),
     visible: new VisibleBlocks(group),
-    leaderProof: new LeaderProof(raft),
+    quorumChecks: new QuorumChecks(raft),
     recoveries: recoveriesIn(store, crypto, configs),
     counters: newChannelCounters(),
     state: 'active',

@@ -202,11 +202,11 @@ function recoverReply(
 
 function refusalOfRecovery(
   { crypto, ordererName: orderer }: Survivor,
-  { name, channelId, leadership }: Channel,
+  { name, channelId, quorum }: Channel,
   { state }: Continuation,
   { hash, approvals }: Pick<RecoveryRequest, 'hash' | 'approvals'>,
 ): StepRefusal | null {
-  if (leadership.hasMajority) {
+  if (quorum.isResponding) {
     const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;
     return { code: 'MAJORITY_ANSWERS', message };
   }

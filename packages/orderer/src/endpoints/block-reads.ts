@@ -18,7 +18,7 @@
  */
 import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
-import type { FetchFailure } from '../archive/reading/old-blocks.ts';
+import type { FetchFailure } from '../archive/reading/block-fetcher.ts';
 import { damageIn } from '../blocks/damage.ts';
 import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
 import type { ChannelServices, EndpointContext, PendingRead, Reader } from './context.ts';
@@ -28,7 +28,7 @@ import { respondRefusal, TOO_MANY } from './replies.ts';
  * How long a read waits for a remote block: slightly less than the request timeout of the client
  * library and of other orderers.
  */
-export const OLD_BLOCK_WAIT_MS = 1_800;
+export const PRUNED_BLOCK_WAIT_MS = 1_800;
 
 const NOT_HERE =
   'This orderer does not have the block, and no leader is reachable to confirm whether it exists. Retry the request.';
@@ -91,7 +91,7 @@ export function answerOrFetch(
   request: ServiceRequest,
   reader: Reader | null,
   answer: () => void,
-  waitMs = OLD_BLOCK_WAIT_MS,
+  waitMs = PRUNED_BLOCK_WAIT_MS,
 ): void {
   try {
     answer();
@@ -129,15 +129,16 @@ export function fetchMissing(
   waitMs: number,
   done: (failure: ReadFailure | null) => void,
 ): void {
-  const bring = (number: number, failureOf: (why?: FetchFailure) => ReadFailure): void => {
+  const fetchBlock = (number: number, failureOf: (why?: FetchFailure) => ReadFailure): void => {
     if (reader === null) return done(failureOf());
     // A request addressed to this orderer comes from a peer, which queries the other members
     // itself.
     const options = { user: reader.user, waitMs, asksMembers: reader.isShared };
-    channel.old.bring(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
+    channel.fetcher.fetch(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
   };
-  const old = prunedBlockIn(error);
-  if (old !== null) return bring(old, (why) => describeArchiveFailure(ordererName, old, why));
+  const pruned = prunedBlockIn(error);
+  if (pruned !== null)
+    return fetchBlock(pruned, (why) => describeArchiveFailure(ordererName, pruned, why));
   const damaged = channel.damage.note(error);
   if (damaged === null) {
     readFailed(error);
@@ -145,7 +146,8 @@ export function fetchMissing(
   }
   const failure = { code: 'DATA_DAMAGED', damaged } as const;
   const { record, number } = damageIn(error)!.details;
-  if (record === 'block' && number !== undefined && reader?.isShared) bring(number, () => failure);
+  if (record === 'block' && number !== undefined && reader?.isShared)
+    fetchBlock(number, () => failure);
   else done(failure);
 }
 

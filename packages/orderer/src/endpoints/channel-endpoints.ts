@@ -32,7 +32,7 @@ import { type ChannelServices, type EndpointContext, senderOf } from './context.
 import { DeliverEndpoint } from './deliver.ts';
 import { handleFetch } from './fetch.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
-import { LeaderQuestions } from './leader-questions.ts';
+import { LinearizableReads } from './linearizable-reads.ts';
 import { respondRefusal } from './replies.ts';
 import { readBatch, readSubmit } from './submit.ts';
 import { handleTransaction } from './transaction.ts';
@@ -58,9 +58,9 @@ export class ChannelEndpoints {
   #leader: Subscription | null = null;
 
   constructor(services: ChannelServices) {
-    const questions = new LeaderQuestions(services);
+    const reads = new LinearizableReads(services);
     const askLeader: EndpointContext['askLeader'] = (request, user, done) =>
-      questions.ask(request, user, done);
+      reads.ask(request, user, done);
     const context = { ...services, askLeader };
     this.#context = context;
     this.#deliver = new DeliverEndpoint(context);

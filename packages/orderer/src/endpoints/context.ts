@@ -62,7 +62,7 @@ export interface LeaderAnswer {
 export interface EndpointContext extends ChannelServices {
   /**
    * Gets the leader's state. `done` receives null if no leader is confirmed (see
-   * `leader-questions.ts`).
+   * `linearizable-reads.ts`).
    */
   readonly askLeader: (
     request: ServiceRequest,

@@ -7,6 +7,7 @@
  * its reader acknowledges nothing for 30 s or its inbox disappears. The last message of a stream is
  * empty and carries a status.
  */
+
 import { utf8, utf8Decode } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
 import {
@@ -21,9 +22,10 @@ import {
   type Subscription,
 } from '@cairn/transport';
 import { z } from 'zod';
-import type { VisibleBlocks } from '../blocks/visible.ts';
+import { blockReply, encodeHeaderReply } from '../blocks/block-json.ts';
+import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, HEADER_BYTES_MAX, readBlocksMax } from './block-batch.ts';
-import { fetchMissing, OLD_BLOCK_WAIT_MS } from './block-reads.ts';
+import { fetchMissing, PRUNED_BLOCK_WAIT_MS } from './block-reads.ts';
 import { type EndpointContext, senderOf } from './context.ts';
 import { respondRefusal } from './replies.ts';
 
@@ -167,7 +169,7 @@ export class DeliverEndpoint {
   #payloadOf(number: number, content: DeliverContent): Uint8Array {
     const known = this.#newest;
     if (known?.number === number && known.content === content) return known.payload;
-    const payload = payloadOf(this.#context.channel.visible, number, content);
+    const payload = payloadOf(this.#context.channel, number, content);
     if (number >= (known?.number ?? 0)) this.#newest = { number, content, payload };
     return payload;
   }
@@ -199,14 +201,18 @@ export class DeliverEndpoint {
   }
 }
 
-function payloadOf(blocks: VisibleBlocks, number: number, content: DeliverContent): Uint8Array {
+function payloadOf(
+  { visible, naming }: Channel,
+  number: number,
+  content: DeliverContent,
+): Uint8Array {
   switch (content) {
     case 'bytes':
-      return blocks.bytesOf(number);
+      return visible.bytesOf(number);
     case 'header':
-      return utf8(JSON.stringify(blocks.with(number).headerJsonOf(number)));
+      return encodeHeaderReply(visible.with(number).headOf(number), naming);
     case 'block':
-      return utf8(JSON.stringify(blocks.with(number).jsonOf(number)));
+      return utf8(JSON.stringify(blockReply(visible.with(number).blockOf(number), naming)));
   }
 }
 
@@ -322,7 +328,7 @@ class DeliverStream {
     } catch (error) {
       this.#isFetching = true;
       const reader = { user: this.#user, isShared: true };
-      fetchMissing(this.#context, error, reader, OLD_BLOCK_WAIT_MS, (failure) => {
+      fetchMissing(this.#context, error, reader, PRUNED_BLOCK_WAIT_MS, (failure) => {
         this.#isFetching = false;
         if (failure === null) this.send();
         else if (this.#open) this.end(failure.code, failure.message);

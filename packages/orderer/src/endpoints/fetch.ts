@@ -5,6 +5,7 @@
  * Invariant: a request that waits for its block retains only its reply subject and a few parsed
  * values, never the message.
  */
+
 import { numberIn, utf8Decode } from '@cairn/ledger';
 import {
   accepts,
@@ -13,6 +14,7 @@ import {
   type ServiceRequest,
   waitMsOf,
 } from '@cairn/transport';
+import { blockReply } from '../blocks/block-json.ts';
 import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { answerWhenVisible } from './block-reads.ts';
@@ -70,7 +72,10 @@ export function handleFetch(
   if (treeRead !== null) return handleTreeRead(context, request, treeRead, pending);
   const answer = (known: number): void =>
     answerWhenVisible(context, request, known, pending, () => {
-      if (!wantsBytes) return respondJson(request, identity, visible.with(known).jsonOf(known));
+      if (!wantsBytes) {
+        const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
+        return respondJson(request, identity, reply);
+      }
       const { payload, count } = fillBatch(context, known, visible.bytesOf(known), blocksMax);
       if (count === 1) return respondBytes(request, identity, payload);
       request.respond(payload, {

@@ -64,12 +64,12 @@ function respondInfo(
  * channel.
  */
 function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderRecord {
-  const { isDrained, leaderForMs } = channel.leadership;
+  const leaderForMs = channel.leader.knownForMs;
   return {
     [headerNames.timeMs]: String(clock.wallMs()),
     ...diskHeaders(diskOutlook()),
     [headerNames.logHeight]: String(channel.log.newest.state.number + 1),
-    ...(isDrained && { [headerNames.drained]: 'true' }),
+    ...(channel.isDrained && { [headerNames.drained]: 'true' }),
     ...(leaderForMs !== null && { [headerNames.leaderForMs]: String(leaderForMs) }),
   };
 }
@@ -78,14 +78,14 @@ function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderReco
  * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
  * healthy.
  */
-function problemIn({ problem, damage, indexRebuild, leadership }: Channel): InfoProblem | null {
+function problemIn({ problem, damage, indexRebuild, isOutOfSpace }: Channel): InfoProblem | null {
   if (problem !== null) return problem;
   const { summary } = damage;
   if (summary !== null) {
     const sentences = [`Damaged on this disk: ${summary}`, indexRebuild.progress ?? []].flat();
     return { code: 'DATA_DAMAGED', message: `${sentences.join('. ')}.` };
   }
-  return leadership.isOutOfSpace
+  return isOutOfSpace
     ? { code: 'DISK_FULL', message: 'The disk has no space for new blocks.' }
     : null;
 }

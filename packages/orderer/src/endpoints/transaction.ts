@@ -3,13 +3,13 @@
  *
  * Invariant: the answer is never `unknown` or `pending` for a transaction whose receipt was issued
  * before the query. Only the leader can guarantee that, after a quorum check
- * (`leader-questions.ts`), so this orderer first waits until it has as many blocks as the leader's
+ * (`linearizable-reads.ts`), so this orderer first waits until it has as many blocks as the leader's
  * log. If the leader's latest blocks do not commit in time, the answer is `pending`, which is
  * correct because their receipts have not been issued yet.
  */
 import { checkTxId, LedgerError, utf8, utf8Decode } from '@cairn/ledger';
 import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transport';
-import type { DatedPlace } from '../blocks/channel-blocks.ts';
+import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { answerOrFetch } from './block-reads.ts';
@@ -77,8 +77,11 @@ function transactionReply(channel: Channel, id: string): TransactionReply {
  * Returns a committed transaction's position, `pending` if it is queued or proposed, or null if it
  * is unknown.
  */
-function placeOf({ blocks, submissions }: Channel, id: string): DatedPlace | 'pending' | null {
-  const found = blocks.find(id);
+function placeOf(
+  { transactions, submissions }: Channel,
+  id: string,
+): TransactionLocation | 'pending' | null {
+  const found = transactions.find(id);
   if (found?.kind === 'committed') return found;
   const bytes = utf8(id);
   const isQueued = submissions.queue.find(bytes, 0, bytes.length) !== null;

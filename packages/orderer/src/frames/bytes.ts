@@ -21,7 +21,7 @@ export const frameFaults = [
 export type FrameFault = (typeof frameFaults)[number];
 
 const empty = new Uint8Array(0);
-export class ByteReader {
+export class FrameReader {
   fault: FrameFault | null = null;
   private readonly bytes: Uint8Array;
   private readonly length: number;

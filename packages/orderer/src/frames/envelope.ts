@@ -8,7 +8,7 @@
  */
 import { readU32, readU64, viewOf } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
-import { ByteReader, type FrameFault, FrameWriter } from './bytes.ts';
+import { type FrameFault, FrameReader, FrameWriter } from './bytes.ts';
 
 /** A kind is encoded as its 1-based position in this list. */
 const kinds = [
@@ -176,8 +176,8 @@ export class Frame {
   }
 
   /** A reader positioned at the start of the body. Call `end` on it after the last field. */
-  get body(): ByteReader {
-    return new ByteReader(this.bytes, bodyAtOf(this.memberCount));
+  get body(): FrameReader {
+    return new FrameReader(this.bytes, bodyAtOf(this.memberCount));
   }
 }
 

@@ -18,7 +18,7 @@
  * Decoding never throws.
  */
 import { ByteWriter } from '@cairn/ledger';
-import type { ByteReader, FrameFault } from './bytes.ts';
+import type { FrameFault, FrameReader } from './bytes.ts';
 import {
   channelIdBytes,
   envelopeBytes,
@@ -187,11 +187,11 @@ export function decodeHeartbeats(frame: Frame, countMax = beatsMax): HeartbeatFr
   return reader.fault ?? { ...sender, asksForClock, heartbeats };
 }
 
-function readStart(reader: ByteReader): StartMark {
+function readStart(reader: FrameReader): StartMark {
   return { starts: reader.u32(), nonce: reader.u32(), seal: reader.take(sealBytes) };
 }
 
-function readHeartbeat(reader: ByteReader): Heartbeat {
+function readHeartbeat(reader: FrameReader): Heartbeat {
   const channelId = reader.take(channelIdBytes);
   const kind = reader.u8();
   const node = reader.u32();

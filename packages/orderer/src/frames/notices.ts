@@ -12,7 +12,7 @@
  */
 import { utf8, utf8Decode } from '@cairn/ledger';
 import { parseTraceparent, type Trace } from '@cairn/transport';
-import type { ByteReader, FrameFault } from './bytes.ts';
+import type { FrameFault, FrameReader } from './bytes.ts';
 import { type Frame, type FrameKind, type FrameOrigin, frameWriter } from './envelope.ts';
 import { sealBytes } from './raft-messages.ts';
 
@@ -54,7 +54,7 @@ export function encodeMemberNotice(origin: FrameOrigin, notice: MemberNotice): U
  * notice.
  */
 const memberNoticeReaders: {
-  readonly [Kind in MemberNotice['kind']]: (body: ByteReader) => MemberNotice & { kind: Kind };
+  readonly [Kind in MemberNotice['kind']]: (body: FrameReader) => MemberNotice & { kind: Kind };
 } = {
   invitation: (body) => ({ kind: 'invitation', replaced: body.u32() }),
   joinRequest: (body) => ({
@@ -134,7 +134,7 @@ export function decodeTraceNotice({ kind, body }: Frame): TraceNotice | FrameFau
 }
 
 /** Returns the notice, or a fault if the body was too short or too long. */
-function finish<Notice>(body: ByteReader, notice: Notice): Notice | FrameFault {
+function finish<Notice>(body: FrameReader, notice: Notice): Notice | FrameFault {
   body.end();
   return body.fault ?? notice;
 }

@@ -15,7 +15,7 @@
  */
 import type { ConfState, Entry, EntryKind, Index, MemberId, Message, Term } from '@cairn/raft';
 import type { Pieces } from '@cairn/transport';
-import { type ByteReader, copiedBytesOf, type FrameFault, type FrameWriter } from './bytes.ts';
+import { copiedBytesOf, type FrameFault, type FrameReader, type FrameWriter } from './bytes.ts';
 import { type Frame, type FrameKind, type FrameOrigin, frameWriter } from './envelope.ts';
 
 /** A Raft message that is sent in its own frame. */
@@ -105,7 +105,7 @@ export function decodeRaftMessage(
 }
 
 function readMessage(
-  reader: ByteReader,
+  reader: FrameReader,
   kind: FrameKind,
   heading: MessageAddress & { readonly term: Term },
 ): FramedMessage | null {
@@ -145,13 +145,13 @@ function readMessage(
   }
 }
 
-const readIndex = (reader: ByteReader): Index => reader.u64() as Index;
-const readTerm = (reader: ByteReader): Term => reader.u64() as Term;
+const readIndex = (reader: FrameReader): Index => reader.u64() as Index;
+const readTerm = (reader: FrameReader): Term => reader.u64() as Term;
 
 const bitsOf = (first: boolean, second: boolean): number => (first ? 1 : 0) | (second ? 2 : 0);
 
 /** Reads two flags. All other bits must be 0. */
-function readBits(reader: ByteReader): readonly [boolean, boolean] {
+function readBits(reader: FrameReader): readonly [boolean, boolean] {
   const bits = reader.u8();
   reader.expect((bits & ~3) === 0, 'badField');
   return [(bits & 1) !== 0, (bits & 2) !== 0];
@@ -170,7 +170,7 @@ function writeEntries(writer: FrameWriter, { prevIndex, entries }: AppendMessage
   });
 }
 
-function readEntries(reader: ByteReader, prevIndex: Index): readonly Entry[] {
+function readEntries(reader: FrameReader, prevIndex: Index): readonly Entry[] {
   const count = reader.u32();
   // Checked before any allocation, because a small frame can announce many entries.
   reader.expect(count * entryHeaderBytes <= reader.remaining, 'truncated');
@@ -196,7 +196,7 @@ function writeConf(writer: FrameWriter, conf: ConfState): void {
   writer.u8(0);
 }
 
-function readConf(reader: ByteReader): ConfState {
+function readConf(reader: FrameReader): ConfState {
   const conf = {
     voters: readMembers(reader),
     outgoing: readMembers(reader),
@@ -211,7 +211,7 @@ function readConf(reader: ByteReader): ConfState {
 /**
  * Ids must be nonzero and strictly ascending, so that each configuration has exactly one encoding.
  */
-function readMembers(reader: ByteReader): readonly MemberId[] {
+function readMembers(reader: FrameReader): readonly MemberId[] {
   const count = reader.u16();
   const members: MemberId[] = [];
   while (members.length < count && reader.fault === null) {

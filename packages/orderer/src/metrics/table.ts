@@ -140,7 +140,7 @@ export const metricTable = {
   ),
   cairn_raft_leader_since_timestamp_seconds: perChannel(
     'Unix time when this orderer learned of the current leader, or 0 if no leader is known.',
-    (each) => (leaderId(each) === 0 ? 0 : each.channel.leadership.leaderSinceMs / 1000),
+    (each) => (leaderId(each) === 0 ? 0 : each.channel.leader.sinceMs / 1000),
   ),
   cairn_raft_term: perChannel('Current Raft term.', ({ status }) => status.term),
   cairn_raft_cluster_size: perChannel(
@@ -157,7 +157,7 @@ export const metricTable = {
   ),
   cairn_raft_handovers_total: perChannel(
     'Number of times this orderer became the leader through a leadership transfer, caused by a shutdown, a drain, a full disk or rebalancing.',
-    ({ channel }) => channel.counters.handovers,
+    ({ channel }) => channel.counters.transfersReceived,
   ),
   cairn_raft_elections_total: perChannel(
     'Number of elections that this orderer has started, including pre-votes.',
@@ -311,27 +311,27 @@ export const metricTable = {
   ),
   cairn_store_index_lag_blocks: perChannel(
     'Committed blocks whose transactions are not yet in the id index on disk.',
-    ({ channel }) => channel.blocks.unindexed,
+    ({ channel }) => channel.transactions.unindexed,
   ),
   cairn_index_ids: perChannel(
     'Number of transaction ids in the id index.',
-    ({ channel }) => channel.blocks.indexStatistics.ids,
+    ({ channel }) => channel.transactions.indexStatistics.ids,
   ),
   cairn_index_bytes: perChannel(
     'Size of the id index on disk. After an upgrade from 0.5, older ids count once they are migrated.',
-    ({ channel }) => channel.blocks.indexStatistics.bytes,
+    ({ channel }) => channel.transactions.indexStatistics.bytes,
   ),
   cairn_index_runs: perChannel(
     'Number of runs in the id index. A lookup probes one Bloom filter per run.',
-    ({ channel }) => channel.blocks.indexStatistics.runs,
+    ({ channel }) => channel.transactions.indexStatistics.runs,
   ),
   cairn_index_merge_backlog_ids: perChannel(
     'Ids that background merges and the migration from an older release have yet to process.',
-    ({ channel }) => channel.blocks.indexStatistics.backlogIds,
+    ({ channel }) => channel.transactions.indexStatistics.backlogIds,
   ),
   cairn_index_rebuild_backlog_blocks: perChannel(
     'Blocks that the rebuild of a damaged id index has yet to read.',
-    ({ channel }) => channel.blocks.indexStatistics.rebuildBlocks,
+    ({ channel }) => channel.transactions.indexStatistics.rebuildBlocks,
   ),
   cairn_archive_kept_block: perArchivedChannel(
     'Number of the first block that has not been pruned from this disk. Older blocks are in the archives.',

@@ -43,12 +43,12 @@ export class Arrivals {
   #newest = 0;
   /** A bitmap of the frames seen in the window, indexed by the frame counter modulo `WINDOW`. */
   readonly #seen = new Uint32Array(WINDOW / 32);
-  #question: number;
+  #challenge: number;
   #answer = 0;
 
   constructor(random: Pick<Random, 'bytes'>) {
     this.#random = random;
-    this.#question = this.#newChallenge();
+    this.#challenge = this.#newChallenge();
   }
 
   /** Whether any process of the peer has answered the challenge. */
@@ -58,7 +58,7 @@ export class Arrivals {
 
   /** The challenge and response for the next heartbeat frame to the peer. */
   get greeting(): Greeting {
-    return { question: this.#question, answer: this.#answer };
+    return { question: this.#challenge, answer: this.#answer };
   }
 
   /** Classifies a frame whose MAC is valid. */
@@ -67,7 +67,7 @@ export class Arrivals {
       if (question !== 0) this.#answer = question;
       const isNew = start !== this.#unproven;
       this.#unproven = start;
-      if (answer !== this.#question) {
+      if (answer !== this.#challenge) {
         // A process that has just started has no response yet and sends only heartbeat frames.
         const isFresh = answer === 0 && question !== 0;
         if (isNew) this.#wasRunning = this.#start === null && !isFresh;
@@ -83,7 +83,7 @@ export class Arrivals {
 
   #begin(start: number, count: number): void {
     this.#start = start;
-    this.#question = this.#newChallenge();
+    this.#challenge = this.#newChallenge();
     this.#newest = count;
     // Earlier frames could be replays, so mark all of them as seen.
     this.#seen.fill(0xffffffff);

@@ -33,7 +33,7 @@ export function createLink(
   const { turns } = orderer;
   return {
     versions,
-    peerIdOf: (name) => table.idOf(channel(), name),
+    peerIdOf: (node) => table.idOf(channel(), channel().nodes.nameOf(node) ?? ''),
     wallMsOf: (name) => table.of(channel(), name)?.clock.wallMs ?? null,
     send(message) {
       outbound.send(channel(), message);

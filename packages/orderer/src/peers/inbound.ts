@@ -178,28 +178,28 @@ export class Inbound {
     const version = versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
     if (peers.length === 0) return 'notMember';
-    const coded = readMacs(payload);
-    if (typeof coded === 'string') return coded;
-    const peer = coded.keyAmong(crypto, peers);
+    const authenticated = readMacs(payload);
+    if (typeof authenticated === 'string') return authenticated;
+    const peer = authenticated.keyAmong(crypto, peers);
     if (peer === undefined) return 'badCode';
-    const arrival = peer.arrivals.classify(coded);
+    const arrival = peer.arrivals.classify(authenticated);
     if (arrival === 'repeated') return 'repeated';
     if (arrival === 'unproven') {
       outbound.heartbeats.ask(peer, version);
       return 'unproven';
     }
-    const frame = opened(coded.frame, version);
+    const frame = opened(authenticated.frame, version);
     if (typeof frame === 'string') return frame;
     const first = arrival === 'accepted' ? null : arrival;
-    return { frame, bytes: coded.frame, version, peer, first };
+    return { frame, bytes: authenticated.frame, version, peer, first };
   }
 
   /** Decodes a frame without authenticating it. The result may be used only as a hint. */
   #unchecked(from: string, payload: Uint8Array): Frame | LinkDropReason {
     const version = this.#needs.versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
-    const coded = readMacs(payload);
-    return typeof coded === 'string' ? coded : opened(coded.frame, version);
+    const authenticated = readMacs(payload);
+    return typeof authenticated === 'string' ? authenticated : opened(authenticated.frame, version);
   }
 
   #receive({ subject, payload }: BusMessage): Refusal {

@@ -76,7 +76,7 @@ export class Invitations {
   #inviteTo(channel: Channel): void {
     const { ordererName } = this.#orderer;
     // In a removed channel, silent members have already left.
-    if (channel.config.removed || !channel.leadership.isSafeWithoutSilentMembers) return;
+    if (channel.config.removed || !channel.quorum.isSafeWithoutSilentMembers) return;
     for (const { name } of channel.config.members) {
       const replaced = nodeOf(channel.config, name)?.id ?? 0;
       const isHeard = replaced !== 0 && channel.peers.isActive(replaced as MemberId);

@@ -48,7 +48,7 @@ export class Peer {
   /** Whether the peer has stored this process's start on its disk. */
   hasStoredStart = false;
   readonly #needs: PeerNeeds;
-  #codeKeys: MacKeys | null = null;
+  #macKeys: MacKeys | null = null;
 
   constructor(name: string, key: string, needs: PeerNeeds) {
     this.name = name;
@@ -76,7 +76,7 @@ export class Peer {
   /** Derived lazily, because key agreement is expensive. */
   get #keys(): MacKeys {
     const { crypto, signer } = this.#needs;
-    this.#codeKeys ??= macKeysOf(crypto, signer, this.publicKey);
-    return this.#codeKeys;
+    this.#macKeys ??= macKeysOf(crypto, signer, this.publicKey);
+    return this.#macKeys;
   }
 }

@@ -113,7 +113,7 @@ export class Probes {
   #reportExit(name: string): void {
     const { channels, turns } = this.#orderer;
     for (const channel of channels()) {
-      if (channel.leaderName === name) turns.guard(channel, () => channel.leadership.leaderEnded());
+      if (channel.leaderName === name) turns.guard(channel, () => channel.campaigns.leaderExited());
     }
   }
 }

@@ -51,10 +51,10 @@ export interface OrdererServices {
 export interface ChannelLink {
   readonly versions: OtherReleases;
   /**
-   * Returns another orderer's id in the tables that all channels share (`diskReserve`, `spread`). A
+   * Returns the id of a node's orderer in the tables that all channels share (`diskReserve`, `spread`). A
    * name is not enough, because channels can list the same name with different keys.
    */
-  peerIdOf(orderer: string): string;
+  peerIdOf(node: MemberId): string;
   wallMsOf(orderer: string): number | null;
   send(message: Message): void;
   /** Equivalent to `send` with a heartbeat that has the channel's current term and no probe. */

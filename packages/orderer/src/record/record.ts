@@ -8,17 +8,19 @@
 
 import type { Block, ChannelConfig } from '@cairn/ledger';
 import { type MemberId, toMemberId } from '@cairn/raft';
-import type { OldBlocks } from '../archive/reading/old-blocks.ts';
+import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
 import type { AuthorSignatures } from '../blocks/author-signatures.ts';
 import type { ChainRecord } from '../blocks/channel-blocks.ts';
+import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import type { Random } from '../ports.ts';
 import type { ChannelCounters } from '../telemetry.ts';
-import type { LeaderProof } from './leader-proof.ts';
+import type { LeaderStatus } from './leader-status.ts';
 import type { ChannelHost } from './orderer-services.ts';
 import type { PeerActivity, RaftGroup } from './peer-activity.ts';
 import type { ChannelProblem, ChannelState } from './problem.ts';
 import type { Quiescence } from './quiescence.ts';
+import type { QuorumChecks } from './quorum-checks.ts';
 import type { ChannelTime } from './time.ts';
 
 export interface Identity {
@@ -37,11 +39,13 @@ export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly orderer: Identity;
   readonly host: ChannelHost;
   readonly random: Random;
+  readonly transactions: TransactionLookup;
+  readonly leader: LeaderStatus;
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
-  readonly old: OldBlocks;
+  readonly fetcher: BlockFetcher;
   readonly visible: VisibleBlocks;
-  readonly leaderProof: LeaderProof;
+  readonly quorumChecks: QuorumChecks;
   readonly authors: AuthorSignatures;
   /** A secret hash seed, so that clients cannot choose ids that collide in the id tables. */
   readonly idSeed: number;

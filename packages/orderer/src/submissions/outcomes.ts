@@ -20,7 +20,7 @@
  *   or cannot read its id index
  *
  * A confirmed leader's log contains every entry that can still commit, and the leader has already
- * searched that log for the id (`record/leader-proof.ts`).
+ * searched that log for the id (`record/quorum-checks.ts`).
  */
 import {
   errorRow,
@@ -30,8 +30,8 @@ import {
   trueOfId,
   whatHappened,
 } from '@cairn/transport';
-import type { DatedPlace } from '../blocks/channel-blocks.ts';
 import { equalMarks, type LeafMark } from '../blocks/leaf-mark.ts';
+import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import { countReason } from '../telemetry.ts';
 import { type Refused, refusedAs } from './reply-writer.ts';
@@ -48,27 +48,21 @@ export interface RefusalReason {
 }
 
 export class Outcomes {
-  readonly #channel: Pick<ChannelRecord, 'leaderProof' | 'counters'>;
-  readonly #leadership: { readonly leaderName: string | null };
-  readonly #unprovedMax: number;
-  #unproved = 0;
+  readonly #channel: ChannelRecord;
+  readonly #unconfirmedMax: number;
+  #unconfirmed = 0;
   /**
    * Caches the last rejection, because a flood of requests is usually rejected for the same reason.
    */
   #last: { readonly reason: string; readonly refused: Refused } | null = null;
 
   /**
-   * `unprovedMax` bounds the rejections that wait for a quorum check, because a leader that has
+   * `unconfirmedMax` bounds the rejections that wait for a quorum check, because a leader that has
    * lost its quorum never completes one.
    */
-  constructor(
-    channel: Pick<ChannelRecord, 'leaderProof' | 'counters'>,
-    leadership: { readonly leaderName: string | null },
-    unprovedMax: number,
-  ) {
+  constructor(channel: ChannelRecord, unconfirmedMax: number) {
     this.#channel = channel;
-    this.#leadership = leadership;
-    this.#unprovedMax = unprovedMax;
+    this.#unconfirmedMax = unconfirmedMax;
   }
 
   /** Answers with this rejection if it is final for the id, and with OUTCOME_UNKNOWN otherwise. */
@@ -78,16 +72,20 @@ export class Outcomes {
     countReason(this.#channel.counters.refused, code);
     const finality = finalityOf(transaction, code);
     if (finality === 'always') this.#end(transaction, code, details);
-    else if (finality === 'confirmed leader' && this.#unproved < this.#unprovedMax) {
+    else if (finality === 'confirmed leader' && this.#unconfirmed < this.#unconfirmedMax) {
       request.refused(position);
-      this.#endOnceProved(transaction, code, details);
+      this.#endOnceConfirmed(transaction, code, details);
     } else this.#endUnknown(transaction, code, details);
   }
 
-  #endOnceProved(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason): void {
-    this.#unproved += 1;
-    this.#channel.leaderProof.whenProved((isLeader) => {
-      this.#unproved -= 1;
+  #endOnceConfirmed(
+    transaction: TransactionRef,
+    code: SubmissionCode,
+    details: RefusalReason,
+  ): void {
+    this.#unconfirmed += 1;
+    this.#channel.quorumChecks.request((isLeader) => {
+      this.#unconfirmed -= 1;
       if (isLeader) this.#end(transaction, code, details);
       else this.#endUnknown(transaction, code, details);
     });
@@ -98,7 +96,7 @@ export class Outcomes {
     code: SubmissionCode,
     details: RefusalDetails,
   ): void {
-    const leader = code === 'NOT_LEADER' ? this.#leadership.leaderName : undefined;
+    const leader = code === 'NOT_LEADER' ? this.#channel.leader.name : undefined;
     request.end(position, id, { refused: this.#refused(code, { leader, ...details }) });
   }
 
@@ -106,7 +104,7 @@ export class Outcomes {
     const why = whatHappened({ message: message ?? errorRow(code).meaning });
     this.#end(transaction, 'OUTCOME_UNKNOWN', {
       message: `${why} An earlier request with this id may still be ordered. Retry with the same id.`,
-      leader: code === 'NOT_LEADER' ? this.#leadership.leaderName : undefined,
+      leader: code === 'NOT_LEADER' ? this.#channel.leader.name : undefined,
       cause: code,
     });
   }
@@ -119,7 +117,7 @@ export class Outcomes {
     const { chosenId: id, count } = request;
     if (id !== undefined) return this.refuse({ request, position: 0, id }, code, details);
     countReason(this.#channel.counters.refused, code, count);
-    const refused = this.#refused(code, { leader: this.#leadership.leaderName, ...details });
+    const refused = this.#refused(code, { leader: this.#channel.leader.name, ...details });
     for (let position = 0; position < count; position++) {
       request.end(position, undefined, { refused });
     }
@@ -136,7 +134,7 @@ export class Outcomes {
    * Answers with the committed position, whose content `leafMark` identifies. Different bytes under
    * the same id are a conflict.
    */
-  endWithPlace(waiter: Waiter, place: DatedPlace, leafMark: LeafMark): void {
+  endWithPlace(waiter: Waiter, place: TransactionLocation, leafMark: LeafMark): void {
     const { id, request, position } = waiter;
     const { block, index, blockHash, timestampMs } = place;
     const duplicate = waiter.isDuplicate && request.isFirstSentAfter(timestampMs);

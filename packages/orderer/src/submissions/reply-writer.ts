@@ -4,7 +4,7 @@
  * The client library requests ranges, which are about a hundredth of the size.
  */
 import { type ErrorCode, type RefusalDetails, refusal } from '@cairn/transport';
-import type { DatedPlace } from '../blocks/channel-blocks.ts';
+import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 
 export interface ChannelIdentity {
   readonly channel: string;
@@ -22,7 +22,7 @@ export interface Refused {
 
 /** A transaction's position in the chain, or the reason why it was rejected. */
 export type Verdict =
-  | { readonly place: DatedPlace; readonly duplicate: boolean }
+  | { readonly place: TransactionLocation; readonly duplicate: boolean }
   | { readonly refused: Refused };
 
 /** Consecutive transactions of a request that have the same outcome, starting at position `at`. */
@@ -74,7 +74,10 @@ function lineOf(named: string, verdict: Verdict, offset: number, isDated: boolea
   return `{"status":200,${named},${placeText(place, offset)},"duplicate":${verdict.duplicate}}`;
 }
 
-function placeText({ block, index, blockHash, timestampMs }: DatedPlace, offset = 0): string {
+function placeText(
+  { block, index, blockHash, timestampMs }: TransactionLocation,
+  offset = 0,
+): string {
   const time = timestampMs === 0 ? '' : `,"timestampMs":${timestampMs}`;
   return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time}`;
 }

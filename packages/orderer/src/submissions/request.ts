@@ -9,8 +9,8 @@
 import { concatBytes, readAscii, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import { UNNAMED_USER } from '@cairn/transport';
-import type { DatedPlace } from '../blocks/channel-blocks.ts';
 import type { LeafMark } from '../blocks/leaf-mark.ts';
+import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import { assert } from '../errors.ts';
 import type { Part, Verdict } from './reply-writer.ts';
 
@@ -246,7 +246,7 @@ export class SubmitRequest {
    * Answers transactions [from, to), which were proposed together and committed starting at
    * `place`.
    */
-  endCommitted(from: number, to: number, place: DatedPlace): void {
+  endCommitted(from: number, to: number, place: TransactionLocation): void {
     for (let at = from; at < to; at++) {
       assert(this.#states[at] === OPEN, 'a transaction must be open when its proposal commits');
     }

@@ -33,8 +33,8 @@
 import type { Block, WriteRules } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import type { SubmissionCode } from '@cairn/transport';
-import { placeIn } from '../blocks/channel-blocks.ts';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
+import { locationIn } from '../blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
 import { Deadlines } from './deadlines.ts';
@@ -60,13 +60,8 @@ interface TransactionRefusal {
   readonly details?: RefusalReason;
 }
 
-/** The subset of `Leadership` that submissions depend on. */
-export interface LeaderView {
-  readonly leaderName: string | null;
-  /** Whether a majority of the voters, or this leader, has no disk space for new blocks. */
-  readonly isGroupOutOfSpace: boolean;
-  /** Records damaged data and requests a leadership transfer. Rethrows any other error. */
-  noteDamage(error: unknown): void;
+interface Quorum {
+  readonly isOutOfSpace: boolean;
 }
 
 const QUEUED = { kind: 'queued' } as const;
@@ -94,21 +89,24 @@ export class Submissions {
   readonly queue: SubmissionQueue;
   readonly outcomes: Outcomes;
   readonly #channel: ChannelRecord;
-  readonly #leadership: LeaderView;
+  readonly #quorum: Quorum;
+  /** Records damaged data and requests a leadership transfer. Rethrows any other error. */
+  readonly #noteDamage: (error: unknown) => void;
   readonly #open = new Set<SubmitRequest>();
   readonly #proposals = new Proposals();
   readonly #waiters: Waiters;
   readonly #unverified: UnverifiedRequests;
   readonly #deadlines: Deadlines;
 
-  constructor(channel: ChannelRecord, leadership: LeaderView) {
+  constructor(channel: ChannelRecord, quorum: Quorum, noteDamage: (error: unknown) => void) {
     this.#channel = channel;
-    this.#leadership = leadership;
+    this.#quorum = quorum;
+    this.#noteDamage = noteDamage;
     const { crypto, host, idSeed } = channel;
     const { transactionsMax } = host.limits.queue;
     this.queue = new SubmissionQueue(host.limits.queue, idSeed);
-    const unprovedMax = (1 + WAITERS_FOR_EACH_QUEUED) * transactionsMax;
-    this.outcomes = new Outcomes(channel, leadership, unprovedMax);
+    const unconfirmedMax = (1 + WAITERS_FOR_EACH_QUEUED) * transactionsMax;
+    this.outcomes = new Outcomes(channel, unconfirmedMax);
     this.#waiters = new Waiters(WAITERS_FOR_EACH_QUEUED * transactionsMax, {
       crypto,
       outcomes: this.outcomes,
@@ -197,7 +195,7 @@ export class Submissions {
     const { user } = request;
     const broken = brokenRuleIn(request, position, rules, this.#channel.authors);
     if (broken?.isClosed === true) return broken;
-    if (this.#leadership.isGroupOutOfSpace) return { code: 'DISK_FULL' };
+    if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' };
     if (broken !== null) return broken;
     request.hasOverflowed ||= !this.queue.hasRoomFor(user, request.sizeOf(position));
     return request.hasOverflowed ? { code: this.queue.refusalFor(user) } : null;
@@ -211,9 +209,9 @@ export class Submissions {
   #find(bytes: Uint8Array, start: number, length: number): Known | null {
     if (this.queue.find(bytes, start, length) !== null) return QUEUED;
     try {
-      return this.#channel.blocks.findAt(bytes, start, length);
+      return this.#channel.transactions.findAt(bytes, start, length);
     } catch (error) {
-      this.#leadership.noteDamage(error);
+      this.#noteDamage(error);
       return UNREADABLE;
     }
   }
@@ -292,7 +290,7 @@ export class Submissions {
     let index = 0;
     for (const { request, from, to } of runs) {
       if (request.open) {
-        request.endCommitted(from, to, placeIn(block, index));
+        request.endCommitted(from, to, locationIn(block, index));
         this.#observe(request, to - from, nowMs);
       }
       index += to - from;
@@ -309,7 +307,7 @@ export class Submissions {
    * they may still commit.
    */
   lostLeadership(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
-    this.#channel.leaderProof.giveUp();
+    this.#channel.quorumChecks.failAll();
     for (const request of this.#unverified.takeAll()) this.outcomes.refuseRequest(request, code);
     for (const run of this.queue.take(this.queue.count)) this.#refuseQueued(run, () => code);
     for (const proposal of this.#proposals.takeAll()) this.#waiters.takeOver(proposal);

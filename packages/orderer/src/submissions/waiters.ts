@@ -8,15 +8,15 @@
 import { type Block, type Crypto, idAt, idsOf, utf8 } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import { Allowance } from '@cairn/transport';
-import { type Found, placeIn } from '../blocks/channel-blocks.ts';
 import { leafMarkIn } from '../blocks/leaf-mark.ts';
+import { type LookupResult, locationIn } from '../blocks/transaction-lookup.ts';
 import { getOrCreate } from '../get-or-create.ts';
 import type { Outcomes } from './outcomes.ts';
 import type { Proposal } from './proposals.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
 
 /** The location of a known id. */
-export type Known = Found | { readonly kind: 'queued' };
+export type Known = LookupResult | { readonly kind: 'queued' };
 
 export interface WaitersNeeds {
   readonly crypto: Crypto;
@@ -83,7 +83,7 @@ export class Waiters {
     for (const [position, id] of ids.entries()) {
       for (const waiter of this.#take(id)) {
         const leafMark = leafMarkIn(crypto, block!, position);
-        outcomes.endWithPlace(waiter, placeIn(block!, position), leafMark);
+        outcomes.endWithPlace(waiter, locationIn(block!, position), leafMark);
         answered(waiter.request, nowMs);
       }
     }

@@ -129,7 +129,7 @@ export class DeskModel {
    * Runs a channel turn. The majority confirms a leader that has committed an entry of its term.
    */
   #proveWhatIsTrue(): void {
-    if (this.#leads) this.desk.proof.prove();
+    if (this.#leads) this.desk.proof.advance();
     if (this.desk.proof.isWanted) return;
     for (const { submitted, frame, heldElsewhere } of this.#all) {
       for (const [at, [id]] of frame.entries()) {

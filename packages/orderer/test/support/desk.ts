@@ -14,10 +14,10 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, Term } from '@cairn/raft';
 import { AuthorSignatures, signaturesHere } from '../../src/blocks/author-signatures.ts';
-import { type Found, placeIn } from '../../src/blocks/channel-blocks.ts';
 import { leafMarkIn } from '../../src/blocks/leaf-mark.ts';
-import { LeaderProof } from '../../src/record/leader-proof.ts';
+import { type LookupResult, locationIn } from '../../src/blocks/transaction-lookup.ts';
 import type { QueueLimits } from '../../src/record/orderer-services.ts';
+import { QuorumChecks } from '../../src/record/quorum-checks.ts';
 import type { ChannelRecord } from '../../src/record/record.ts';
 import { bodyParts, type Run } from '../../src/submissions/queue.ts';
 import { linesOf, type Part } from '../../src/submissions/reply-writer.ts';
@@ -54,7 +54,7 @@ export function idsIn(runs: readonly Run[]): string[] {
 const identity = { channel: 'mychannel', channelId: 'ab'.repeat(32) };
 
 export class Desk {
-  readonly found = new Map<string, Found>();
+  readonly found = new Map<string, LookupResult>();
   readonly submissions: Submissions;
   bytesMax = 256 * 1024;
   isFrozen = false;
@@ -62,7 +62,10 @@ export class Desk {
   isOutOfSpace = false;
   /** Whether a majority confirms this leader immediately. */
   isConfirmed = true;
-  readonly proof = new LeaderProof({ askMembers: () => 1, isConfirmed: () => this.isConfirmed });
+  readonly proof = new QuorumChecks({
+    startQuorumCheck: () => 1,
+    isConfirmed: () => this.isConfirmed,
+  });
 
   constructor(limits: QueueLimits = { transactionsMax: 100, bytesMax: 1024 * 1024 }) {
     const desk = this;
@@ -71,7 +74,8 @@ export class Desk {
       counters: newChannelCounters(),
       idSeed: 7,
       authors: new AuthorSignatures(nodeCrypto, ZERO_HASH, signaturesHere(nodeCrypto).verify),
-      blocks: {
+      leader: { name: 'orderer2' },
+      transactions: {
         findAt: (bytes: Uint8Array, start: number, length: number) =>
           this.found.get(Buffer.from(bytes).toString('latin1', start, start + length)) ?? null,
       },
@@ -81,18 +85,17 @@ export class Desk {
           return { frozen: desk.isFrozen, policies: desk.policies, batch };
         },
       },
-      leaderProof: this.proof,
+      quorumChecks: this.proof,
       host: { limits: { queue: limits }, observer: silentChannelObserver },
       clock: { monotonicMs: () => 0 },
     };
-    this.submissions = new Submissions(channel as unknown as ChannelRecord, {
-      leaderName: 'orderer2',
-      get isGroupOutOfSpace() {
+    const quorum = {
+      get isOutOfSpace() {
         return desk.isOutOfSpace;
       },
-      noteDamage: (error) => {
-        throw error;
-      },
+    };
+    this.submissions = new Submissions(channel as unknown as ChannelRecord, quorum, (error) => {
+      throw error;
     });
   }
 
@@ -108,7 +111,7 @@ export class Desk {
   submitFrame(frame: SubmittedFrame, deadlineAtMs = 1_000, nowMs = 0): Submitted {
     const submitted = this.#requestOf(frame, deadlineAtMs, nowMs);
     this.submissions.admit(submitted.request);
-    this.proof.prove();
+    this.proof.advance();
     return submitted;
   }
 
@@ -151,7 +154,7 @@ export class Desk {
   foundCommitted(id: string, block: Block): void {
     const index = idsOf(block.body).indexOf(parseTxId(id));
     const leafMark = leafMarkIn(nodeCrypto, block, index);
-    this.found.set(id, { kind: 'committed', leafMark, ...placeIn(block, index) });
+    this.found.set(id, { kind: 'committed', leafMark, ...locationIn(block, index) });
   }
 
   commit(index: number, term: number, block: Block | null, nowMs = 10): void {

@@ -369,7 +369,7 @@ export class ChannelPruner {
     };
     const isHere = !this.#store.isElsewhere(block);
     if (isHere || !isLack(why)) report(false);
-    else this.#channel.old.bring(block, (_, found) => report(found?.isLost === true));
+    else this.#channel.fetcher.fetch(block, (_, found) => report(found?.isLost === true));
   }
 
   /** Records that the archive's checkpoint could not be read. */

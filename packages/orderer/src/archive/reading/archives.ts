@@ -67,7 +67,7 @@ export const isOfFile = (each: NetworkFailure): boolean =>
   isLack(each) || isUnproved(each) || each.cause === 'notAllowed' || each.cause === 'webPage';
 
 /** The blocks starting at the requested one, or the error from each archive. */
-export type Found =
+export type ArchiveResult =
   | { readonly blocks: readonly Uint8Array[] }
   | { readonly blocks: null; readonly failures: readonly NetworkFailure[] };
 
@@ -107,7 +107,7 @@ export class Archives {
     return BLOCK_LENGTHS_BYTES + Math.max(bytesMax, BLOCK_BYTES_MAX);
   }
 
-  read(wanted: WantedBlocks, done: (found: Found) => void): void {
+  read(wanted: WantedBlocks, done: (found: ArchiveResult) => void): void {
     const available = this.#addresses.filter((each) => this.#backoffOf(each) === null);
     const skipped = this.#addresses.flatMap((each) => this.#backoffOf(each)?.why ?? []);
     this.#readFrom(available, wanted, skipped, done);
@@ -124,7 +124,7 @@ export class Archives {
     [address, ...others]: readonly string[],
     wanted: WantedBlocks,
     failures: readonly NetworkFailure[],
-    done: (found: Found) => void,
+    done: (found: ArchiveResult) => void,
   ): void {
     if (address === undefined) return done({ blocks: null, failures });
     const path = archivedFileOf(wanted.channelId, wanted.number);

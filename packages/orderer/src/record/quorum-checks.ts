@@ -5,7 +5,7 @@
  *
  * While this orderer was paused or partitioned, another leader may have been elected and issued
  * receipts. The leader therefore asks the members whether they still follow it
- * (`RaftCore.askMembers`). All waiting callers share one round, and callers that arrive during a
+ * (`RaftCore.startQuorumCheck`). All waiting callers share one round, and callers that arrive during a
  * round wait for the next one.
  *
  * Invariant: a check confirms leadership at some moment after it was requested. An earlier
@@ -17,65 +17,65 @@ import type { RaftCore } from '@cairn/raft';
  * Receives true if a majority has confirmed this leader since the call, or false if it lost
  * leadership.
  */
-export type Proved = (isLeader: boolean) => void;
+export type QuorumCheckCallback = (isLeader: boolean) => void;
 
-export class LeaderProof {
-  readonly #raft: Pick<RaftCore, 'askMembers' | 'isConfirmed'>;
+export class QuorumChecks {
+  readonly #raft: Pick<RaftCore, 'startQuorumCheck' | 'isConfirmed'>;
   /**
-   * Callers waiting for round `#question` (`#asked`), and callers that arrived after it began
-   * (`#added`).
+   * Callers waiting for round `#round` (`#waiting`), and callers that arrived after it began
+   * (`#queued`).
    */
-  #asked: Proved[] = [];
-  #added: Proved[] = [];
-  #question = 0;
+  #waiting: QuorumCheckCallback[] = [];
+  #queued: QuorumCheckCallback[] = [];
+  #round = 0;
 
-  constructor(raft: Pick<RaftCore, 'askMembers' | 'isConfirmed'>) {
+  constructor(raft: Pick<RaftCore, 'startQuorumCheck' | 'isConfirmed'>) {
     this.#raft = raft;
   }
 
-  get isWanted(): boolean {
-    return this.#added.length + this.#asked.length > 0;
+  get isPending(): boolean {
+    return this.#queued.length + this.#waiting.length > 0;
   }
 
   /**
    * Requests a quorum check. Call this only on the leader. The caller must request a turn and limit
    * the number of pending checks.
    */
-  whenProved(done: Proved): void {
-    this.#added.push(done);
+  request(done: QuorumCheckCallback): void {
+    this.#queued.push(done);
   }
 
   /**
    * Called on each of the leader's turns. Completes confirmed checks and starts a round for the
    * rest.
    */
-  prove(): void {
-    while (this.isWanted) {
-      if (this.#asked.length === 0) {
-        this.#asked = this.#added;
-        this.#added = [];
-        this.#question = this.#raft.askMembers();
+  advance(): void {
+    while (this.isPending) {
+      if (this.#waiting.length === 0) {
+        this.#waiting = this.#queued;
+        this.#queued = [];
+        this.#round = this.#raft.startQuorumCheck();
       }
-      if (!this.#raft.isConfirmed(this.#question)) return;
-      this.#endAsked(true);
+      if (!this.#raft.isConfirmed(this.#round)) return;
+      this.#complete(true);
     }
   }
 
   /** Called on each of the leader's ticks to retransmit the round, because messages may be lost. */
-  askAgain(): void {
-    if (this.#asked.length > 0) this.#question = this.#raft.askMembers();
+  retransmit(): void {
+    if (this.#waiting.length > 0) this.#round = this.#raft.startQuorumCheck();
   }
 
   /** Fails all pending checks. Called when this orderer loses leadership or stops. */
-  giveUp(): void {
-    this.#asked.push(...this.#added);
-    this.#added = [];
-    this.#endAsked(false);
+  failAll(): void {
+    this.#waiting.push(...this.#queued);
+    this.#queued = [];
+    this.#complete(false);
   }
 
-  #endAsked(isLeader: boolean): void {
-    const ended = this.#asked;
-    this.#asked = [];
+  #complete(isLeader: boolean): void {
+    const ended = this.#waiting;
+    this.#waiting = [];
     for (const done of ended) done(isLeader);
   }
 }

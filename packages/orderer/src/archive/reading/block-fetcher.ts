@@ -1,7 +1,7 @@
 /**
  * Fetches and caches a channel's pruned blocks while readers need them.
  *
- * A reader looks a block up with `find`. On a miss, it calls `bring` and retries once the block has
+ * A reader looks a block up with `find`. On a miss, it calls `fetch` and retries once the block has
  * arrived. Sequential readers get larger requests and read-ahead.
  *
  * Invariants:
@@ -26,7 +26,7 @@ const READ_AHEAD_FACTOR = 4;
 /** Maximum number of positions tracked for detecting sequential reads. */
 const ENDS_MAX = 1_000;
 
-export interface OldBlocksNeeds {
+export interface BlockFetcherOptions {
   readonly store: Pick<ChannelStore, 'channelId' | 'isElsewhere' | 'kept'>;
   readonly clock: Clock;
   readonly cache: BlockCache;
@@ -77,8 +77,8 @@ interface Request {
 
 const UNKNOWN: FetchFailure = { isLost: false, failure: null };
 
-export class OldBlocks {
-  readonly #needs: OldBlocksNeeds;
+export class BlockFetcher {
+  readonly #needs: BlockFetcherOptions;
   readonly #channelId: string;
   readonly #pieces = new Set<Piece>();
   readonly #requests = new Map<number, Request>();
@@ -87,7 +87,7 @@ export class OldBlocks {
    */
   readonly #ends = new Map<number, number>();
 
-  constructor(needs: OldBlocksNeeds) {
+  constructor(needs: BlockFetcherOptions) {
     this.#needs = needs;
     this.#channelId = toHex(needs.store.channelId);
   }
@@ -112,7 +112,7 @@ export class OldBlocks {
    * Fetches a block. Calls `done` with true once `find` returns it, or with false on failure or
    * timeout.
    */
-  bring(number: number, done: Done, reader: Reader = {}): void {
+  fetch(number: number, done: Done, reader: Reader = {}): void {
     const { user = UNNAMED_USER, waitMs, asksMembers = true } = reader;
     if (this.find(number) !== null) return done(true);
     const known = this.#requests.get(number);
@@ -124,7 +124,7 @@ export class OldBlocks {
     const bytesMax = this.#bytesFrom(number);
     this.#requests.set(number, request);
     this.#needs.cache.takeSoon(user, Archives.bytesFor(bytesMax), (isReserved) => {
-      if (isReserved) this.#fetch(request, bytesMax);
+      if (isReserved) this.#readArchives(request, bytesMax);
       else this.#end(request, false);
     });
   }
@@ -160,7 +160,7 @@ export class OldBlocks {
     piece.hasPrefetched = true;
     const request = { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
-    this.#fetch(request, bytesMax);
+    this.#readArchives(request, bytesMax);
   }
 
   /** Returns the first pruned block after a piece. */
@@ -176,7 +176,7 @@ export class OldBlocks {
     return false;
   }
 
-  #fetch(request: Request, bytesMax: number): void {
+  #readArchives(request: Request, bytesMax: number): void {
     const { archives, cache, isBlock, guard } = this.#needs;
     const { number } = request;
     const wanted = {

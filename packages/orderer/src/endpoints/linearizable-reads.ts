@@ -4,7 +4,7 @@
  * latest, and how long the chain is.
  *
  * Only the leader can answer, after a quorum check that starts after the query
- * (`record/leader-proof.ts`). Every other orderer asks the leader through its `info` endpoint.
+ * (`record/quorum-checks.ts`). Every other orderer asks the leader through its `info` endpoint.
  * Queries that arrive while a request is in flight share the next request, because the pending
  * reply may already be too old for them.
  *
@@ -28,13 +28,13 @@ import { respondRefusal, TOO_MANY } from './replies.ts';
 /** Shorter than the client library's per-attempt timeout, after which it tries another orderer. */
 const LEADER_TIMEOUT_MS = 500;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
-export const WAITING_QUESTIONS_MAX = 4_000;
+export const LINEARIZABLE_READS_MAX = 4_000;
 
 type OnAnswer = (answer: LeaderAnswer | null) => void;
 
-export class LeaderQuestions {
+export class LinearizableReads {
   readonly #context: ChannelServices;
-  readonly #shares = new Allowance(WAITING_QUESTIONS_MAX);
+  readonly #shares = new Allowance(LINEARIZABLE_READS_MAX);
   #waiting: OnAnswer[] = [];
   /** The leader to which a request is in flight. */
   #asked: string | null = null;
@@ -67,7 +67,7 @@ export class LeaderQuestions {
       for (const onAnswer of callbacks) onAnswer(answer);
     };
     if (isLeader)
-      channel.proveLeadership((isProved) => (isProved ? this.#answerHere(tell) : tell(null)));
+      channel.checkQuorum((isLeader) => (isLeader ? this.#answerHere(tell) : tell(null)));
     else if (leaderName === null) tell(null);
     else {
       this.#waiting.push(...callbacks);

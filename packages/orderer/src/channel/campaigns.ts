@@ -1,0 +1,107 @@
+/**
+ * Adjusts when this orderer campaigns: early if the leader's process has exited, and late or never
+ * while it is drained or cannot write. Raft still decides every election.
+ */
+import { type MemberId, NO_MEMBER } from '@cairn/raft';
+import type { ChannelRecord } from '../record/record.ts';
+
+/** A drained orderer campaigns only after this many election timeouts without a leader. */
+const OTHERS_FIRST_ELECTIONS = 4;
+/** After the leader's process exits, each voter campaigns at a random time within this window. */
+const EARLY_CAMPAIGN_MS = 100;
+/**
+ * Number of early campaigns after the leader exits, before falling back to the election timeout.
+ */
+const EARLY_ROUNDS = 5;
+
+export class Campaigns {
+  readonly #channel: ChannelRecord;
+  #heardLeaderAtMs: number;
+  #isStalled = false;
+  /** Whether this orderer is drained and still leaves the election to the other voters. */
+  #isYielding = false;
+  #isDue = false;
+
+  constructor(channel: ChannelRecord) {
+    this.#channel = channel;
+    this.#heardLeaderAtMs = channel.clock.monotonicMs();
+  }
+
+  /**
+   * Called when the leader's process has exited. Starts an election without waiting for the
+   * timeout.
+   */
+  leaderExited(): void {
+    const { host, raft, quiescence, state } = this.#channel;
+    if (state !== 'active') return;
+    quiescence.wake(raft);
+    const { leader } = raft;
+    if (!raft.leaderExited()) return;
+    const text = `The process of leader ${leader} has exited: starting an election now`;
+    host.logger.info({ term: raft.term }, text);
+    this.#campaignSoon({ leader, term: raft.term }, 0, EARLY_ROUNDS);
+  }
+
+  /**
+   * Campaigns after a random delay. Retries in case the vote was split or other voters had not yet
+   * noticed that the leader exited.
+   */
+  #campaignSoon(
+    former: { readonly leader: MemberId; readonly term: number },
+    pauseMs: number,
+    rounds: number,
+  ): void {
+    const { host, clock, random, raft } = this.#channel;
+    const { term } = raft;
+    clock.after(pauseMs + random.below(EARLY_CAMPAIGN_MS), () => {
+      const { leader } = raft;
+      // The former leader may have restarted and been re-elected in a later term.
+      const isFormer = leader === former.leader && raft.term === former.term;
+      const isLed = leader !== NO_MEMBER && !isFormer;
+      if (isLed || rounds === 0 || this.#channel.state !== 'active') return;
+      // A newer term shows that another candidate has started an election.
+      if (raft.term === term) {
+        this.#isDue = true;
+        host.markDirty();
+      }
+      this.#campaignSoon(former, EARLY_CAMPAIGN_MS, rounds - 1);
+    });
+  }
+
+  /** Called in each turn. Starts the early campaign that a timer has requested, if any. */
+  startIfDue(): void {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    this.#channel.raft.campaign();
+  }
+
+  /** Keeps this orderer from campaigning while it is stalled, drained or unable to write. */
+  updateHoldBack(): void {
+    const { host, raft } = this.#channel;
+    raft.holdBack(this.#isStalled || this.#isYielding || host.diskReserve.isSpent);
+  }
+
+  setStalled(isStalled: boolean): void {
+    this.#isStalled = isStalled;
+    this.updateHoldBack();
+  }
+
+  setDrained(isDrained: boolean): void {
+    const { clock, raft, peers } = this.#channel;
+    const nowMs = clock.monotonicMs();
+    if (raft.leader !== NO_MEMBER && peers.isActive(raft.leader)) this.#heardLeaderAtMs = nowMs;
+    const yieldForMs = OTHERS_FIRST_ELECTIONS * peers.electionTimeoutMs;
+    this.#isYielding = isDrained && nowMs - this.#heardLeaderAtMs <= yieldForMs;
+    this.updateHoldBack();
+  }
+
+  /**
+   * Accepts a leadership transfer even while drained. A leader picks a drained orderer only if no
+   * other voter can lead or an administrator asked for it.
+   */
+  acceptTransfer(): void {
+    this.#channel.leader.isTransferTarget = true;
+    this.#isYielding = false;
+    this.updateHoldBack();
+  }
+}

@@ -1,0 +1,49 @@
+/** Reports whether a quorum of a channel's voters is responding, up to date and able to write. */
+import { type MemberId, majorityOf } from '@cairn/raft';
+import type { ChannelRecord } from '../record/record.ts';
+
+export class QuorumHealth {
+  readonly #channel: ChannelRecord;
+
+  constructor(channel: ChannelRecord) {
+    this.#channel = channel;
+  }
+
+  /** Whether the channel has a leader, or enough active voters to elect one. */
+  get isResponding(): boolean {
+    const { leader, peers } = this.#channel;
+    return leader.name !== null || this.#holdsForQuorum((id) => peers.isActive(id));
+  }
+
+  /**
+   * Whether a quorum of responsive voters holds every committed block, so that the silent members
+   * hold no last copy. Only the leader knows this.
+   */
+  get isSafeWithoutSilentMembers(): boolean {
+    const { raft, peers, damage, log } = this.#channel;
+    if (damage.numbersOf('block').some((number) => number < log.height)) return false;
+    const { status } = raft;
+    const holdsAll = (voter: MemberId): boolean =>
+      status.progress.some(({ id, match }) => id === voter && match >= status.commit);
+    return this.#holdsForQuorum((id) => peers.isActive(id) && holdsAll(id));
+  }
+
+  /** Whether fewer than a majority of voters have disk space, or this leader cannot write. */
+  get isOutOfSpace(): boolean {
+    const { host, link, raft } = this.#channel;
+    const { diskReserve } = host;
+    if (!diskReserve.isAnyLow) return false;
+    if (diskReserve.isSpent) return true;
+    return !this.#holdsForQuorum((id) =>
+      id === raft.id ? !diskReserve.isLow : !diskReserve.isLowAt(link.peerIdOf(id)),
+    );
+  }
+
+  /** Returns whether `test` holds for a majority of voters (of both sets during a joint change). */
+  #holdsForQuorum(test: (id: MemberId) => boolean): boolean {
+    const { voters, outgoing } = this.#channel.raft.status.conf;
+    return [voters, outgoing].every(
+      (ids) => ids.length === 0 || ids.filter(test).length >= majorityOf(ids.length),
+    );
+  }
+}
