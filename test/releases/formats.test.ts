@@ -72,7 +72,11 @@ function storedRecords(): Samples {
   const store = Store.open(disk, { directory: () => 0x1_2345_6789 });
   store.countStarts(3, done);
   const seal = bytesOf(8, 7);
-  store.notePeerStart('orderer2', { directory: 77, starts: 5, nonce: 6, seal, key: null }, done);
+  store.peerStarts.record(
+    'orderer2',
+    { directory: 77, starts: 5, nonce: 6, seal, key: null },
+    done,
+  );
   store.storeGrowth({ emptyBytes: 1, blockBytes: 2, sinceMs: 3, hours: [[4, 5]] });
   const named = (name: string, first: number) => ({
     name,

@@ -9,12 +9,13 @@
  *
  * The counters are saved every ten minutes and at shutdown, so a crash loses at most ten minutes.
  */
-import type { Store } from '@cairn/store';
+import type { Disk, Store } from '@cairn/store';
 import type { Clock } from './ports.ts';
 
 export interface DiskGrowthNeeds {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
-  readonly store: Pick<Store, 'growth' | 'diskBytes' | 'reusableBytes' | 'storeGrowth'>;
+  readonly store: Pick<Store, 'growth' | 'storeGrowth'>;
+  readonly disk: Pick<Disk, 'diskBytes' | 'reusableBytes'>;
 }
 
 const HOUR_MS = 3_600_000;
@@ -32,8 +33,8 @@ export class DiskGrowth {
   readonly #hours: Map<number, number>;
   #blockBytes: number;
   /** The bytes of pruned blocks, with the same keys. */
-  readonly #leftHours: Map<number, number>;
-  #leftBytes: number;
+  readonly #prunedHours: Map<number, number>;
+  #prunedBytes: number;
   /** The timestamp of the oldest counted block. */
   #sinceMs: number;
   #storedAtMs: number;
@@ -42,11 +43,11 @@ export class DiskGrowth {
   constructor(needs: DiskGrowthNeeds) {
     this.#needs = needs;
     const stored = needs.store.growth();
-    this.#emptyBytes = stored?.emptyBytes ?? needs.store.diskBytes();
+    this.#emptyBytes = stored?.emptyBytes ?? needs.disk.diskBytes();
     this.#hours = new Map(stored?.hours ?? []);
     this.#blockBytes = stored?.blockBytes ?? 0;
-    this.#leftHours = new Map(stored?.leftHours ?? []);
-    this.#leftBytes = stored?.leftBytes ?? 0;
+    this.#prunedHours = new Map(stored?.leftHours ?? []);
+    this.#prunedBytes = stored?.leftBytes ?? 0;
     this.#sinceMs = stored?.sinceMs ?? Number.MAX_SAFE_INTEGER;
     this.#storedAtMs = needs.clock.monotonicMs();
   }
@@ -60,9 +61,9 @@ export class DiskGrowth {
   }
 
   /** Counts pruned blocks that became eligible for pruning at `sinceMs`. */
-  left(sinceMs: number, bytes: number): void {
-    count(this.#leftHours, sinceMs, bytes);
-    this.#leftBytes += bytes;
+  pruned(sinceMs: number, bytes: number): void {
+    count(this.#prunedHours, sinceMs, bytes);
+    this.#prunedBytes += bytes;
     this.#isStored = false;
   }
 
@@ -76,8 +77,8 @@ export class DiskGrowth {
     const elapsedMs = nowMs - Math.max(this.#sinceMs, oldestHour * HOUR_MS);
     if (elapsedMs < KNOWN_AFTER_MS) return null;
     const addedBytes = countedSince(this.#hours, oldestHour) * this.#overhead;
-    const left = countedSince(this.#leftHours, oldestHour);
-    return Math.round((Math.max(0, addedBytes - left) * DAY_MS) / elapsedMs);
+    const prunedBytes = countedSince(this.#prunedHours, oldestHour);
+    return Math.round((Math.max(0, addedBytes - prunedBytes) * DAY_MS) / elapsedMs);
   }
 
   tick(): void {
@@ -93,15 +94,15 @@ export class DiskGrowth {
       blockBytes: this.#blockBytes,
       sinceMs: this.#sinceMs,
       hours: [...this.#hours],
-      leftBytes: this.#leftBytes,
-      leftHours: [...this.#leftHours],
+      leftBytes: this.#prunedBytes,
+      leftHours: [...this.#prunedHours],
     });
   }
 
   /** The ratio of disk usage to block bytes, calculated as if nothing had been pruned. */
   get #overhead(): number {
-    const { store } = this.#needs;
-    const usedBytes = store.diskBytes() - store.reusableBytes() + this.#leftBytes;
+    const { disk } = this.#needs;
+    const usedBytes = disk.diskBytes() - disk.reusableBytes() + this.#prunedBytes;
     return Math.max(1, (usedBytes - this.#emptyBytes) / this.#blockBytes);
   }
 }

@@ -1,11 +1,14 @@
 /**
- * Errors of the orderer process. A violated invariant stops it, and a startup error explains what
- * to fix.
+ * The orderer's errors. A violated invariant stops its channel, or the process if it belongs to no
+ * channel. A startup error explains what to fix.
  */
 import { utf8Decode } from '@cairn/ledger';
 import { exitCodes, parseJson } from '@cairn/transport';
 
-/** Thrown when an invariant that protects data is violated. The process must not continue. */
+/**
+ * Thrown when an invariant that protects data is violated. The work that threw it must not
+ * continue.
+ */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
   readonly code = 'INVARIANT_BROKEN';

@@ -187,7 +187,7 @@ export class Orderer {
           logDiskState(logOf(null), state, freeBytes, this.#options.sizeLimitMessage);
         },
       }),
-      diskGrowth: new DiskGrowth({ clock, store }),
+      diskGrowth: new DiskGrowth({ clock, store, disk: ports.disk }),
       cache: new BlockCache(clock),
       archives: new Archives(ports, this.#options.archive, (address, wanted) =>
         this.#shared.pruner.missed(address, wanted),
@@ -285,6 +285,11 @@ export class Orderer {
     const isCatchingUp = this.channels.some((channel) => this.blocksBehind(channel) > BEHIND_MAX);
     const bytesPerDay = isCatchingUp ? null : diskGrowth.bytesPerDay;
     return { roomBytes: diskReserve.roomBytes, bytesPerDay };
+  }
+
+  /** The size of the data file. */
+  get diskBytes(): number {
+    return this.#record.ports.disk.diskBytes();
   }
 
   /** Whether free disk space is so low that all writes are suspended. */

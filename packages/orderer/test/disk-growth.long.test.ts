@@ -23,9 +23,11 @@ function measured({ overhead = 1, stored = null as GrowthRecord | null, startMs 
     clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
     store: {
       growth: () => stored,
+      storeGrowth: (record) => kept.push(record),
+    },
+    disk: {
       diskBytes: () => 32_768 + blockBytes * overhead,
       reusableBytes: () => reusableBytes,
-      storeGrowth: (record) => kept.push(record),
     },
   });
   const commit = (bytes: number, timestampMs = nowMs): void => {
@@ -35,7 +37,7 @@ function measured({ overhead = 1, stored = null as GrowthRecord | null, startMs 
   /** A pruned block's pages stay in the file, and its index entries stay in use. */
   const leave = (bytes: number, sinceMs = nowMs): void => {
     reusableBytes += bytes;
-    growth.left(sinceMs, bytes);
+    growth.pruned(sinceMs, bytes);
   };
   /** Commits one block per hour. */
   const pass = (hours: number, bytesAnHour: number): void => {

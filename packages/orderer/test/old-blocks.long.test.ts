@@ -143,7 +143,7 @@ describe('a block that all orderers have pruned', () => {
   test('is fetched about once for each of many streams at different positions', () => {
     cut();
     const { name } = cluster.leader()!;
-    const { old } = cluster.channelOf(name);
+    const { fetcher } = cluster.channelOf(name);
     const places = Array.from({ length: 20 }, (_, at) => 1 + at * 10);
     const read = places.map(() => 0);
     const next = (at: number): void => {

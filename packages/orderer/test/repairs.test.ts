@@ -28,12 +28,14 @@ const ordererWith = (channels: () => readonly Channel[], diskBytes = 0): Orderer
   const turns: Partial<OrdererRecord['turns']> = {
     guard: (channel, work) => work(channel) === undefined,
   };
-  const store = { diskBytes: () => diskBytes, scrubPosition: () => null } as OrdererRecord['store'];
+  const store = { scrubPosition: () => null } as OrdererRecord['store'];
+  const ports = { disk: { diskBytes: () => diskBytes } } as OrdererRecord['ports'];
   return {
     ordererName: 'orderer1',
     channels,
     turns,
     store,
+    ports,
   } as Partial<OrdererRecord> as OrdererRecord;
 };
 

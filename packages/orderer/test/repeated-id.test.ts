@@ -13,7 +13,7 @@ test('followers accept an id from an earlier block, keep running, and return its
   const faulty = cluster.awaitLeader();
   const first = submit('pay 5', 'payment-17').json;
   cluster.world.runFor(3_000);
-  vi.spyOn(cluster.channelOf(faulty).blocks, 'findAt').mockReturnValueOnce(null);
+  vi.spyOn(cluster.channelOf(faulty).transactions, 'findAt').mockReturnValueOnce(null);
   expect(submit('pay 500', 'payment-17').json).toMatchObject({ status: 200, block: 2 });
   cluster.world.runFor(3_000);
   cluster.kill(faulty);

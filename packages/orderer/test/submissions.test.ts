@@ -297,7 +297,7 @@ describe('a rejection that names an id', () => {
     desk.proof.advance();
     desk.submissions.lostLeadership('NOT_LEADER');
     expect(submitted).toMatchObject({ replies: 1, lines: [{ id: 'a', ...cause }] });
-    expect(desk.proof.isWanted).toBe(false);
+    expect(desk.proof.isPending).toBe(false);
   });
 
   test('is reported immediately if this orderer generated the id', () => {

@@ -34,7 +34,7 @@ export function advance(
   for (const { term, kind, block } of update.entries) {
     assert(term <= hard.term, "an entry's term is not beyond the current term");
     const isWhole = (kind === 'noop') === (block === null);
-    assert(isWhole, 'a no-op has no block, every other entry has one');
+    assert(isWhole, 'every entry except a no-op must have a block');
   }
   state = appended(state, hard, update);
   assert(hard.commit <= state.last, 'the commit index is within the log');
@@ -49,10 +49,10 @@ export function advance(
 }
 
 function checkHardState(before: HardState, after: HardState): void {
-  assert(after.term >= before.term, 'the term never falls');
+  assert(after.term >= before.term, 'the term never decreases');
   const mayVote = after.term > before.term || before.vote === 0;
   assert(mayVote || after.vote === before.vote, 'a vote never changes within its term');
-  assert(after.commit >= before.commit, 'the commit index never falls');
+  assert(after.commit >= before.commit, 'the commit index never decreases');
 }
 
 function truncated(
@@ -79,7 +79,7 @@ function appended(state: ChannelState, hard: HardState, { entries }: ChannelUpda
   let newestTerm = state.terms.at(-1)!.term;
   for (const { index, term, kind, block } of entries) {
     assert(index === last + 1, 'entries are contiguous and begin where the log ends');
-    assert(term >= newestTerm, 'terms never fall along the log');
+    assert(term >= newestTerm, 'terms never decrease along the log');
     if (term > newestTerm) terms.push({ first: index, term });
     if (block !== null) {
       assert(block.number === newestNumber + 1, 'block numbers are contiguous');

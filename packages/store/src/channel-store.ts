@@ -19,7 +19,7 @@ import { utf8 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { advance } from './advance.ts';
 import type { Disk, DiskOperation } from './disk.ts';
-import { assert, blockElsewhere, damagedRecord, StoreError } from './errors.ts';
+import { assert, blockPruned, damagedRecord, StoreError } from './errors.ts';
 import { FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import { IdIndex, type IndexResources } from './id-index/id-index.ts';
@@ -67,7 +67,7 @@ export const NO_WRITES: ChannelPorts = {
 
 /** A channel's storage. All reads are synchronous and verified. Only the store writes updates. */
 export type ChannelStore = Readonly<
-  Omit<StoredChannel, 'prepare' | 'issue' | 'persisted' | 'removeOld'>
+  Omit<StoredChannel, 'prepare' | 'issue' | 'persisted' | 'deletePruned'>
 >;
 
 /** An update that has been validated but not yet submitted to the disk. */
@@ -163,9 +163,9 @@ export class StoredChannel implements ChannelPlace {
     let bytes = 0;
     for (let index = low; index < high; index = (index + 1) as Index) {
       const { term, kind, number } = this.#placeAt(index);
-      if (number !== null && this.isElsewhere(number)) {
+      if (number !== null && this.isPruned(number)) {
         if (entries.length > 0) break;
-        throw blockElsewhere(this, number);
+        throw blockPruned(this, number);
       }
       if (number !== null) bytes += neededNumber(this.#disk, this, number).length;
       if (entries.length > 0 && bytes > bytesMax) break;
@@ -190,7 +190,7 @@ export class StoredChannel implements ChannelPlace {
   }
 
   #bytesOf(number: number): Uint8Array {
-    if (this.isElsewhere(number)) throw blockElsewhere(this, number);
+    if (this.isPruned(number)) throw blockPruned(this, number);
     return neededBlock(this.#disk, this, number);
   }
 
@@ -198,7 +198,7 @@ export class StoredChannel implements ChannelPlace {
    * Returns true if the block is pruned: it is below `kept`, and is neither a config block nor the
    * block before one.
    */
-  isElsewhere(number: number): boolean {
+  isPruned(number: number): boolean {
     return (
       number < this.kept &&
       !this.#durable.configBlocks.some(
@@ -216,15 +216,24 @@ export class StoredChannel implements ChannelPlace {
     const next = this.kept + CUT_BLOCKS;
     const root = this.tree.root(1, this.kept / CUT_BLOCKS);
     const fork = this.forkedAt();
-    assert(this.#issuedKept.kept === this.kept, 'a cut is on disk before the next one begins');
-    assert(next + CUT_BLOCKS <= this.committed + 1, 'the newest 256 committed blocks stay');
-    assert(next <= this.index.manifest.mark + 1, 'blocks leave once their ids are in the index');
-    assert(root !== null, 'blocks leave once the tree has their root');
-    assert(fork === null || next <= fork, 'blocks of a fork stay as evidence');
+    assert(
+      this.#issuedKept.kept === this.kept,
+      'a prune must be durable before the next one begins',
+    );
+    assert(
+      next + CUT_BLOCKS <= this.committed + 1,
+      'the latest 256 committed blocks must not be pruned',
+    );
+    assert(
+      next <= this.index.manifest.mark + 1,
+      'blocks may be pruned only after their ids are indexed',
+    );
+    assert(root !== null, 'blocks may be pruned only after their subtree root is stored');
+    assert(fork === null || next <= fork, 'the blocks of a fork must be kept as evidence');
     const hashes = this.tree.hashes(this.kept, next).map((hash, at) => {
       const number = this.kept + at;
       if (hash === null) neededNumber(this.#disk, this, number);
-      assert(hash !== null, 'blocks leave once the tree has all their hashes');
+      assert(hash !== null, 'blocks may be pruned only after all their hashes are stored');
       return { number, hash };
     });
     const old = this.tree.old.add(hashes);
@@ -235,20 +244,20 @@ export class StoredChannel implements ChannelPlace {
     this.#writeKept({ ...this.#issuedKept, kept: next }, more, () => {
       old.written();
       this.#keep(next);
-      this.removeOld();
+      this.deletePruned();
       done();
     });
   }
 
   /** Deletes the records of pruned blocks in a series of small transactions. */
-  removeOld(): void {
+  deletePruned(): void {
     const { removed: from } = this.#issuedKept;
     if (this.#isRemoving || from === this.kept || !this.#ports.isCurrent(this)) return;
     this.#isRemoving = true;
     const removed = from + REMOVED_TOGETHER;
     this.#writeKept({ ...this.#issuedKept, removed }, this.#removals(from, removed), () => {
       this.#isRemoving = false;
-      this.removeOld();
+      this.deletePruned();
     });
   }
 
@@ -260,7 +269,7 @@ export class StoredChannel implements ChannelPlace {
       keys.push(numberedKey(this.slot, TABLES.log, index));
     }
     for (let number = from; number < to; number += 1) {
-      if (!this.isElsewhere(number)) continue;
+      if (!this.isPruned(number)) continue;
       keys.push(numberedKey(this.slot, TABLES.number, number));
       keys.push(numberedKey(this.slot, TABLES.block, number));
     }
@@ -363,7 +372,7 @@ export class StoredChannel implements ChannelPlace {
     assert(index <= hard.commit, 'only a committed block is repaired');
     const isOld = number < this.kept && hash !== undefined;
     const old = this.tree.old.add(isOld ? [{ number, hash }] : []);
-    const puts = this.isElsewhere(number) ? [] : putsForBlock(this.slot, block, index);
+    const puts = this.isPruned(number) ? [] : putsForBlock(this.slot, block, index);
     this.#disk.commit([...old.operations, ...puts], () => {
       old.written();
       done();
@@ -403,7 +412,7 @@ export class StoredChannel implements ChannelPlace {
   #checkBlock(number: number): number {
     const [hash] = number < this.kept ? this.tree.hashes(number, number + 1) : [];
     if (hash === null) throw damagedRecord(this, 'block', number, 'missing');
-    return this.isElsewhere(number) ? 0 : neededBlock(this.#disk, this, number).length;
+    return this.isPruned(number) ? 0 : neededBlock(this.#disk, this, number).length;
   }
 
   /** The number of the latest committed block on disk. */

@@ -1,13 +1,15 @@
 /**
  * Opens an orderer's data directory, whichever release wrote it.
  *
- * A data file that fails its check is replaced by a new file with its intact records, or by an empty
- * one if the records cannot be located. The damaged file is kept because it may hold the only copy
- * of some blocks. Crashes alone never replace a file, because a bug can crash every member at once.
+ * A data file that fails its check is replaced by a new file with its intact records, or by an
+ * empty one if the records cannot be located. The damaged file is kept because it may hold the only
+ * copy of some blocks. Crashes alone never replace a file, because a bug can crash every member at
+ * once.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { linkFile, movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
+import { readStoreRecord } from './catalog.ts';
 import { lockDirectory } from './directory-lock.ts';
 import type { Disk } from './disk.ts';
 import { isDamage, type StoreError } from './errors.ts';
@@ -17,7 +19,6 @@ import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.t
 import { DATA_FILE } from './lmdb-file.ts';
 import { FORMAT_VERSION } from './records.ts';
 import { salvageRecords } from './salvage.ts';
-import { readStoreRecord } from './store.ts';
 
 export interface DataSetAside {
   readonly error: StoreError;

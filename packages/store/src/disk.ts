@@ -60,7 +60,7 @@ export function checkedBytes(operations: readonly DiskOperation[]): number {
     assert(length >= 1 && length <= KEY_BYTES_MAX, `a key has 1 to ${KEY_BYTES_MAX} bytes`);
     bytes += length;
     if (operation.type !== 'put') continue;
-    assert(operation.value instanceof Uint8Array, 'a value is bytes');
+    assert(operation.value instanceof Uint8Array, 'a value must be a byte array');
     bytes += operation.value.length;
   }
   return bytes;

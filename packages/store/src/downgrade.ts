@@ -2,17 +2,18 @@
  * Converts the data of a stopped orderer so that releases 0.2 to 0.5 can open it. It copies the ids
  * that were indexed since the upgrade into the legacy table, and then lowers the store format.
  *
- * The legacy table is sorted, so the ids are copied in sorted order. In chain order, every random id
- * would rewrite a page. A partly copied table has ids beyond its mark, which older releases must not
- * see, so the format is 5 until the last step. The current index is left intact, so an interrupted
- * conversion can be repeated or abandoned. Damage and a lack of space are detected before the first
- * write.
+ * The legacy table is sorted, so the ids are copied in sorted order. In chain order, every random
+ * id would rewrite a page. A partly copied table has ids beyond its mark, which older releases must
+ * not see, so the format is 5 until the last step. The current index is left intact, so an
+ * interrupted conversion can be repeated or abandoned. Damage and a lack of space are detected
+ * before the first write.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '@cairn/ledger';
 import { AppendOnlyFile, PARTIAL_SUFFIX, removeFile } from '@cairn/platform/files';
+import { readCatalog, readStoreRecord } from './catalog.ts';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { Disk, DiskOperation } from './disk.ts';
@@ -26,7 +27,6 @@ import { openLmdbDisk } from './lmdb-disk.ts';
 import { putState } from './operations.ts';
 import { readChannelState } from './reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS, FORMS, put } from './records.ts';
-import { readPlaces, readStoreRecord } from './store.ts';
 import type { ChannelPlace, LegacyIndex } from './types.ts';
 import { removeUnfinished } from './unfinished.ts';
 
@@ -108,7 +108,7 @@ export function* downgradeSteps(
   if (isFirstFormat(disk)) return;
   const store = readStoreRecord(disk);
   if (store === null) throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
-  const { places, unreadable } = readPlaces(disk, store);
+  const { places, unreadable } = readCatalog(disk, store);
   if (unreadable[0] !== undefined) throw unreadable[0];
   const channels = places.map((place) => {
     const state = readChannelState(disk, place);

@@ -88,7 +88,7 @@ export function damagedRecord(
   );
 }
 
-export const blockElsewhere = ({ name }: ChannelPlace, number: number): StoreError =>
+export const blockPruned = ({ name }: ChannelPlace, number: number): StoreError =>
   new StoreError(
     'BLOCK_ELSEWHERE',
     `Block ${number} of channel ${name} was pruned from this disk; it is available from an archive.`,

@@ -42,7 +42,7 @@ const HIGH = 0x1_0000_0000;
  * because accessing a small array's `buffer` makes the engine relocate the array, which costs more
  * than the rest of the read.
  */
-export class ByteReader {
+export class RecordReader {
   readonly #source: Uint8Array;
   #position = 0;
 
@@ -55,7 +55,7 @@ export class ByteReader {
   }
 
   u8(): number {
-    assert(this.#position < this.#source.length, 'a stored record is as long as it says');
+    assert(this.#position < this.#source.length, 'a stored record must contain all of its fields');
     this.#position += 1;
     return this.#source[this.#position - 1]!;
   }
@@ -87,7 +87,7 @@ export const CHECKSUM_BYTES = 4;
 
 export interface Form<T> {
   write(record: ByteWriter, value: T): void;
-  read(payload: ByteReader): T;
+  read(payload: RecordReader): T;
 }
 
 export const isSound = (key: Uint8Array, record: Uint8Array): boolean =>
@@ -99,7 +99,7 @@ export const open = <T>(
   record: Uint8Array | undefined,
   form: Form<T>,
 ): T | null =>
-  record !== undefined && isSound(key, record) ? form.read(new ByteReader(record)) : null;
+  record !== undefined && isSound(key, record) ? form.read(new RecordReader(record)) : null;
 
 export function put<T>(key: Uint8Array, form: Form<T>, value: T): DiskOperation {
   const record = new ByteWriter();

@@ -10,6 +10,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cairn/platform/files';
+import { currentFormatView, readStoreRecord, renumberedStore } from './catalog.ts';
 import { prepareDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { isDamage, StoreError } from './errors.ts';
@@ -17,7 +18,7 @@ import { isIndexDamage } from './id-index/pages.ts';
 import { changeData, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { salvageRecords } from './salvage.ts';
-import { readStoreRecord, renumberedStore, Store, todaysView } from './store.ts';
+import { Store } from './store.ts';
 import { removeUnfinished } from './unfinished.ts';
 import { attempt, verifyStore } from './verify.ts';
 
@@ -88,7 +89,7 @@ async function copyChecked(
   const onCheckProgress = (done: number, total: number): void => onProgress(done / total / 2);
   const disk = await openLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress });
   try {
-    if (readStoreRecord(todaysView(disk)) === null) {
+    if (readStoreRecord(currentFormatView(disk)) === null) {
       throw new StoreError('STORE_MISSING', `${directory} holds no store.`, { path: directory });
     }
     const source = join(directory, DATA_FILE);

@@ -14,6 +14,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { equalBytes, toHex } from '@cairn/ledger';
 import { freeBytesAt } from '@cairn/platform/free-space';
+import { currentFormatView, readStoreRecord } from './catalog.ts';
 import { damagedFile, PAGE_HEADER_BYTES, u16, u32, u64 } from './data-file.ts';
 import { BIG, findDamagedPage, keyOf, liveNodesOf } from './data-pages.ts';
 import { type Disk, type DiskOperation, type DiskRecord, KEY_BYTES_MAX } from './disk.ts';
@@ -21,7 +22,6 @@ import { isDamage } from './errors.ts';
 import { hasOwnChecksum } from './keys.ts';
 import { type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { isSound } from './records.ts';
-import { readStoreRecord, todaysView } from './store.ts';
 
 const BATCH_BYTES = 16 * 1024 * 1024;
 /** No record is this large, so a greater length is damaged. */
@@ -39,7 +39,7 @@ export async function salvageRecords(path: string, options: LmdbDiskOptions): Pr
     const salvageLeaves = (leaves: readonly Buffer[]) => copyLeaves(path, file, leaves, disk);
     const check = { includeValues: false, salvageLeaves, signal, onProgress };
     if ((await findDamagedPage(path, check)) !== null) return false;
-    return readStoreRecord(todaysView(disk)) !== null;
+    return readStoreRecord(currentFormatView(disk)) !== null;
   } catch (error) {
     if (isDamage(error)) return false;
     throw error;

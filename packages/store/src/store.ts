@@ -15,19 +15,19 @@
 
 import { equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
 import type { HardState, Index, MemberId, Term } from '@cairn/raft';
+import { type Catalog, currentFormatView, readCatalog, readStoreRecord } from './catalog.ts';
 import { type ChannelStore, StoredChannel } from './channel-store.ts';
 import { removalsIn } from './clearing.ts';
 import type { Disk, DiskOperation } from './disk.ts';
-import { assert, DAMAGE_REMEDY, isDamage, StoreError } from './errors.ts';
-import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
+import { assert, isDamage, StoreError } from './errors.ts';
 import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
 import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
+import { IndexMaintenance } from './index-maintenance.ts';
 import {
   channelKey,
   growthKey,
-  peerKey,
   preparedKey,
   preparedNameOf,
   preparedRange,
@@ -36,16 +36,9 @@ import {
   storeKey,
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
+import { PeerStarts } from './peer-starts.ts';
 import { allIn, neededBlock, readChannelState } from './reading.ts';
-import {
-  FORMAT_VERSION,
-  FORMAT_VERSION_RUNS,
-  FORMS,
-  open,
-  put,
-  type StoreRecord,
-  u32,
-} from './records.ts';
+import { FORMAT_VERSION, FORMS, open, put, type StoreRecord } from './records.ts';
 import { type ScrubPosition, scrubForm } from './scrub-position.ts';
 import type {
   ChannelPlace,
@@ -53,23 +46,7 @@ import type {
   ChannelToCreate,
   ChannelUpdate,
   GrowthRecord,
-  PeerStart,
 } from './types.ts';
-
-/**
- * Release 0.5 loads into memory every block that its own index does not cover, and indexes them in
- * one transaction. Once that would need more than this limit, the store format is raised, so that
- * 0.5 rejects the data instead of running out of memory.
- */
-const ROLLBACK_BYTES_MAX = 1024 ** 3;
-
-/**
- * Directories remembered per key of another orderer. A lost directory may return after its
- * replacement.
- */
-const PEER_DIRECTORIES = 4;
-/** Keys remembered per orderer name. Beyond this limit, only the latest key is replaced. */
-const PEER_KEYS = 16;
 
 /** Stands for the id of a left channel whose record was damaged. It could have been any channel. */
 const UNKNOWN_ID = new Uint8Array(HASH_BYTES);
@@ -82,7 +59,9 @@ export interface StoreOptions {
    * `STORE_MISSING`.
    */
   readonly directory: (() => number) | null;
-  /** Returns random bytes for the secret hash key of an id index. Defaults to zeros, for readers. */
+  /**
+   * Returns random bytes for the secret hash key of an id index. Defaults to zeros, for readers.
+   */
   readonly randomBytes?: (length: number) => Uint8Array;
   /** The memory for the Bloom filters of all channels. */
   readonly filterCacheBytes?: number;
@@ -95,6 +74,7 @@ export interface ChannelWrite extends ChannelUpdate {
 }
 
 export class Store {
+  readonly peerStarts: PeerStarts;
   readonly #disk: Disk;
   readonly #places: ChannelPlace[];
   readonly #channels: StoredChannel[] = [];
@@ -104,12 +84,11 @@ export class Store {
   readonly #prepared: Map<string, ChannelToCreate>;
   readonly #preparing = new Set<string>();
   readonly #left: ChannelPlace[];
-  readonly #peerStarts = new Map<string, readonly PeerStart[]>();
   readonly #indexResources: IndexResources;
-  /** Channels whose id index may have background work, in the order in which they are served. */
-  readonly #maintained = new Set<StoredChannel>();
-  #again: number | null = null;
-  readonly #draw: () => number;
+  readonly #maintenance: IndexMaintenance;
+  /** The directory number that rejoined channels share, or null if none has been generated yet. */
+  #rejoinDirectory: number | null = null;
+  readonly #newDirectory: () => number;
   #isClosed = false;
   /** True if obsolete records are being deleted. An orderer deletes them, but a reader does not. */
   #isClearing = false;
@@ -123,16 +102,21 @@ export class Store {
   private constructor(
     disk: Disk,
     record: StoreRecord,
-    found: FoundPlaces & Pick<Store, 'created'> & StoreOptions,
+    found: Catalog & Pick<Store, 'created'> & StoreOptions,
   ) {
     this.#disk = disk;
-    this.#draw = () => drawnFrom(found);
+    this.#newDirectory = () => generateDirectory(found);
     const { randomBytes = (length) => new Uint8Array(length) } = found;
     this.#indexResources = {
       filterBudget: new FilterBudget(found.filterCacheBytes ?? FILTER_CACHE_BYTES),
       isSpaceLow: found.isSpaceLow ?? (() => false),
       newHashKey: () => randomBytes(HASH_KEY_BYTES),
     };
+    this.#maintenance = new IndexMaintenance(this.#indexResources.filterBudget, (version) => {
+      const operations = this.#requireFormat(version);
+      if (operations.length > 0) disk.commit(operations, () => {});
+    });
+    this.peerStarts = new PeerStarts(disk);
     this.#record = record;
     this.#places = found.places;
     this.#left = found.left;
@@ -143,12 +127,12 @@ export class Store {
 
   /** Throws a `StoreError` if the store is unusable. A damaged channel is reported by `channel`. */
   static open(given: Disk, options: StoreOptions): Store {
-    const disk = options.directory === null ? todaysView(given) : given;
+    const disk = options.directory === null ? currentFormatView(given) : given;
     const found = readStoreRecord(disk);
     if (found !== null) {
-      return new Store(disk, found, { ...readPlaces(disk, found), ...options, created: false });
+      return new Store(disk, found, { ...readCatalog(disk, found), ...options, created: false });
     }
-    const directory = drawnFrom(options);
+    const directory = generateDirectory(options);
     const record = { formatVersion: FORMAT_VERSION, directory, channelCount: 0, starts: 0 };
     disk.commit([put(storeKey(), FORMS.store, record)], () => {});
     const none = { places: [], left: [], unreadable: [] };
@@ -170,7 +154,7 @@ export class Store {
   repairChannelRecords(identify: (genesis: Uint8Array) => ChannelName): void {
     this.#unreadable = this.#unreadable.filter(({ details }) => {
       const slot = details.number!;
-      const unknown = { slot, directory: this.#draw(), name: '', channelId: UNKNOWN_ID };
+      const unknown = { slot, directory: this.#newDirectory(), name: '', channelId: UNKNOWN_ID };
       try {
         const isEmpty = this.#disk.range({ ...slotRange(slot), limit: 1 }).length === 0;
         const place = {
@@ -195,24 +179,6 @@ export class Store {
     this.#disk.commit([put(storeKey(), FORMS.store, record)], () => done(record.starts));
   }
 
-  /** Returns another orderer's latest recorded start for each of its recent data directories. */
-  peerStarts(orderer: string): readonly PeerStart[] {
-    const known = this.#peerStarts.get(orderer);
-    if (known !== undefined) return known;
-    const key = peerKey(orderer);
-    const starts = open(key, this.#disk.get(key), FORMS.peerStarts) ?? [];
-    this.#peerStarts.set(orderer, starts);
-    return starts;
-  }
-
-  notePeerStart(orderer: string, start: PeerStart, done: () => void): void {
-    const starts = withStart(this.peerStarts(orderer), start);
-    this.#disk.commit([put(peerKey(orderer), FORMS.peerStarts, starts)], () => {
-      this.#peerStarts.set(orderer, starts);
-      done();
-    });
-  }
-
   channels(): readonly ChannelPlace[] {
     return this.#places.filter((place) => !this.#creating.has(place));
   }
@@ -235,9 +201,9 @@ export class Store {
    */
   leaveChannel(channelId: Uint8Array, done: () => void): void {
     const place = this.#placeOf(channelId);
-    assert(place !== undefined, 'only a durable channel is left');
+    assert(place !== undefined, 'a channel must be durable before it is left');
     const record = { ...place, isLeft: true };
-    this.#closeIndex(place.slot);
+    this.#maintenance.closeIndexOf(this.#channels[place.slot]);
     this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
       this.#places.splice(this.#places.indexOf(place), 1);
       delete this.#channels[place.slot];
@@ -254,10 +220,10 @@ export class Store {
    */
   renumberChannel(channelId: Uint8Array, done: () => void): void {
     const place = this.#placeOf(channelId);
-    assert(place !== undefined, 'only a durable channel is renumbered');
+    assert(place !== undefined, 'a channel must be durable before it is renumbered');
     const renumbered = { ...place, directory: this.#directoryFor(channelId, [place]) };
     const record = { ...renumbered, isLeft: false };
-    this.#closeIndex(place.slot);
+    this.#maintenance.closeIndexOf(this.#channels[place.slot]);
     this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
       this.#places[this.#places.indexOf(place)] = renumbered;
       delete this.#channels[place.slot];
@@ -340,7 +306,7 @@ export class Store {
       name,
       channelId: Uint8Array.from(channelId),
       slot: this.#record.channelCount,
-      directory: this.#mayHaveHeld(name) ? this.#draw() : this.#directoryFor(channelId),
+      directory: this.#mayHaveHeld(name) ? this.#newDirectory() : this.#directoryFor(channelId),
     };
     const record = { ...this.#record, channelCount: place.slot + 1 };
     const state = stateAfterGenesis();
@@ -373,10 +339,13 @@ export class Store {
     const left = this.#left.filter((place) => equalBytes(place.channelId, channelId));
     const used = [...held, ...left];
     if (used.length === 0) return this.#record.directory;
-    if (this.#again === null || used.some(({ directory }) => directory === this.#again)) {
-      this.#again = this.#draw();
+    if (
+      this.#rejoinDirectory === null ||
+      used.some(({ directory }) => directory === this.#rejoinDirectory)
+    ) {
+      this.#rejoinDirectory = this.#newDirectory();
     }
-    return this.#again;
+    return this.#rejoinDirectory;
   }
 
   /**
@@ -386,41 +355,25 @@ export class Store {
    */
   commit(turn: readonly ChannelWrite[], done: () => void): void {
     const channels = turn.map(({ channel }) => this.#own(channel));
-    assert(new Set(channels).size === turn.length, 'a channel is written once in a turn');
+    assert(new Set(channels).size === turn.length, 'a channel may be written only once per turn');
     const prepared = turn.map((update, at) => channels[at]!.prepare(update));
     prepared.forEach((update, at) => void channels[at]!.issue(update));
     const operations = prepared.flatMap((update) => update.operations);
     this.#disk.commit(operations, () => {
       channels.forEach((channel, at) => {
         channel.persisted();
-        if (prepared[at]!.index !== null) this.#maintained.add(channel);
+        if (prepared[at]!.index !== null) this.#maintenance.schedule(channel);
       });
       done();
     });
   }
 
   /**
-   * Does one bounded step of background work on one id index. The caller sets the pace. Channels
-   * take turns, and `report` receives any error or damage that the work meets.
+   * Does one bounded step of background work on one id index. The caller sets the pace. `report`
+   * receives any error or damage that the work encounters.
    */
   maintainIndexes(report: (channel: ChannelStore, error: unknown) => void): void {
-    if (this.#isClosed) return;
-    this.#indexResources.filterBudget.rebalance();
-    for (const channel of this.#maintained) {
-      this.#maintained.delete(channel);
-      try {
-        if (channel.index.rollbackBytes > ROLLBACK_BYTES_MAX) {
-          const operations = this.#requireFormat(FORMAT_VERSION_RUNS);
-          if (operations.length > 0) this.#disk.commit(operations, () => {});
-        }
-        const hadWork = channel.index.maintain();
-        const damage = channel.index.takeDamage();
-        if (damage !== null) report(channel, damage);
-        if (hadWork) return void this.#maintained.add(channel);
-      } catch (error) {
-        report(channel, error);
-      }
-    }
+    if (!this.#isClosed) this.#maintenance.step(report);
   }
 
   /** Validates a write without applying it, and throws the error that `commit` would throw. */
@@ -448,29 +401,12 @@ export class Store {
     this.#disk.commit([put(scrubKey(), scrubForm, { id: '', ...position, channel })], () => {});
   }
 
-  diskBytes(): number {
-    return this.#disk.diskBytes();
-  }
-
-  /**
-   * Returns the size of the free pages in the data file. Deleting records does not shrink the file.
-   */
-  reusableBytes(): number {
-    return this.#disk.reusableBytes();
-  }
-
-  /** False once the disk has failed or was closed. */
-  get isOpen(): boolean {
-    return this.#disk.isOpen;
-  }
-
-  freeBytes(): number {
-    return this.#disk.freeBytes();
-  }
-
   #own(channel: ChannelStore): StoredChannel {
     const own = this.#channels[channel.slot];
-    assert(own !== undefined && own === channel, 'a write names a channel of this store');
+    assert(
+      own !== undefined && own === channel,
+      'a write must be for an open channel of this store',
+    );
     return own;
   }
 
@@ -479,23 +415,12 @@ export class Store {
       ...this.#indexResources,
       requireFormat: (version) => this.#requireFormat(version),
       isCurrent: (own) => !this.#isClosed && this.#channels[place.slot] === own,
-      maintainIndex: (own) => void this.#maintained.add(own),
+      maintainIndex: (own) => this.#maintenance.schedule(own),
     });
     this.#channels[place.slot] = channel;
-    this.#maintained.add(channel);
-    if (this.#isClearing) channel.removeOld();
+    this.#maintenance.schedule(channel);
+    if (this.#isClearing) channel.deletePruned();
     return channel;
-  }
-
-  /**
-   * Stops an index's background work, so that the old index cannot write after its replacement has
-   * written.
-   */
-  #closeIndex(slot: number): void {
-    const channel = this.#channels[slot];
-    if (channel === undefined) return;
-    this.#maintained.delete(channel);
-    channel.index.close();
   }
 
   #requireFormat(formatVersion: number): DiskOperation[] {
@@ -505,7 +430,10 @@ export class Store {
   }
 
   #checkNew({ name, channelId }: ChannelToCreate): void {
-    assert(!this.#preparing.has(name), 'a channel is prepared and created one after the other');
+    assert(
+      !this.#preparing.has(name),
+      'a channel must not be prepared or created while it is being prepared',
+    );
     assert(channelId.length === HASH_BYTES, 'a channel id has 32 bytes');
     assert(/^[\x21-\x7e]{1,255}$/.test(name), 'a channel name is 1 to 255 printable characters');
     const existing = this.#places.find(
@@ -520,99 +448,6 @@ export class Store {
   }
 }
 
-/**
- * Returns the writes that assign a new directory number, so that earlier votes do not bind the
- * store.
- */
-export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
-  if (isFirstFormat(disk)) {
-    return migrationOf(disk, FORMAT_VERSION, { known: directory, fresh: directory });
-  }
-  const record = readStoreRecord(disk);
-  if (record === null) {
-    throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
-  }
-  const channels = readPlaces(disk, record).places.map((place) =>
-    put(channelKey(place.slot), FORMS.channel, { ...place, directory, isLeft: false }),
-  );
-  return [put(storeKey(), FORMS.store, { ...record, directory, starts: 0 }), ...channels];
-}
-
-/** Returns a read-only view that presents a format 1 store as if it had been migrated. */
-export const todaysView = (disk: Disk): Disk =>
-  isFirstFormat(disk) ? migratedView(disk, FORMAT_VERSION) : disk;
-
-/**
- * Adds a start, replacing the one with the same key and directory. The first start that arrives
- * with a MAC replaces all unauthenticated starts, because they prove nothing about their sender. A
- * start from a release without MACs clears the stored keys.
- */
-function withStart(known: readonly PeerStart[], start: PeerStart): readonly PeerStart[] {
-  const { key, directory } = start;
-  if (key === null) {
-    const others = known.filter((each) => each.directory !== directory);
-    return [...others.map((each) => ({ ...each, key })), start].slice(-PEER_DIRECTORIES);
-  }
-  const own: PeerStart[] = [];
-  const others: PeerStart[] = [];
-  for (const each of known) {
-    if (each.key === null) continue;
-    if (!equalBytes(each.key, key)) others.push(each);
-    else if (each.directory !== directory) own.push(each);
-  }
-  const kept = others.slice(0, (PEER_KEYS - 1) * PEER_DIRECTORIES);
-  return [...kept, ...own.slice(1 - PEER_DIRECTORIES), start];
-}
-
-export function readStoreRecord(disk: Disk): StoreRecord | null {
-  const key = storeKey();
-  const bytes = disk.get(key);
-  if (bytes === undefined) {
-    if (disk.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1 }).length === 0) {
-      return null;
-    }
-    throw damagedStore('its first record is missing');
-  }
-  const formatVersion = open(key, bytes, u32);
-  if (formatVersion === null) throw damagedStore('its first record does not match its checksum');
-  if (formatVersion > FORMAT_VERSION_RUNS) {
-    throw new StoreError(
-      'STORE_TOO_NEW',
-      `The store has format ${formatVersion}; this version of Cairn reads up to ${FORMAT_VERSION_RUNS}. ` +
-        'Use the version that wrote it, or a newer one.',
-    );
-  }
-  if (formatVersion < FORMAT_VERSION) {
-    throw new StoreError(
-      'STORE_TOO_OLD',
-      `The store has format ${formatVersion}, which no release of Cairn had; this version needs ${FORMAT_VERSION}. ` +
-        'Nothing was changed: run the version that wrote it.',
-    );
-  }
-  return open(key, bytes, FORMS.store);
-}
-
-export interface FoundPlaces {
-  readonly places: ChannelPlace[];
-  readonly left: ChannelPlace[];
-  readonly unreadable: StoreError[];
-}
-
-export function readPlaces(disk: Disk, { channelCount }: StoreRecord): FoundPlaces {
-  const found: FoundPlaces = { places: [], left: [], unreadable: [] };
-  for (let slot = 0; slot < channelCount; slot += 1) {
-    const key = channelKey(slot);
-    const record = open(key, disk.get(key), FORMS.channel);
-    if (record === null) {
-      found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`, slot));
-      continue;
-    }
-    const { isLeft, ...place } = record;
-    (isLeft ? found.left : found.places).push({ slot, ...place });
-  }
-  return found;
-}
-
 /** Skips damaged records. That is safe, because a prepared channel has neither votes nor a log. */
 function readAllPrepared(disk: Disk): Map<string, ChannelToCreate> {
   const prepared = new Map<string, ChannelToCreate>();
@@ -624,14 +459,7 @@ function readAllPrepared(disk: Disk): Map<string, ChannelToCreate> {
   return prepared;
 }
 
-function damagedStore(why: string, slot?: number): StoreError {
-  return new StoreError('RECORD_DAMAGED', `The store is damaged: ${why}. ${DAMAGE_REMEDY}`, {
-    record: 'store',
-    ...(slot !== undefined && { number: slot }),
-  });
-}
-
-function drawnFrom({ directory }: StoreOptions): number {
+function generateDirectory({ directory }: StoreOptions): number {
   if (directory === null) {
     throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
   }

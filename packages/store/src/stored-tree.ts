@@ -86,7 +86,7 @@ export class TreeStore {
     const isOld = ({ number }: HashAt): boolean => number < this.#channel.kept;
     const old = this.old.add(hashes.filter(isOld));
     const numbers = hashes.flatMap((each): DiskOperation[] => {
-      assert(each.number <= committed, 'hashes are added to committed blocks only');
+      assert(each.number <= committed, 'hashes may be stored only for committed blocks');
       if (isOld(each)) return [];
       const key = numberedKey(slot, TABLES.number, each.number);
       const record = this.#read(key, FORMS.number);
@@ -112,7 +112,7 @@ export class TreeStore {
   }
 
   keepHandover(block: number, text: Uint8Array, done: () => void): void {
-    assert(block <= this.committed, 'a handover is that of a committed block');
+    assert(block <= this.committed, 'a handover must belong to a committed block');
     const key = numberedKey(this.#channel.slot, TABLES.handover, block);
     this.#disk.commit([put(key, FORMS.handover, text)], done);
   }
@@ -126,7 +126,7 @@ export function operationsForRoots(
 ): DiskOperation[] {
   return roots.map(({ level, index, root }) => {
     const end = (index + 1) * SUBTREE_WIDTH ** level;
-    assert(end <= committed + 1, 'a stored subtree has committed blocks only');
+    assert(end <= committed + 1, 'a stored subtree may cover only committed blocks');
     return put(subtreeKey(slot, level, index), FORMS.subtree, root);
   });
 }

@@ -5,6 +5,7 @@
 
 import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
+import { currentFormatView, readCatalog, readStoreRecord } from './catalog.ts';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import type { Disk, DiskRecord } from './disk.ts';
 import { damagedRecord, StoreError } from './errors.ts';
@@ -14,7 +15,6 @@ import { REST_AT, SUBTREE_WIDTH, subtreeOf, TABLES } from './keys.ts';
 import { entryFrom } from './log-places.ts';
 import { neededLogRecord, readChannelState, recordsIn } from './reading.ts';
 import { FORMS, type LogRecord, open } from './records.ts';
-import { readPlaces, readStoreRecord, todaysView } from './store.ts';
 import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from './types.ts';
 
 export type StoreFinding =
@@ -51,13 +51,13 @@ export type StoreFinding =
  * metadata.
  */
 export function* verifyStore(given: Disk): Generator<StoreFinding, void> {
-  const disk = todaysView(given);
+  const disk = currentFormatView(given);
   const store = readStoreRecord(disk);
   if (store === null) throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
   const { directory } = store;
   const formatVersion = disk === given ? store.formatVersion : FIRST_FORMAT;
   yield { type: 'store', formatVersion, directory };
-  const { places, unreadable } = readPlaces(disk, store);
+  const { places, unreadable } = readCatalog(disk, store);
   for (const error of unreadable) yield { type: 'damage', error };
   for (const channel of places) yield* verifyChannel(disk, channel);
 }
@@ -105,7 +105,7 @@ function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: num
   if (hash === null && number < stored.kept) {
     throw damagedRecord(channel, 'block', number, 'missing');
   }
-  if (stored.isElsewhere(number)) return { type: 'elsewhere', channel, number, hash: hash! };
+  if (stored.isPruned(number)) return { type: 'elsewhere', channel, number, hash: hash! };
   const index = stored.indexOfBlock(number)!;
   const bytes = stored.block(number)!;
   const isOwn = stored.numberAtIndex(index) === number;

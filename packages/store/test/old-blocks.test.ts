@@ -115,14 +115,12 @@ const elsewhere = expect.objectContaining({ code: 'BLOCK_ELSEWHERE' });
 describe('pruning', () => {
   test('removes the bytes of 256 blocks, except config blocks and the block before each', () => {
     write();
-    expect([channel.kept, channel.isElsewhere(1)]).toEqual([0, false]);
+    expect([channel.kept, channel.isPruned(1)]).toEqual([0, false]);
     cut();
     expect(channel.kept).toBe(256);
     expect(withBytes(256)).toEqual(STAY);
     expect(withBytes(601)).toHaveLength(STAY.length + 345);
-    const there = Array.from({ length: 601 }, (_, at) => at).filter(
-      (at) => !channel.isElsewhere(at),
-    );
+    const there = Array.from({ length: 601 }, (_, at) => at).filter((at) => !channel.isPruned(at));
     expect(there).toEqual(withBytes(601));
   });
 
@@ -352,7 +350,7 @@ describe('pruning is refused', () => {
 
   test('if it would remove one of the newest 256 committed blocks', () => {
     write({ blocks: 600, committed: 510 });
-    refused(/newest 256 committed blocks stay/);
+    refused(/latest 256 committed blocks must not be pruned/);
     const hard = hardState(2, 0, indexOf(511));
     store.commit([{ channel, ...NOTHING, hard }], () => {});
     cut();
@@ -394,7 +392,7 @@ describe('pruning is refused', () => {
     write({ blocks: 900 });
     isWaiting = true;
     cut();
-    expect(cut).toThrow(/a cut is on disk before the next one begins/);
+    expect(cut).toThrow(/a prune must be durable before the next one begins/);
     settle();
     cut();
     settle();

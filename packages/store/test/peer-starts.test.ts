@@ -23,9 +23,9 @@ function knownAfter(...given: readonly PeerStart[]): readonly PeerStart[] {
     return Store.open(disk, { directory: () => 5 });
   };
   const store = open();
-  for (const each of given) store.notePeerStart('orderer2', each, () => {});
-  const known = store.peerStarts('orderer2');
-  expect(open().peerStarts('orderer2')).toEqual(known);
+  for (const each of given) store.peerStarts.record('orderer2', each, () => {});
+  const known = store.peerStarts.of('orderer2');
+  expect(open().peerStarts.of('orderer2')).toEqual(known);
   return known;
 }
 

@@ -268,10 +268,13 @@ describe('a channel', () => {
 
 describe('assertions that stay on in production', () => {
   const broken: Record<string, [Partial<ChannelUpdate>, RegExp]> = {
-    'the term never falls': [{ hard: hardState(1, 1, 4) }, /term never falls/],
+    'the term never decreases': [{ hard: hardState(1, 1, 4) }, /term never decreases/],
     'a vote never changes within its term': [{ hard: hardState(2, 3, 4) }, /vote never changes/],
     'a vote is not taken back within its term': [{ hard: hardState(2, 0, 4) }, /vote never/],
-    'the commit index never falls': [{ hard: hardState(2, 1, 3) }, /commit index never falls/],
+    'the commit index never decreases': [
+      { hard: hardState(2, 1, 3) },
+      /commit index never decreases/,
+    ],
     'the commit index is within the log': [{ hard: hardState(2, 1, 6) }, /within the log/],
     'nothing committed is truncated': [{ truncateFrom: 4 as Index }, /at or below the commit/],
     'a truncation begins within the log': [{ truncateFrom: 7 as Index }, /within the log/],
@@ -280,7 +283,10 @@ describe('assertions that stay on in production', () => {
       { entries: [entry(5, 2, 'data', 3)] },
       /contiguous/,
     ],
-    'terms never fall along the log': [{ entries: [entry(6, 1, 'data', 4)] }, /never fall along/],
+    'terms never decrease along the log': [
+      { entries: [entry(6, 1, 'data', 4)] },
+      /never decrease along/,
+    ],
     'no entry is of a later term than the current': [
       { entries: [entry(6, 3, 'data', 4)] },
       /not beyond the current term/,
@@ -290,13 +296,22 @@ describe('assertions that stay on in production', () => {
       { truncateFrom: 5 as Index, entries: [entry(5, 2, 'data', 4)] },
       /block numbers/,
     ],
-    'a no-op has no block': [{ entries: [entry(6, 2, 'noop', 4)] }, /no-op has no block/],
-    'a data entry has one': [{ entries: [entry(6, 2, 'data', null)] }, /no-op has no block/],
+    'a no-op has no block': [
+      { entries: [entry(6, 2, 'noop', 4)] },
+      /except a no-op must have a block/,
+    ],
+    'a data entry has one': [
+      { entries: [entry(6, 2, 'data', null)] },
+      /except a no-op must have a block/,
+    ],
     'the mark never passes the newest committed block': [
       { index: batch(3) },
       /never passes the newest committed/,
     ],
-    'index records belong to new blocks': [{ index: batch(1, ['a', 2]) }, /old mark and the new/],
+    'index records belong to new blocks': [
+      { index: batch(1, ['a', 2]) },
+      /previous index mark and the new/,
+    ],
     'ids are printable': [{ index: batch(1, ['ä', 1]) }, /printable ASCII/],
   };
   test.each(Object.entries(broken))('%s', (_, [update, sentence]) => {
@@ -310,7 +325,7 @@ describe('assertions that stay on in production', () => {
   test('the commit mark never decreases', () => {
     writeSome();
     write({ index: batch(2, ['a', 1]) });
-    expect(() => write({ index: batch(1) })).toThrow(/mark never falls/);
+    expect(() => write({ index: batch(1) })).toThrow(/mark never decreases/);
   });
 
   test('they also apply to issued updates that are not yet durable', () => {

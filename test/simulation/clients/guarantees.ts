@@ -48,7 +48,7 @@ export function finalChain(
     const holder = nodes.find(
       (node) =>
         number < (node.channel(channelName)?.visible.height ?? 0) &&
-        !node.isElsewhere(channelName, number),
+        !node.isPruned(channelName, number),
     );
     const bytes =
       holder?.channel(channelName)?.visible.bytesOf(number) ??
@@ -78,7 +78,7 @@ function compare(
 ): void {
   const channel = node.channel(channelName);
   for (let number = 0; number < (channel?.visible.height ?? 0); number++) {
-    if (node.isElsewhere(channelName, number)) continue;
+    if (node.isPruned(channelName, number)) continue;
     if (Buffer.compare(channel!.visible.bytesOf(number), bytes[number]!) === 0) continue;
     verdict.fail('promise 3', `${node.name} has another block ${number} in ${channelName}`);
     return;

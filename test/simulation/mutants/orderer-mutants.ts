@@ -102,7 +102,7 @@ export const ordererMutants: readonly Mutant[] = [
     bug: 'promise 4',
     does: 'a partitioned or paused leader answers reads from its stale state',
     file: 'packages/orderer/src/endpoints/linearizable-reads.ts',
-    find: 'channel.checkQuorum((isLeader) => (isLeader ? this.#answerHere(tell) : tell(null)));',
+    find: 'channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#answerHere(tell) : tell(null)));',
     replace: 'tell(answerOf(channel));',
     expects: ['promise 4'],
   },

@@ -19,11 +19,11 @@ function restartWithDamage(harness: Harness, table: string): void {
 
 /** Fails if the orderer reports a committed id as unknown. A lookup may fail instead. */
 function checkLookups(harness: Harness): void {
-  const { blocks } = harness.channel('orderer1');
+  const { transactions } = harness.channel('orderer1');
   for (const id of IDS) {
     let isDenied = false;
     try {
-      isDenied = blocks.find(id) === null;
+      isDenied = transactions.find(id) === null;
     } catch (error) {
       if ((error as { code?: string }).code !== 'RECORD_DAMAGED') throw error;
     }

@@ -212,7 +212,7 @@ function fileOf(
   for (let number = index * TILE_WIDTH; blocks.length < TILE_WIDTH; number += 1) {
     const holder = nodes.find(
       (node) =>
-        number < (node.channel(channel)?.visible.height ?? 0) && !node.isElsewhere(channel, number),
+        number < (node.channel(channel)?.visible.height ?? 0) && !node.isPruned(channel, number),
     );
     const bytes = holder && readable(holder, channel, number);
     if (bytes == null) return null;

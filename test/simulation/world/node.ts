@@ -126,8 +126,8 @@ export class SimulatedNode {
   }
 
   /** Returns whether the block was pruned, or was never on this disk. */
-  isElsewhere(channel: string, number: number): boolean {
-    return this.#storeOf(channel)?.isElsewhere(number) ?? true;
+  isPruned(channel: string, number: number): boolean {
+    return this.#storeOf(channel)?.isPruned(number) ?? true;
   }
 
   /** Returns the number of the first block that has not been pruned. */

@@ -224,7 +224,7 @@ export class ChainLog {
   /** Makes the committed entry at `index` the new base. */
   advance(index: Index): LogEntry {
     const entry = this.#entries.shift();
-    assert(entry !== undefined, 'an applied entry was in the log');
+    assert(entry !== undefined, 'an entry must be in the log before it is applied');
     assert(entry.index === index, 'entries are applied in order');
     this.#base = { index: entry.index, term: entry.term, state: entry.state };
     this.#noteConfigs();

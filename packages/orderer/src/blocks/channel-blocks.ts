@@ -1,6 +1,6 @@
 /**
- * Reads one channel's committed blocks and their hashes: from disk, from memory until they have been
- * indexed, or from a fetched copy if they are pruned or damaged.
+ * Reads one channel's committed blocks and their hashes: from disk, from memory until they have
+ * been indexed, or from a fetched copy if they are pruned or damaged.
  */
 import {
   type Block,
@@ -63,7 +63,7 @@ export class ChannelBlocks {
    */
   hashOf(number: number): Hash {
     const { store } = this.#chain;
-    if (store.isElsewhere(number)) {
+    if (store.isPruned(number)) {
       const hash = this.#hashInTree(number);
       if (hash === null) throw damagedRecord(store, 'block', number, 'checksum');
       return hash;
@@ -115,7 +115,7 @@ export class ChannelBlocks {
   hashNamedAfter(number: number): Hash | null {
     const next = number + 1;
     if (next > this.#chain.log.base.state.number) return null;
-    if (this.#chain.store.isElsewhere(next)) return this.#hashInTree(number);
+    if (this.#chain.store.isPruned(next)) return this.#hashInTree(number);
     return this.headOf(next).header.previousHash;
   }
 
@@ -135,9 +135,9 @@ export class ChannelBlocks {
     if (recent !== undefined) return recent.bytes;
     // A damaged block is also served from a fetched copy until it is repaired. `store.block` throws
     // for a pruned block.
-    const isFetched = store.isElsewhere(number) || damage.count > 0;
+    const isFetched = store.isPruned(number) || damage.count > 0;
     const bytes = (isFetched ? fetcher.find(number) : null) ?? store.block(number);
-    assert(bytes !== null, `block ${number} is committed, so it is on disk`);
+    assert(bytes !== null, `block ${number} is committed, so it must be on disk`);
     return bytes;
   }
 
@@ -147,7 +147,7 @@ export class ChannelBlocks {
    */
   whenReadable(number: number, done: (isReadable: boolean) => void): void {
     const { store, fetcher } = this.#chain;
-    if (store.isElsewhere(number)) fetcher.fetch(number, done);
+    if (store.isPruned(number)) fetcher.fetch(number, done);
     else done(true);
   }
 

@@ -42,7 +42,7 @@ export class IdTable {
   }
 
   set(bytes: Uint8Array, start: number, length: number, place: number): void {
-    assert(place >= 0, 'a place is not negative');
+    assert(place >= 0, 'a packed position must not be negative');
     if (this.#count * 2 >= this.#places.length) this.#grow();
     const hash = this.#hash(bytes, start, length);
     const slot = this.#slotOf(hash, bytes, start, length);

@@ -70,7 +70,7 @@ export class IndexBacklog {
    * batch must be written together with a commit index that covers its mark.
    */
   stage(crypto: Crypto): IndexBatch {
-    assert(this.#stagedBlocks === 0, 'one index batch is under way at a time');
+    assert(this.#stagedBlocks === 0, 'only one index batch may be in flight');
     const { batchTransactions, batchBytes } = this.#limits;
     const sources: IndexSource[] = [];
     let transactions = 0;

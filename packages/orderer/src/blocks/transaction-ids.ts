@@ -20,7 +20,7 @@ export interface TransactionPlace {
  * Exceeds every position in a block, so that a block number and a position pack into one number.
  */
 const POSITIONS = 8192;
-assert(TRANSACTIONS_MAX <= POSITIONS, 'a position in a block must fit its share of a packed place');
+assert(TRANSACTIONS_MAX <= POSITIONS, 'the index within a block must fit into a packed position');
 
 interface BlockOfIds {
   readonly body: BodyIndex;

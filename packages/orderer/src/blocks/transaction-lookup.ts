@@ -111,7 +111,7 @@ export class TransactionLookup {
   }
 
   #timestampOf(number: number): number {
-    if (this.#chain.store.isElsewhere(number)) return 0;
+    if (this.#chain.store.isPruned(number)) return 0;
     try {
       return this.#blocks.headOf(number).header.timestampMs;
     } catch (error) {

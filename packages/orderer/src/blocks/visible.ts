@@ -165,7 +165,7 @@ export class VisibleBlocks extends Reads {
 
   /** Asserts that the block is visible, and returns the channel's blocks for reading it. */
   with(number: number): ChannelBlocks {
-    assert(number < this.height, 'only visible blocks are shown');
+    assert(number < this.height, 'a block must be visible before it is served');
     return this.#channel.blocks;
   }
 }

@@ -59,8 +59,8 @@ export class Certification {
   readonly #schedule: SigningSchedule;
   readonly handovers: Handovers;
   readonly contradictions: Contradictions;
-  /** Since when a membership change has been waiting to start, or null if none is waiting. */
   #isCompleting = false;
+  /** When a membership change began waiting to start, or null if none is waiting. */
   #heldSinceMs: number | null = null;
   readonly #openedAtMs: number;
   /** Readers waiting for a block to be certified. */

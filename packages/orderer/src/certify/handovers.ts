@@ -185,8 +185,8 @@ export class Handovers {
   }
 
   /**
-   * The changes whose handovers no member has or can sign. Readers cannot verify the voters across
-   * them.
+   * The membership changes whose handover is lost: no member has it, and it cannot be signed again.
+   * A reader that trusts the voters before such a change cannot verify the voters after it.
    */
   get lost(): readonly MembershipChange[] {
     return this.#changes.filter((change) => {

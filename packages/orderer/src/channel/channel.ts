@@ -138,13 +138,14 @@ export class Channel {
     this.#clock = record.clock;
     this.#link = record.link;
     this.#raft = raft;
-    this.identity = { channel: log.config.channel, channelId: toHex(channelId) };
+    const { channel } = log.config;
+    this.identity = { channel, channelId: toHex(channelId) };
     this.damage = record.damage;
     this.log = log;
     this.blocks = record.blocks;
     this.transactions = record.transactions;
     this.nodes = record.nodes;
-    this.naming = { channel: this.name, channelId, nameOf: (id) => this.nodes.nameOf(id) };
+    this.naming = { channel, channelId, nameOf: (id) => this.nodes.nameOf(id) };
     this.fetcher = record.fetcher;
     this.counters = record.counters;
     this.quiescence = record.quiescence;
@@ -294,7 +295,7 @@ export class Channel {
   tick(): void {
     if (this.#record.state === 'failed') return this.quiescence.begin(Number.POSITIVE_INFINITY);
     const missed = this.quiescence.takeMissedTicks();
-    assert(missed > 0, 'a tick is counted once');
+    assert(missed > 0, 'a tick must not be applied twice');
     this.#raft.passQuietTicks(missed - 1);
     if (this.quiescence.isQuiescent && this.#raft.tickQuietly(this.#sendHeartbeat)) {
       return this.quiescence.begin(this.#raft.quietTicks);
@@ -573,7 +574,9 @@ export class Channel {
     );
   }
 
-  /** This is a method so that TypeScript does not narrow the state across calls to `#runEffects`. */
+  /**
+   * This is a method so that TypeScript does not narrow the state across calls to `#runEffects`.
+   */
   #isFailed(): boolean {
     return this.#record.state === 'failed';
   }

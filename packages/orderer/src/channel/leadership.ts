@@ -169,8 +169,8 @@ export interface Successor {
 }
 
 /**
- * Returns the active voter with the lowest penalty. Ties are broken by the fewest tries, then by the
- * longest known log, then by the fewest channels led, then by the lowest id.
+ * Returns the active voter with the lowest penalty. Ties are broken by the fewest tries, then by
+ * the longest known log, then by the fewest channels led, then by the lowest id.
  */
 export function bestSuccessor(
   { id: self, progress, conf }: Succession,

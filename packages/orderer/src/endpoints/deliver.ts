@@ -31,10 +31,12 @@ import { respondRefusal } from './replies.ts';
 
 export const UNACKNOWLEDGED_MESSAGES_MAX = 16;
 /**
- * The limit across all of a user's streams on this orderer. Each stream may always have one message
- * in flight. A nats-server with permissions remembers each message's reply permission for two
- * minutes. Above 4,096 of them, nats-server 2.9 scans them all for every new message, which delays
- * replies to other users.
+ * The limit on unacknowledged messages across all of a user's streams on this orderer. Even at the
+ * limit, each stream may have one message in flight.
+ *
+ * The limit protects other users. For each unacknowledged message, a nats-server that enforces
+ * permissions keeps a reply permission for two minutes. Once it holds more than 4,096 permissions,
+ * nats-server 2.9 scans all of them for every new message, which delays all replies.
  */
 export const UNACKNOWLEDGED_OF_USER_MAX = 2_000;
 export const UNACKNOWLEDGED_BYTES_MAX = 4 * 1024 * 1024;

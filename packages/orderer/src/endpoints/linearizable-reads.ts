@@ -67,7 +67,7 @@ export class LinearizableReads {
       for (const onAnswer of callbacks) onAnswer(answer);
     };
     if (isLeader)
-      channel.checkQuorum((isLeader) => (isLeader ? this.#answerHere(tell) : tell(null)));
+      channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#answerHere(tell) : tell(null)));
     else if (leaderName === null) tell(null);
     else {
       this.#waiting.push(...callbacks);

@@ -277,9 +277,7 @@ export const metricTable = {
     help: 'Duration of one disk transaction for all channels, including the sync.',
     buckets: shortSecondsBuckets,
   },
-  cairn_store_disk_bytes: once('Size of the data files.', ({ orderer }) =>
-    orderer.store.diskBytes(),
-  ),
+  cairn_store_disk_bytes: once('Size of the data files.', ({ orderer }) => orderer.diskBytes),
   cairn_store_disk_free_bytes: once(
     'Free bytes available to this process on the file system of the data files.',
     ({ surroundings }) => surroundings.diskFreeBytes(),

@@ -9,8 +9,9 @@
  * blocks. A non-voting orderer requests no votes, so it sends a commit query instead.
  *
  * An orderer whose data for a channel is unusable discards the data and rejoins, but only if the
- * leader keeps inviting it. The leader does so only while a quorum without any of the silent members
- * holds every committed block. Otherwise the damaged data may be the last copy, and is kept.
+ * leader keeps inviting it. The leader does so only while a quorum without any of the silent
+ * members holds every committed block. Otherwise the damaged data may be the last copy, and is
+ * kept.
  */
 import { nodeOf, nodeSigningBytes } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';

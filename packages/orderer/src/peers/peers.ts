@@ -47,11 +47,11 @@ export class Peers {
     const seal = new AcknowledgementSeal(crypto, signer);
     this.#starts = new Starts(orderer, {
       seal,
-      tell: (to) => {
+      confirmStart: (to) => {
         outbound.heartbeats.sendClock(to, false);
         orderer.turns.endSoon();
       },
-      known: (by) => outbound.release(by, false),
+      startStoredBy: (by) => outbound.release(by, false),
       outdated: () => {
         // Flush queued messages first, because a stopped channel sends nothing.
         outbound.flush();

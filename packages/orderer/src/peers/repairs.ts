@@ -106,7 +106,7 @@ export class Repairs {
     const channel = channels[at]!;
     this.#nextChannel = at + 1;
     if (at === 0) this.#unstoredTicks = 0;
-    const bytesPerTick = this.#orderer.store.diskBytes() / DAY_TICKS;
+    const bytesPerTick = this.#orderer.ports.disk.diskBytes() / DAY_TICKS;
     return { channel, steps: channel.scrub(resumed < 0 ? undefined : stored!), bytesPerTick };
   }
 

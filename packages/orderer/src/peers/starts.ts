@@ -30,10 +30,10 @@ import type { Peer } from './peer.ts';
 
 export interface StartsNeeds {
   readonly seal: AcknowledgementSeal;
-  /** Sends a heartbeat frame immediately. */
-  tell(orderer: Peer): void;
-  /** Called when the other orderer has stored this start. */
-  known(orderer: Peer): void;
+  /** Confirms to another orderer that its start is stored, by sending it a heartbeat frame now. */
+  confirmStart(orderer: Peer): void;
+  /** Called when the other orderer has stored this orderer's current start. */
+  startStoredBy(orderer: Peer): void;
   /**
    * Called when another orderer proves that this directory is a stale copy. All channels must stop.
    */
@@ -144,7 +144,7 @@ export class Starts {
     if (nonce === this.#nonce) {
       if (from.hasStoredStart) return;
       from.hasStoredStart = true;
-      this.#needs.known(from);
+      this.#needs.startStoredBy(from);
     } else if (starts >= this.#own.starts) {
       const at = { directory: this.#store.directory, member: nonce, term: starts, index: 0 };
       // An unsealed claim is ignored.
@@ -161,9 +161,9 @@ export class Starts {
     const isNewer = newest === undefined || start.starts > newest.starts;
     if (!isNewer || this.#noted.has(from)) return;
     this.#noted.add(from);
-    this.#store.notePeerStart(from.name, start, () => {
+    this.#store.peerStarts.record(from.name, start, () => {
       // Confirm a new start immediately. A raised count can wait for the next frame.
-      if (start.nonce !== newest?.nonce) this.#needs.tell(from);
+      if (start.nonce !== newest?.nonce) this.#needs.confirmStart(from);
     });
   }
 
@@ -172,6 +172,8 @@ export class Starts {
    */
   #newestOf({ name, publicKey }: Peer, directory: number): PeerStart | undefined {
     const isOwn = ({ key }: PeerStart): boolean => key !== null && equalBytes(key, publicKey);
-    return this.#store.peerStarts(name).find((each) => each.directory === directory && isOwn(each));
+    return this.#store.peerStarts
+      .of(name)
+      .find((each) => each.directory === directory && isOwn(each));
   }
 }

@@ -51,8 +51,8 @@ export interface OrdererServices {
 export interface ChannelLink {
   readonly versions: OtherReleases;
   /**
-   * Returns the id of a node's orderer in the tables that all channels share (`diskReserve`, `spread`). A
-   * name is not enough, because channels can list the same name with different keys.
+   * Returns the id of a node's orderer in the tables that all channels share (`diskReserve`,
+   * `spread`). A name is not enough, because channels can list the same name with different keys.
    */
   peerIdOf(node: MemberId): string;
   wallMsOf(orderer: string): number | null;

@@ -5,8 +5,8 @@
  *
  * While this orderer was paused or partitioned, another leader may have been elected and issued
  * receipts. The leader therefore asks the members whether they still follow it
- * (`RaftCore.startQuorumCheck`). All waiting callers share one round, and callers that arrive during a
- * round wait for the next one.
+ * (`RaftCore.startQuorumCheck`). All waiting callers share one round, and callers that arrive
+ * during a round wait for the next one.
  *
  * Invariant: a check confirms leadership at some moment after it was requested. An earlier
  * confirmation is never reused.

@@ -130,7 +130,7 @@ export class DeskModel {
    */
   #proveWhatIsTrue(): void {
     if (this.#leads) this.desk.proof.advance();
-    if (this.desk.proof.isWanted) return;
+    if (this.desk.proof.isPending) return;
     for (const { submitted, frame, heldElsewhere } of this.#all) {
       for (const [at, [id]] of frame.entries()) {
         if (submitted.request.isOpen(at)) continue;

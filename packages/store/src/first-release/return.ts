@@ -7,6 +7,7 @@
  * back together.
  */
 import { Buffer } from 'node:buffer';
+import { type Catalog, readCatalog, readStoreRecord } from '../catalog.ts';
 import type { Disk, DiskOperation, DiskRange } from '../disk.ts';
 import { StoreError } from '../errors.ts';
 import {
@@ -22,7 +23,6 @@ import {
 import { changeData } from '../lmdb-disk.ts';
 import { allIn, readChannelState } from '../reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_RUNS, isSound, put } from '../records.ts';
-import { type FoundPlaces, readPlaces, readStoreRecord } from '../store.ts';
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './format.ts';
 
@@ -45,7 +45,7 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
     throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
   }
   if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
-  const found: FoundPlaces = readPlaces(disk, store);
+  const found: Catalog = readCatalog(disk, store);
   const [unreadable] = found.unreadable;
   if (unreadable !== undefined) throw unreadable;
   if (found.left.length > 0)

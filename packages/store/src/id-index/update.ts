@@ -90,9 +90,12 @@ export class IndexUpdate {
   /** Appends the batch's pages, and a run with their entries. */
   addBatch({ mark, sources }: IndexBatch): void {
     const before = this.manifest;
-    assert(mark >= before.mark, 'the index mark never falls');
+    assert(mark >= before.mark, 'the index mark never decreases');
     const areNew = sources.every(({ block }) => block > before.mark && block <= mark);
-    assert(areNew, 'an index record belongs to a block between the old mark and the new');
+    assert(
+      areNew,
+      'an index record must belong to a block between the previous index mark and the new one',
+    );
     this.#addIds(sources, mark);
     this.#change({ mark });
   }
@@ -100,7 +103,7 @@ export class IndexUpdate {
   /** Adds the next blocks of a rebuild. After the last block, the damaged index is not needed. */
   addRebuilt({ mark, sources }: IndexBatch): void {
     const { rebuild } = this.manifest;
-    assert(rebuild !== null, 'old blocks are indexed only during a rebuild');
+    assert(rebuild !== null, 'blocks below the index mark may be indexed only during a rebuild');
     const { nextBlock, lastBlock } = rebuild;
     const areNext = sources.every(({ block }) => block >= nextBlock && block <= mark);
     assert(areNext && mark >= nextBlock && mark <= lastBlock, 'a rebuild reads each block once');

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Index, Term } from '@cairn/raft';
 import { expect } from 'vitest';
 import { MemoryDisk } from '../../../../test/support/memory.ts';
+import { readStoreRecord } from '../../src/catalog.ts';
 import { manifestKey } from '../../src/id-index/manifest.ts';
 import {
   type ChannelStore,
@@ -13,7 +14,6 @@ import {
   verifyStore,
 } from '../../src/index.ts';
 import { TABLES, tableRange } from '../../src/keys.ts';
-import { readStoreRecord } from '../../src/store.ts';
 import { sourceOf } from './index-batch.ts';
 import { hardState, NOTHING } from './model.ts';
 

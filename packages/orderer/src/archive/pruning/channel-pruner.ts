@@ -30,11 +30,11 @@ import { archivedFileOf, isLack, isOfFile, isUnproved, newQuestion } from '../re
 import { ArchivedCopy, type Doubt } from './archived-copy.ts';
 import { type BlocksToRead, type ReadBackNeeds, type ReadOutcome, readBack } from './read-back.ts';
 
-export type CutSettings = ArchiveSettings & { readonly keepMs: number };
+export type PruningSettings = ArchiveSettings & { readonly keepMs: number };
 
 export interface ChannelPrunerNeeds extends ReadBackNeeds {
   readonly random: Random;
-  readonly settings: CutSettings;
+  readonly settings: PruningSettings;
   readonly logger: Logger;
   /** Returns why the archive was recently unreachable, or null if it was reachable. */
   whyAway(address: string): NetworkFailure | null;
@@ -328,7 +328,7 @@ export class ChannelPruner {
    */
   #isBlock(number: number, bytes: Uint8Array): boolean {
     const { blocks, damage } = this.#channel;
-    if (this.#store.isElsewhere(number)) return blocks.isBlock(number, bytes);
+    if (this.#store.isPruned(number)) return blocks.isBlock(number, bytes);
     try {
       // A byte-by-byte loop such as `equalBytes` is thirty times slower.
       return Buffer.compare(blocks.bytesOf(number), bytes) === 0;
@@ -367,7 +367,7 @@ export class ChannelPruner {
       const text = `Pruning is suspended: ${this.#describeFailure(copy.address, copy.doubt)}`;
       this.#needs.logger.error({ file: this.#fileOf(copy.address, block) }, text);
     };
-    const isHere = !this.#store.isElsewhere(block);
+    const isHere = !this.#store.isPruned(block);
     if (isHere || !isLack(why)) report(false);
     else this.#channel.fetcher.fetch(block, (_, found) => report(found?.isLost === true));
   }

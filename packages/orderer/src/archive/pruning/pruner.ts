@@ -12,7 +12,7 @@ import type { PruningInfo } from '../../endpoints/context.ts';
 import type { OrdererRecord } from '../../peers/orderer-record.ts';
 import type { Archive, ArchiveSettings } from '../../ports.ts';
 import { isOfFile, type WantedBlocks } from '../reading/archives.ts';
-import { ChannelPruner, type ChannelPrunerNeeds, type CutSettings } from './channel-pruner.ts';
+import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './channel-pruner.ts';
 
 interface Backoff {
   readonly untilMs: number;
@@ -117,13 +117,13 @@ export class Pruner {
     return result;
   }
 
-  #needsOf(channel: Channel, archive: Archive, settings: CutSettings): ChannelPrunerNeeds {
+  #needsOf(channel: Channel, archive: Archive, settings: PruningSettings): ChannelPrunerNeeds {
     const { ports, diskGrowth, logOf } = this.#orderer;
     const { clock, random } = ports;
     return {
       random,
       settings,
-      left: (sinceMs, bytes) => diskGrowth.left(sinceMs, bytes),
+      left: (sinceMs, bytes) => diskGrowth.pruned(sinceMs, bytes),
       logger: logOf(channel.name),
       archive: {
         read: (request, done) =>

@@ -36,8 +36,10 @@ export interface BlocksToRead {
 }
 
 /**
- * The result of a read. `bytes` is the total size if all blocks are intact. `lacks` is the first
- * block that is missing or differs. If only `failure` is set, the file's contents are unknown.
+ * The result of reading blocks back from an archive. There are three cases:
+ * - `lacks` and `failure`: block number `lacks` is the first that is missing or differs.
+ * - Only `failure`: the read failed, so it is unknown whether the archive has the blocks.
+ * - `bytes`: all blocks are intact, and this is their total size.
  */
 export type ReadOutcome =
   | { readonly lacks: number; readonly failure: NetworkFailure; readonly bytes?: never }

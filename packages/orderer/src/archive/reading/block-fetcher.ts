@@ -27,7 +27,7 @@ const READ_AHEAD_FACTOR = 4;
 const ENDS_MAX = 1_000;
 
 export interface BlockFetcherOptions {
-  readonly store: Pick<ChannelStore, 'channelId' | 'isElsewhere' | 'kept'>;
+  readonly store: Pick<ChannelStore, 'channelId' | 'isPruned' | 'kept'>;
   readonly clock: Clock;
   readonly cache: BlockCache;
   readonly archives: Archives;
@@ -167,7 +167,7 @@ export class BlockFetcher {
   #nextAfter({ end }: Piece): number {
     const { store } = this.#needs;
     let number = end;
-    while (number < store.kept && !store.isElsewhere(number)) number += 1;
+    while (number < store.kept && !store.isPruned(number)) number += 1;
     return number;
   }
 
@@ -227,7 +227,7 @@ export class BlockFetcher {
     const { store, clock } = this.#needs;
     const piece = new Piece(number, blocks, {
       // Blocks that are still on this disk are read from there.
-      unread: blocks.flatMap((_, at) => (store.isElsewhere(number + at) ? number + at : [])),
+      unread: blocks.flatMap((_, at) => (store.isPruned(number + at) ? number + at : [])),
       isContinued: bytesMax > FIRST_BYTES,
       readAtMs: clock.monotonicMs(),
       leave: () => this.#pieces.delete(piece),

@@ -1,0 +1,93 @@
+/** Reads the store's own record and its list of channels, and rejects unsupported formats. */
+import type { Disk, DiskOperation } from './disk.ts';
+import { DAMAGE_REMEDY, StoreError } from './errors.ts';
+import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
+import { channelKey, storeKey } from './keys.ts';
+import {
+  FORMAT_VERSION,
+  FORMAT_VERSION_RUNS,
+  FORMS,
+  open,
+  put,
+  type StoreRecord,
+  u32,
+} from './records.ts';
+import type { ChannelPlace } from './types.ts';
+
+/**
+ * Returns the writes that assign a new directory number, so that earlier votes do not bind the
+ * store.
+ */
+export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
+  if (isFirstFormat(disk)) {
+    return migrationOf(disk, FORMAT_VERSION, { known: directory, fresh: directory });
+  }
+  const record = readStoreRecord(disk);
+  if (record === null) {
+    throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
+  }
+  const channels = readCatalog(disk, record).places.map((place) =>
+    put(channelKey(place.slot), FORMS.channel, { ...place, directory, isLeft: false }),
+  );
+  return [put(storeKey(), FORMS.store, { ...record, directory, starts: 0 }), ...channels];
+}
+
+/** Returns a read-only view that presents a format 1 store as if it had been migrated. */
+export const currentFormatView = (disk: Disk): Disk =>
+  isFirstFormat(disk) ? migratedView(disk, FORMAT_VERSION) : disk;
+
+export function readStoreRecord(disk: Disk): StoreRecord | null {
+  const key = storeKey();
+  const bytes = disk.get(key);
+  if (bytes === undefined) {
+    if (disk.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1 }).length === 0) {
+      return null;
+    }
+    throw damagedStore('its first record is missing');
+  }
+  const formatVersion = open(key, bytes, u32);
+  if (formatVersion === null) throw damagedStore('its first record does not match its checksum');
+  if (formatVersion > FORMAT_VERSION_RUNS) {
+    throw new StoreError(
+      'STORE_TOO_NEW',
+      `The store has format ${formatVersion}; this version of Cairn reads up to ${FORMAT_VERSION_RUNS}. ` +
+        'Use the version that wrote it, or a newer one.',
+    );
+  }
+  if (formatVersion < FORMAT_VERSION) {
+    throw new StoreError(
+      'STORE_TOO_OLD',
+      `The store has format ${formatVersion}, which no release of Cairn had; this version needs ${FORMAT_VERSION}. ` +
+        'Nothing was changed: run the version that wrote it.',
+    );
+  }
+  return open(key, bytes, FORMS.store);
+}
+
+export interface Catalog {
+  readonly places: ChannelPlace[];
+  readonly left: ChannelPlace[];
+  readonly unreadable: StoreError[];
+}
+
+export function readCatalog(disk: Disk, { channelCount }: StoreRecord): Catalog {
+  const found: Catalog = { places: [], left: [], unreadable: [] };
+  for (let slot = 0; slot < channelCount; slot += 1) {
+    const key = channelKey(slot);
+    const record = open(key, disk.get(key), FORMS.channel);
+    if (record === null) {
+      found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`, slot));
+      continue;
+    }
+    const { isLeft, ...place } = record;
+    (isLeft ? found.left : found.places).push({ slot, ...place });
+  }
+  return found;
+}
+
+function damagedStore(why: string, slot?: number): StoreError {
+  return new StoreError('RECORD_DAMAGED', `The store is damaged: ${why}. ${DAMAGE_REMEDY}`, {
+    record: 'store',
+    ...(slot !== undefined && { number: slot }),
+  });
+}
