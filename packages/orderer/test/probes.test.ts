@@ -84,7 +84,7 @@ describe('probes', () => {
     };
     const channels = ['orderer1', 'orderer2', null].map((leaderName) => ({
       leaderName,
-      leadership: { leaderExited: () => ended.push(leaderName!) },
+      campaigns: { leaderExited: () => ended.push(leaderName!) },
     }));
     const probes = new Probes({
       subjects,

@@ -194,7 +194,7 @@ describe('deadlines', () => {
     const { submissions } = desk;
     const due = submissions.dropInvalid(submissions.queue.take(2), 100);
     expect(idsIn(due)).toEqual(['b']);
-    desk.proof.advance();
+    desk.quorumChecks.advance();
     expect(late.lines).toMatchObject([
       { status: 504, error: { code: 'DEADLINE_PASSED', proposed: false } },
     ]);
@@ -205,7 +205,7 @@ describe('deadlines', () => {
     const desk = new Desk();
     const late = desk.submit([['a', 'x']], 100);
     desk.submissions.sweep(100);
-    desk.proof.advance();
+    desk.quorumChecks.advance();
     expect(late.lines).toMatchObject(refused(504, 'DEADLINE_PASSED'));
     expect(desk.submissions.queue.count).toBe(0);
     expect(desk.submissions.queue.bytes).toBe(0);
@@ -230,7 +230,7 @@ describe('deadlines', () => {
     const find = vi.spyOn(desk.submissions.queue, 'find');
     desk.submissions.sweep(100);
     expect(find).toHaveBeenCalledTimes(1);
-    desk.proof.advance();
+    desk.quorumChecks.advance();
     for (const { lines } of others) expect(lines).toMatchObject(frame.map(() => passed));
   });
 });
@@ -284,20 +284,20 @@ describe('a rejection that names an id', () => {
   test.each(refusals)('%s waits until a majority has confirmed the leader', (code, refuse) => {
     const desk = unconfirmed();
     const submitted = refuse(desk);
-    desk.proof.advance();
+    desk.quorumChecks.advance();
     expect(submitted.lines).toBeNull();
     desk.isConfirmed = true;
-    desk.proof.advance();
+    desk.quorumChecks.advance();
     expect(submitted.lines).toMatchObject([{ id: 'a', error: { code } }]);
   });
 
   test.each(refusals)('%s is not reported by an unconfirmed leader', (_, refuse) => {
     const desk = unconfirmed();
     const submitted = refuse(desk);
-    desk.proof.advance();
+    desk.quorumChecks.advance();
     desk.submissions.lostLeadership('NOT_LEADER');
     expect(submitted).toMatchObject({ replies: 1, lines: [{ id: 'a', ...cause }] });
-    expect(desk.proof.isPending).toBe(false);
+    expect(desk.quorumChecks.isPending).toBe(false);
   });
 
   test('is reported immediately if this orderer generated the id', () => {

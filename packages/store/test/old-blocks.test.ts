@@ -359,12 +359,12 @@ describe('pruning is refused', () => {
 
   test('while ids of its blocks are not in the index', () => {
     write({ indexed: 254 });
-    refused(/ids are in the index/);
+    refused(/ids are indexed/);
   });
 
   test('while the tree lacks the hash of one of its blocks', () => {
     write({ isHashed: (number) => number !== 255 });
-    refused(/tree has all their hashes/);
+    refused(/all their hashes are stored/);
   });
 
   test('if a block is damaged and must be repaired first', () => {
@@ -376,7 +376,7 @@ describe('pruning is refused', () => {
 
   test('while the tree lacks their root', () => {
     write({ roots: 0 });
-    refused(/tree has their root/);
+    refused(/subtree root is stored/);
   });
 
   test('if its blocks are beyond a fork, because they are the evidence', () => {

@@ -343,7 +343,7 @@ describe('assertions that stay on in production', () => {
 
   test('a channel is written at most once per turn', () => {
     const update = { channel, ...NOTHING };
-    expect(() => store.commit([update, update], () => {})).toThrow(/once in a turn/);
+    expect(() => store.commit([update, update], () => {})).toThrow(/only once per turn/);
   });
 });
 

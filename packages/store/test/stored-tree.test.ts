@@ -111,7 +111,7 @@ describe('subtree roots', () => {
   test('are refused while a block of the subtree is not committed', () => {
     write(300);
     const early = { mark: 300, sources: [], roots: [root(1, 1)] };
-    expect(() => index(early)).toThrow(/only (for )?committed blocks/);
+    expect(() => index(early)).toThrow(/only committed blocks/);
   });
 
   test('of different levels never share a record', () => {

@@ -129,8 +129,8 @@ export class DeskModel {
    * Runs a channel turn. The majority confirms a leader that has committed an entry of its term.
    */
   #proveWhatIsTrue(): void {
-    if (this.#leads) this.desk.proof.advance();
-    if (this.desk.proof.isPending) return;
+    if (this.#leads) this.desk.quorumChecks.advance();
+    if (this.desk.quorumChecks.isPending) return;
     for (const { submitted, frame, heldElsewhere } of this.#all) {
       for (const [at, [id]] of frame.entries()) {
         if (submitted.request.isOpen(at)) continue;

@@ -62,7 +62,7 @@ export class Desk {
   isOutOfSpace = false;
   /** Whether a majority confirms this leader immediately. */
   isConfirmed = true;
-  readonly proof = new QuorumChecks({
+  readonly quorumChecks = new QuorumChecks({
     startQuorumCheck: () => 1,
     isConfirmed: () => this.isConfirmed,
   });
@@ -85,7 +85,7 @@ export class Desk {
           return { frozen: desk.isFrozen, policies: desk.policies, batch };
         },
       },
-      quorumChecks: this.proof,
+      quorumChecks: this.quorumChecks,
       host: { limits: { queue: limits }, observer: silentChannelObserver },
       clock: { monotonicMs: () => 0 },
     };
@@ -111,7 +111,7 @@ export class Desk {
   submitFrame(frame: SubmittedFrame, deadlineAtMs = 1_000, nowMs = 0): Submitted {
     const submitted = this.#requestOf(frame, deadlineAtMs, nowMs);
     this.submissions.admit(submitted.request);
-    this.proof.advance();
+    this.quorumChecks.advance();
     return submitted;
   }
 
