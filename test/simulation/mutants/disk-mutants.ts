@@ -67,7 +67,7 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'last copy',
     does: 'a leader lets a damaged member discard its data before a quorum of the others has it',
     file: 'packages/orderer/src/peers/invitations.ts',
-    find: '|| !channel.leadership.isSafeWithoutSilentMembers',
+    find: '|| !channel.quorum.isSafeWithoutSilentMembers',
     replace: '',
     expects: ['scenario'],
     scenario: 'last copy',

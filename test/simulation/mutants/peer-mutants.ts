@@ -66,8 +66,8 @@ export const peerMutants: readonly Mutant[] = [
     bug: 'stolen login',
     does: 'a frame is accepted even if its MAC is for another receiver',
     file: 'packages/orderer/src/peers/inbound.ts',
-    find: 'const peer = coded.keyAmong(crypto, peers);',
-    replace: 'const peer = coded.keyAmong(crypto, peers) ?? peers[0];',
+    find: 'const peer = authenticated.keyAmong(crypto, peers);',
+    replace: 'const peer = authenticated.keyAmong(crypto, peers) ?? peers[0];',
     expects: ['I-23'],
   },
   {
