@@ -78,7 +78,7 @@ interface Request {
 const UNKNOWN: FetchFailure = { isLost: false, failure: null };
 
 export class BlockFetcher {
-  readonly #needs: BlockFetcherOptions;
+  readonly #options: BlockFetcherOptions;
   readonly #channelId: string;
   readonly #pieces = new Set<Piece>();
   readonly #requests = new Map<number, Request>();
@@ -87,9 +87,9 @@ export class BlockFetcher {
    */
   readonly #ends = new Map<number, number>();
 
-  constructor(needs: BlockFetcherOptions) {
-    this.#needs = needs;
-    this.#channelId = toHex(needs.store.channelId);
+  constructor(options: BlockFetcherOptions) {
+    this.#options = options;
+    this.#channelId = toHex(options.store.channelId);
   }
 
   /** Returns the verified bytes of a cached block, or null on a cache miss. */
@@ -97,11 +97,11 @@ export class BlockFetcher {
     for (const piece of this.#pieces) {
       const bytes = piece.at(number);
       if (bytes === undefined) continue;
-      if (!piece.verified.has(number) && !this.#needs.isBlock(number, bytes)) {
-        this.#needs.cache.leave(piece);
+      if (!piece.verified.has(number) && !this.#options.isBlock(number, bytes)) {
+        this.#options.cache.leave(piece);
         continue;
       }
-      piece.read(number, this.#needs.clock.monotonicMs());
+      piece.read(number, this.#options.clock.monotonicMs());
       if (piece.isHalfRead && !piece.hasPrefetched) this.#readAhead(piece);
       return bytes;
     }
@@ -123,7 +123,7 @@ export class BlockFetcher {
     if (known !== undefined) return;
     const bytesMax = this.#bytesFrom(number);
     this.#requests.set(number, request);
-    this.#needs.cache.takeSoon(user, Archives.bytesFor(bytesMax), (isReserved) => {
+    this.#options.cache.takeSoon(user, Archives.bytesFor(bytesMax), (isReserved) => {
       if (isReserved) this.#readArchives(request, bytesMax);
       else this.#end(request, false);
     });
@@ -139,20 +139,20 @@ export class BlockFetcher {
       timer = null;
       done(...outcome);
     };
-    timer = this.#needs.clock.after(waitMs, () => this.#needs.guard(() => end(false, why())));
+    timer = this.#options.clock.after(waitMs, () => this.#options.guard(() => end(false, why())));
     return end;
   }
 
   #bytesFrom(number: number): number {
     const before = this.#ends.get(number);
     if (before === undefined) return FIRST_BYTES;
-    const most = Math.min(this.#needs.cache.shareBytes, ARCHIVE_READ_BYTES_MAX);
+    const most = Math.min(this.#options.cache.shareBytes, ARCHIVE_READ_BYTES_MAX);
     return Math.max(FIRST_BYTES, Math.min(before * READ_AHEAD_FACTOR, most));
   }
 
   /** Prefetches the blocks after a piece, if the cache has room right now. */
   #readAhead(piece: Piece): void {
-    const { store, cache } = this.#needs;
+    const { store, cache } = this.#options;
     const number = this.#nextAfter(piece);
     if (number >= store.kept || this.#requests.has(number) || this.#has(number)) return;
     const bytesMax = this.#bytesFrom(number);
@@ -165,7 +165,7 @@ export class BlockFetcher {
 
   /** Returns the first pruned block after a piece. */
   #nextAfter({ end }: Piece): number {
-    const { store } = this.#needs;
+    const { store } = this.#options;
     let number = end;
     while (number < store.kept && !store.isPruned(number)) number += 1;
     return number;
@@ -177,7 +177,7 @@ export class BlockFetcher {
   }
 
   #readArchives(request: Request, bytesMax: number): void {
-    const { archives, cache, isBlock, guard } = this.#needs;
+    const { archives, cache, isBlock, guard } = this.#options;
     const { number } = request;
     const wanted = {
       channelId: this.#channelId,
@@ -195,13 +195,13 @@ export class BlockFetcher {
         const refused = request.waiting.filter(({ asksMembers }) => !asksMembers);
         request.waiting = request.waiting.filter(({ asksMembers }) => asksMembers);
         for (const { done } of refused) done(false, request.why);
-        this.#askMembers(request, this.#needs.members());
+        this.#askMembers(request, this.#options.members());
       }),
     );
   }
 
   #askMembers(request: Request, [member, ...others]: readonly string[]): void {
-    const { cache, askMember, isBlock, guard } = this.#needs;
+    const { cache, askMember, isBlock, guard } = this.#options;
     const { number, waiting } = request;
     const bytesMax = Archives.bytesFor(0);
     if (member === undefined || waiting.length === 0) return this.#end(request, false);
@@ -224,7 +224,7 @@ export class BlockFetcher {
   }
 
   #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): Piece {
-    const { store, clock } = this.#needs;
+    const { store, clock } = this.#options;
     const piece = new Piece(number, blocks, {
       // Blocks that are still on this disk are read from there.
       unread: blocks.flatMap((_, at) => (store.isPruned(number + at) ? number + at : [])),
@@ -251,7 +251,7 @@ function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
   return { isLost: transient === undefined, failure: transient ?? failures[0] ?? null };
 }
 
-interface PieceNeeds {
+interface PieceOptions {
   readonly unread: readonly number[];
   /** Whether this piece continues a sequential read. */
   readonly isContinued: boolean;
@@ -276,15 +276,15 @@ class Piece implements CacheEntry {
   readonly #unread: Set<number>;
   readonly #count: number;
 
-  constructor(first: number, blocks: readonly Uint8Array[], needs: PieceNeeds) {
+  constructor(first: number, blocks: readonly Uint8Array[], options: PieceOptions) {
     this.#first = first;
     this.#blocks = blocks;
     this.bytes = blocks[0]!.buffer.byteLength;
     this.verified = new Set([first]);
-    this.leave = needs.leave;
-    this.readAtMs = needs.readAtMs;
-    this.#isContinued = needs.isContinued;
-    this.#unread = new Set(needs.unread);
+    this.leave = options.leave;
+    this.readAtMs = options.readAtMs;
+    this.#isContinued = options.isContinued;
+    this.#unread = new Set(options.unread);
     this.#count = this.#unread.size;
   }
 
