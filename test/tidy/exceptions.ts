@@ -9,7 +9,6 @@ export type Exceptions = Readonly<Record<string, string>>;
 export const doubleCasts: Exceptions = {
   'packages/cluster/src/directory/orderer-file.ts':
     "yaml's parsed document is a document; its types say so differently",
-  'packages/client/src/read/replies.ts': 'every field was checked in the lines above',
   'packages/ledger/src/config.ts':
     'an interface has no index signature, though its fields are all JSON',
   'packages/orderer/src/metrics/metrics.ts':

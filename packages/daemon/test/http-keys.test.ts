@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
-import { schemas } from '@cairn/gateway';
+import { historySchema, keyReceiptSchema, schemas } from '@cairn/gateway';
 import { asHash, encodeKey, fromHex, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { answerOf } from './support/json-answer.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
-const { historySchema, keyReceiptSchema, pageSchema, transactionReplySchema } = schemas;
+const { pageSchema, transactionReplySchema } = schemas;
 
 let cluster: RunningCluster;
 beforeAll(async () => {

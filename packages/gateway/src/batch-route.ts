@@ -8,7 +8,7 @@ import { CairnError, cairnError, contentTypes, unknownBecauseOf } from '@cairn/t
 import { z } from 'zod';
 import { channelParameters, parseChannel, parseTimeoutMs, timeoutParameter } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
-import { batchReplySchema } from './schemas.ts';
+import { batchReplySchema, named } from './schemas.ts';
 import { isInconclusive } from './submit-route.ts';
 
 const COUNT_MAX = 2_000;
@@ -73,9 +73,12 @@ const transactionSchema = z
     error: 'has both "text" and "payload": omit one, or set it to null',
   });
 
-export const batchSchema = z.strictObject(
-  { transactions: z.array(transactionSchema, expected('array')).min(1, 'is empty') },
-  expected('object'),
+const batchSchema = named(
+  'Batch',
+  z.strictObject(
+    { transactions: z.array(transactionSchema, expected('array')).min(1, 'is empty') },
+    expected('object'),
+  ),
 );
 
 function malformed(message: string): CairnError {

@@ -28,7 +28,7 @@ import { consolePaths, serveConsole } from './console.ts';
 import { HttpUsers, refusalFor } from './http-users.ts';
 import { checkIgnoredInput, IGNORED_HEADER } from './ignored-input.ts';
 import { infoRoutes } from './info-routes.ts';
-import { appendRoute, historyRoute } from './key-routes.ts';
+import { keyRoutes } from './key-routes.ts';
 import { LiveStates } from './live-states.ts';
 import { type LocalControls, localRoutes } from './local-routes.ts';
 import { logRoutes, proofRoutes } from './log-routes.ts';
@@ -58,8 +58,7 @@ export interface GatewayOptions {
 export const routes: readonly Route[] = [
   submitRoute,
   batchRoute,
-  appendRoute,
-  historyRoute,
+  ...keyRoutes,
   // Must precede the transaction status route, whose id parameter can contain a slash.
   ...proofRoutes,
   ...infoRoutes,

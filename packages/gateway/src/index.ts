@@ -1,4 +1,5 @@
 /** The REST API as a Hono application. */
 export { Gateway } from './gateway.ts';
+export { historySchema, keyReceiptSchema } from './key-routes.ts';
 export type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from './local-routes.ts';
 export * as schemas from './schemas.ts';

@@ -17,7 +17,7 @@ import {
   parseLimit,
 } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
-import { historySchema, keyEventSchema, keyReceiptSchema } from './schemas.ts';
+import { committedSchema, identity, named, receiptSchema, reply } from './schemas.ts';
 import {
   idempotencyKeyOf,
   isInconclusive,
@@ -39,9 +39,33 @@ const keyParameter = parameter(
   z.string().regex(KEY_PATTERN),
 );
 
-const version = z.int().min(0);
+const afterSchema = z.int().min(0);
+const version = z.int().min(1);
 
-export const appendRoute: Route = {
+const keyEventSchema = named(
+  'KeyEvent',
+  z.looseObject({
+    eventId: z.string().min(1).describe("Distinguishes a retry from another writer's event."),
+  }),
+);
+
+export const keyReceiptSchema = named('KeyReceipt', receiptSchema.extend({ version }));
+
+const entrySchema = named('KeyEntry', committedSchema.extend({ version }));
+
+export const historySchema = named(
+  'KeyHistory',
+  reply({
+    ...identity,
+    key: z.string(),
+    entries: z.array(entrySchema),
+    next: version
+      .nullable()
+      .describe('The value of `after` for the next page, or null on the last page.'),
+  }),
+);
+
+const appendRoute: Route = {
   method: 'POST',
   path,
   operationId: 'appendToKey',
@@ -53,7 +77,7 @@ export const appendRoute: Route = {
       'query',
       'after',
       'For an append: the newest version that you have read, or 0 for a new key. Repeating the same request is always safe.',
-      version,
+      afterSchema,
     ),
     ...submissionHeaders,
   ],
@@ -67,7 +91,7 @@ export const appendRoute: Route = {
   handle: append,
 };
 
-export const historyRoute: Route = {
+const historyRoute: Route = {
   method: 'GET',
   path,
   operationId: 'getKeyHistory',
@@ -79,7 +103,7 @@ export const historyRoute: Route = {
       'query',
       'after',
       'For a history: start after this version. Defaults to 0.',
-      version.optional(),
+      afterSchema.optional(),
     ),
     parameter(
       'query',
@@ -95,6 +119,8 @@ export const historyRoute: Route = {
   refusals: [400, 404, 409, 429, 503],
   handle: getHistory,
 };
+
+export const keyRoutes: readonly Route[] = [appendRoute, historyRoute];
 
 function parseAfter(text = ''): number {
   if (/^(0|[1-9]\d{0,9})$/.test(text)) return Number(text);

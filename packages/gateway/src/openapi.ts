@@ -1,16 +1,11 @@
 /** Generates the OpenAPI document from the route table. */
 import { contentTypes } from '@cairn/transport';
 import { z } from 'zod';
-import { batchSchema } from './batch-route.ts';
 import type { Route, RouteParameter } from './route.ts';
-import { namedSchemas, refusalSchema } from './schemas.ts';
+import { refusalSchema, schemaNames } from './schemas.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 type JsonSchema = z.core.JSONSchema.BaseSchema;
-
-const names = z.registry<{ id: string }>();
-for (const [id, schema] of Object.entries({ ...namedSchemas, Batch: batchSchema }))
-  names.add(schema, { id });
 
 const referenceTo = (id: string): string => `#/components/schemas/${id}`;
 
@@ -90,7 +85,7 @@ function responsesOf({ method, answer, content, hasEtag, refusals }: Route): Jso
 }
 
 function componentSchemas(): Json {
-  const { schemas } = z.toJSONSchema(names, {
+  const { schemas } = z.toJSONSchema(schemaNames, {
     io: 'input',
     uri: referenceTo,
     override: adaptForGenerators,
@@ -106,7 +101,7 @@ function componentSchemas(): Json {
 }
 
 function schemaOf(schema: z.ZodType): Json {
-  const named = names.get(schema);
+  const named = schemaNames.get(schema);
   if (named !== undefined) return { $ref: referenceTo(named.id) };
   const { $schema: _, ...rest } = z.toJSONSchema(schema, {
     io: 'input',

@@ -24,5 +24,12 @@ export * from './protocol/refusals.ts';
 export * from './protocol/replies.ts';
 export * from './protocol/reply-checks.ts';
 export * from './protocol/request-headers.ts';
+export {
+  type AnyShape,
+  isCount,
+  type Shape,
+  type ShapeType,
+  withDefaults,
+} from './protocol/shape.ts';
 export * from './protocol/subjects.ts';
 export * from './protocol/traceparent.ts';

@@ -12,8 +12,13 @@ import {
   toBase64,
   toHex,
 } from '@cairn/ledger';
-import { type BusMessage, cairnError, type JoinReply, joinStates, jsonIn } from '@cairn/transport';
-import { has, isBoolean, isOneOf, isString } from '../read/replies.ts';
+import {
+  type BusMessage,
+  cairnError,
+  type JoinReply,
+  joinReplyShape,
+  jsonIn,
+} from '@cairn/transport';
 import { type ChannelWish, genesisIn, type JoinAnswers, planBootstrap } from './bootstrap-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
@@ -139,25 +144,9 @@ export async function leaveChannel(
 
 function replyIn(orderer: string, message: BusMessage | null): JoinReply | null {
   if (message === null) return null;
-  const value = jsonIn(message) as JoinReply;
-  if (isJoinReply(value) && value.orderer === orderer) return value;
+  const value = jsonIn(message);
+  if (joinReplyShape.accepts(value) && value.orderer === orderer) return value;
   throw cairnError('BAD_REPLY', {
     message: `The reply for ${orderer} is not from a Cairn orderer.`,
   });
 }
-
-const isNumber = (value: unknown): boolean => typeof value === 'number';
-const isStringOrNull = (value: unknown): boolean => value === null || isString(value);
-
-const isJoinReply = has({
-  orderer: isString,
-  key: isString,
-  directory: isNumber,
-  channel: isString,
-  channels: isNumber,
-  removed: isBoolean,
-  left: Array.isArray,
-  state: isOneOf(...joinStates),
-  channelId: isStringOrNull,
-  genesis: isStringOrNull,
-});

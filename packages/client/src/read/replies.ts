@@ -1,83 +1,30 @@
 /**
  * Parses and validates replies, field by field, before other code relies on them. Performs no I/O.
  */
-import { type HeaderJson, isName, LedgerError, parseUpdate, utf8Decode } from '@cairn/ledger';
+import { type HeaderJson, LedgerError, parseUpdate, utf8Decode } from '@cairn/ledger';
 import {
   type BusMessage,
   type CairnError,
   cairnError,
   type InfoReply,
+  infoReplyShape,
   isCount,
   jsonIn,
   parseJson,
-  raftStates,
   type TransactionReply,
+  transactionReplyShape,
+  withDefaults,
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
-type Is = (value: unknown) => boolean;
-
-export const isString: Is = (value) => typeof value === 'string';
-export const isBoolean: Is = (value) => typeof value === 'boolean';
-const isOrderer: Is = (value) => typeof value === 'string' && isName(value);
-export const isOneOf =
-  (...values: readonly unknown[]): Is =>
-  (value) =>
-    values.includes(value);
-const isList =
-  (isItem: Is): Is =>
-  (value) =>
-    Array.isArray(value) && value.every(isItem);
-const isOptional =
-  (is: Is): Is =>
-  (value) =>
-    value === undefined || is(value);
-/** Matches an object with at least these fields. Later releases may add more. */
-export const has =
-  (fields: Readonly<Record<string, Is>>): Is =>
-  (value) =>
-    Object.entries(fields).every(([name, is]) => is((Object(value) as Fields)[name]));
-
-const isInfo = has({
-  height: isCount,
-  term: isCount,
-  configNumber: isCount,
-  newestHash: isString,
-  settledBy: isString,
-  frozen: isBoolean,
-  removed: isBoolean,
-  leader: (value) => value === null || isOrderer(value),
-  state: isOneOf(...raftStates),
-  members: isList(
-    has({
-      id: isCount,
-      name: isOrderer,
-      role: isOneOf('voter', 'learner'),
-      active: isBoolean,
-      height: isCount,
-    }),
-  ),
-  problem: (value) => (value ?? null) === null || has({ code: isString, message: isString })(value),
-  newestTimestampMs: isOptional(isCount),
-  timeAheadMs: isOptional(isCount),
-  voters: isOptional(isList(has({ id: isCount, name: isOrderer }))),
-  node: isOptional(isCount),
-  certifiedHeight: isOptional(isCount),
-  unread: isOptional(isList(has({ name: isOrderer, message: isString }))),
-  kept: isOptional(isCount),
-  archivedHeight: isOptional(isCount),
-  staying: isOptional(isString),
-  uncertified: isOptional(has({ forMs: isCount, message: isString })),
-  unproved: isOptional(isList(has({ block: isCount, voters: isList(isOrderer) }))),
-});
 
 /** Parses an `info` reply. Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */
 export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
   const fields = fieldsIn(message, pin);
-  if (!isInfo(fields)) throw badReply('a field of the info reply is missing or malformed');
-  const earlier = { newestTimestampMs: 0, timeAheadMs: 0, voters: [], node: 0, problem: null };
-  const info = { ...earlier, ...fields } as unknown as InfoReply;
+  if (!infoReplyShape.accepts(fields))
+    throw badReply('a field of the info reply is missing or malformed');
+  const info = withDefaults<InfoReply>(infoReplyShape, fields);
   pin.hasBlock(info.height - 1);
   return info;
 }
@@ -112,8 +59,9 @@ export function headerIn(payload: Uint8Array, pin: ChannelPin): HeaderJson | nul
   const event = parseJson(utf8Decode(payload) ?? '') as { readonly block?: unknown } | null;
   const header = event?.block;
   if (typeof header !== 'object' || header === null) return null;
-  const { channel, channelId } = header as Fields;
-  const isComplete = has({ number: isCount, hash: isString, previousHash: isString })(header);
+  const { channel, channelId, number, hash, previousHash } = header as Fields;
+  const isComplete =
+    isCount(number) && typeof hash === 'string' && typeof previousHash === 'string';
   if (!isComplete || channel !== pin.channel) return null;
   if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
   return header as HeaderJson;
@@ -128,20 +76,18 @@ export function transactionReplyIn(
   pin: ChannelPin,
   id: string,
 ): TransactionReply {
-  const fields = fieldsIn(message, pin);
-  const { state, height, block, index, timestampMs } = fields;
+  const reply = fieldsIn(message, pin);
   const isComplete =
-    fields.id === id &&
-    isCount(height) &&
-    isOneOf('committed', 'pending', 'unknown')(state) &&
-    isOptional(isCount)(timestampMs) &&
-    (state !== 'committed' || (isCount(block) && isCount(index)));
+    transactionReplyShape.accepts(reply) &&
+    reply.id === id &&
+    (reply.state !== 'committed' || (isCount(reply.block) && isCount(reply.index)));
   if (!isComplete) throw badReply('a field of the transaction reply is missing or malformed');
+  const { state, height } = reply;
   if (state === 'unknown' && height < pin.height) {
     throw laggingError(pin, height, `does not have transaction ${id}`, id);
   }
   pin.hasBlock(height - 1);
-  return fields as unknown as TransactionReply;
+  return reply;
 }
 
 /** Returns the fields of a successful JSON reply. Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */

@@ -1,7 +1,15 @@
-/** The JSON replies, which are the same on NATS and HTTP. `ledger` defines the JSON of blocks. */
+/**
+ * The JSON replies, which are the same on NATS and HTTP. `ledger` defines the JSON of blocks.
+ *
+ * An interface documents a reply for TypeScript, and the shape below it describes the reply at run
+ * time (`shape.ts`). The compiler checks that both have the same fields and types.
+ */
 import type { BusMessage } from '../bus.ts';
-import type { ErrorCode } from './error-table.ts';
+import { type ErrorCode, errorCodes } from './error-table.ts';
+import { boolean, count, hash, integer, list, object, oneOf, ordererName, text } from './shape.ts';
 import { headerNames } from './subjects.ts';
+
+const success = { status: oneOf([200]), channel: text, channelId: hash };
 
 /** The transaction is committed: a majority of the channel's voters has it on disk. */
 export interface Receipt {
@@ -32,6 +40,22 @@ export interface Receipt {
   readonly unproved?: RefusalError;
 }
 
+const blockTime = count
+  .optional()
+  .describe('The block timestamp. Omitted if the responding orderer does not know it.');
+
+export const receiptShape = object<Omit<Receipt, 'proof' | 'unproved'>>({
+  ...success,
+  id: text,
+  block: count,
+  index: count.describe("The transaction's position in its block."),
+  blockHash: hash,
+  timestampMs: blockTime,
+  duplicate: boolean
+    .unchecked()
+    .describe('True if the id was already known; the receipt is the original one.'),
+});
+
 export interface RefusalError {
   /** A stable code that applications can compare. `docs/reference/errors.md` lists all codes. */
   readonly code: ErrorCode;
@@ -60,6 +84,31 @@ export interface Refusal {
   readonly id?: string;
   readonly error: RefusalError;
 }
+
+/** Accepts any text, because later releases may add codes. */
+export const errorCodeShape = oneOf(errorCodes).accepting(text.accepts);
+
+export const refusalShape = object<Refusal>({
+  status: integer(400, 599),
+  channel: text.optional().unchecked(),
+  channelId: hash.optional().unchecked(),
+  id: text.optional().unchecked(),
+  error: object<RefusalError>({
+    code: errorCodeShape,
+    message: text,
+    retryable: boolean.describe('True if retrying with the same id may succeed.'),
+    retryAfterMs: count.optional().unchecked(),
+    leader: text.nullable().optional().unchecked(),
+    height: count.optional().unchecked(),
+    proposed: boolean.optional().unchecked(),
+    cause: errorCodeShape
+      .optional()
+      .unchecked()
+      .describe(
+        'Why this request was not ordered. An earlier request with the same id may still be ordered.',
+      ),
+  }),
+});
 
 /**
  * A compact reply for senders that accept `contentTypes.ranges`. Each range covers many receipts.
@@ -119,6 +168,18 @@ export interface TransactionReply {
   /** The block's Unix time. Omitted in the same cases as in a receipt. */
   readonly timestampMs?: number;
 }
+
+export const transactionReplyShape = object<TransactionReply>({
+  ...success,
+  id: text,
+  state: oneOf(['committed', 'pending', 'unknown']),
+  height: count,
+  // The client checks the position only if the transaction is committed.
+  block: count.optional().unchecked(),
+  index: count.optional().unchecked(),
+  blockHash: hash.optional().unchecked(),
+  timestampMs: blockTime,
+});
 
 export interface InfoMember {
   readonly id: number;
@@ -207,14 +268,67 @@ export interface InfoUnread {
   readonly message: string;
 }
 
-/** A member with more lag is considered to be catching up. Normal replication lags less. */
-export const BEHIND_MAX = 64;
-
 export interface InfoProblem {
   /** `CHANNEL_FORKED`, `DATA_DAMAGED`, or another reason why the channel has stopped. */
   readonly code: string;
   readonly message: string;
 }
+
+export const infoMemberShape = object<InfoMember>({
+  id: count,
+  name: ordererName,
+  role: oneOf(['voter', 'learner']),
+  active: boolean,
+  height: count,
+});
+
+export const infoReplyShape = object<InfoReply>({
+  ...success,
+  height: count,
+  newestHash: hash,
+  newestTimestampMs: count.default(0),
+  certifiedHeight: count
+    .optional()
+    .describe('The number of blocks certified by the signatures of a majority of the voters.'),
+  kept: count
+    .optional()
+    .describe('The responding orderer stores all blocks from this number onward on its own disk.'),
+  archivedHeight: count
+    .optional()
+    .describe('The number of blocks stored in every archive that the responding orderer uses.'),
+  staying: text.optional().describe('Why the responding orderer is not pruning old blocks.'),
+  uncertified: object<InfoDelay>({ forMs: count, message: text })
+    .optional()
+    .describe(
+      'Present if blocks or a membership change have been waiting several seconds for signatures.',
+    ),
+  unproved: list(object<InfoMembershipChange>({ block: count, voters: list(ordererName) }))
+    .optional()
+    .describe('Membership changes that no member can prove.'),
+  unread: list(object<InfoUnread>({ name: ordererName, version: count.unchecked(), message: text }))
+    .optional()
+    .describe('Members whose frames the replying orderer cannot read.'),
+  timeAheadMs: count.default(0),
+  leader: ordererName.nullable(),
+  state: oneOf(raftStates),
+  term: count,
+  configNumber: count,
+  settledBy: hash.describe('The hash of the block that finalized the current configuration.'),
+  frozen: boolean.describe('True if the channel accepts no transactions.'),
+  removed: boolean.describe('True if the channel was removed and its orderers are deleting it.'),
+  members: list(infoMemberShape),
+  voters: list(object<InfoVoter>({ id: count, name: ordererName }))
+    .default([])
+    .describe('The voting nodes.'),
+  node: count.default(0).describe('The node id of the responding orderer, or 0 if it has none.'),
+  problem: object<InfoProblem>({ code: text, message: text })
+    .nullable()
+    .default(null)
+    .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
+});
+
+/** A member with more lag is considered to be catching up. Normal replication lags less. */
+export const BEHIND_MAX = 64;
 
 /** Returns the orderer's wall clock time from an `info` reply, or undefined if it is absent. */
 export function clockIn(reply: BusMessage): number | undefined {
@@ -290,3 +404,20 @@ export interface JoinReply {
   /** The genesis block in base64, or null if the orderer has none. */
   readonly genesis: string | null;
 }
+
+const anyNumber = count.accepting((value) => typeof value === 'number');
+
+export const joinReplyShape = object<JoinReply>({
+  status: success.status.unchecked(),
+  orderer: text,
+  key: text,
+  directory: anyNumber,
+  channel: text,
+  state: oneOf(joinStates),
+  channels: anyNumber,
+  removed: boolean,
+  left: list(hash.unchecked()),
+  height: count.nullable().unchecked(),
+  channelId: hash.nullable(),
+  genesis: text.nullable(),
+});

@@ -6,7 +6,7 @@
 import { utf8Decode } from '@cairn/ledger';
 import type { BusMessage } from '../bus.ts';
 import { refusal } from './refusals.ts';
-import type { Receipt, Refusal, RefusalError } from './replies.ts';
+import { type Receipt, type Refusal, receiptShape, refusalShape } from './replies.ts';
 import { headerNames } from './subjects.ts';
 
 export interface Asked {
@@ -39,36 +39,9 @@ export function jsonIn({ payload }: BusMessage): unknown {
   return parseJson(utf8Decode(payload) ?? '');
 }
 
-export function isReceipt(value: unknown): value is Receipt {
-  if (typeof value !== 'object' || value === null) return false;
-  const { status, id, block, index, blockHash, channel, channelId, timestampMs } =
-    value as Partial<Receipt>;
-  return (
-    status === 200 &&
-    typeof id === 'string' &&
-    isCount(block) &&
-    isCount(index) &&
-    typeof blockHash === 'string' &&
-    (timestampMs === undefined || isCount(timestampMs)) &&
-    typeof channel === 'string' &&
-    typeof channelId === 'string'
-  );
-}
+export const isReceipt: (value: unknown) => value is Receipt = receiptShape.accepts;
 
-export function isRefusal(value: unknown): value is Refusal {
-  if (typeof value !== 'object' || value === null) return false;
-  const { status, error } = value as { status?: unknown; error?: Partial<RefusalError> | null };
-  return (
-    isCount(status) &&
-    status >= 400 &&
-    status < 600 &&
-    typeof error === 'object' &&
-    error !== null &&
-    typeof error.code === 'string' &&
-    typeof error.message === 'string' &&
-    typeof error.retryable === 'boolean'
-  );
-}
+export const isRefusal = refusalShape.accepts;
 
 /** Returns a message's rejection, `BAD_REPLY` for another service's error, or null for no error. */
 export function refusalIn(message: BusMessage): Refusal | null {
@@ -80,8 +53,4 @@ export function refusalIn(message: BusMessage): Refusal | null {
   return refusal('BAD_REPLY', {
     message: `The reply is not from a Cairn orderer: status ${code}, ${sentence}.`,
   });
-}
-
-export function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
