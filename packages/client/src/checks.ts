@@ -7,16 +7,13 @@
 import { asBytes, isUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
 import { rejectCondition } from './conditions.ts';
-import { VERSION_MAX } from './limits.ts';
 import { nearestOf } from './nearest.ts';
 import type {
-  AppendOptions,
   BlockOptions,
   BlocksOptions,
   ChannelChoice,
   ConfigureOptions,
   FollowOptions,
-  HistoryOptions,
   Place,
   ProveOptions,
   ReadOptions,
@@ -32,7 +29,7 @@ export type Check = (value: unknown) => string | null;
 
 export type Checks<Options> = Readonly<Record<keyof Options, Check>>;
 
-const must =
+export const must =
   (holds: (value: unknown) => boolean, what: string): Check =>
   (value) =>
     holds(value) ? null : what;
@@ -66,7 +63,7 @@ export const channelChecks: Checks<ChannelChoice> = {
 export const isBytes = (value: unknown, length: number): boolean =>
   asBytes(value)?.length === length;
 
-const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
+export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   timeoutMs: duration,
   signal,
   author,
@@ -86,13 +83,6 @@ const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
 // The id is checked with the transaction, because there are specific error codes for it.
 export const submitChecks: Checks<SubmitOptions> = { id: () => null, ...writeChecks };
 
-const after = must(
-  (value) => isCount(value) && value < VERSION_MAX,
-  `a version: a whole number from 0 to ${VERSION_MAX - 1}`,
-);
-
-export const appendChecks: Checks<AppendOptions> = { after, ...writeChecks };
-
 export const submitManyChecks: Checks<SubmitManyOptions> = {
   timeoutMs: duration,
   concurrency: must(
@@ -103,8 +93,6 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
 };
 
 export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };
-
-export const historyChecks: Checks<HistoryOptions> = { after, ...readChecks };
 
 export const proveChecks: Checks<ProveOptions> = { ...readChecks, state: text };
 

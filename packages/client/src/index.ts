@@ -15,7 +15,7 @@ export {
 export type { Configuration } from './administer/settings.ts';
 // The administration API is also available from the main entry point.
 export * from './administration.ts';
-export { type BlockRange, ChannelClient } from './channel.ts';
+export { ChannelClient } from './channel.ts';
 export {
   Client,
   type ClientPorts,
@@ -32,11 +32,16 @@ export {
   type Target,
   targetVariables,
 } from './connect/target.ts';
-export { ChannelKey, type KeyEntry, type KeyReceipt } from './key.ts';
+export {
+  type AppendOptions,
+  ChannelKey,
+  type HistoryOptions,
+  type KeyEntry,
+  type KeyReceipt,
+} from './key.ts';
 export { KEY_PATTERN } from './limits.ts';
 export { nearestOf } from './nearest.ts';
 export type {
-  AppendOptions,
   Author,
   BlockOptions,
   BlocksOptions,
@@ -46,7 +51,6 @@ export type {
   ConnectOptions,
   Credentials,
   FollowOptions,
-  HistoryOptions,
   Place,
   ProveOptions,
   ReadOptions,
@@ -60,9 +64,9 @@ export type {
 export { jsonOf, textOf } from './payload.ts';
 export type { FoundState } from './read/find-state.ts';
 export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
+export type { BlockRange } from './read/ranges.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';
-export type { Submission } from './submit/transactions.ts';
-export { transactionIdOf } from './submit/transactions.ts';
+export { type Submission, transactionIdOf } from './submit/transactions.ts';

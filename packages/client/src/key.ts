@@ -7,17 +7,18 @@
  * because it orders an id at most once.
  */
 import { asBytes, isReservedId, utf8 } from '@cairn/ledger';
-import { CairnError, cairnError, type Receipt, unknownBecauseOf } from '@cairn/transport';
+import { CairnError, cairnError, isCount, type Receipt, unknownBecauseOf } from '@cairn/transport';
 import {
-  appendChecks,
+  type Checks,
   checkOptions,
-  historyChecks,
   kindOf,
   malformed,
+  must,
   readChecks,
+  writeChecks,
 } from './checks.ts';
 import { KEY_PATTERN, TIMEOUT_MS_DEFAULT, VERSION_MAX } from './limits.ts';
-import type { AppendOptions, HistoryOptions, ReadOptions, SubmitOptions } from './options.ts';
+import type { ReadOptions, SubmitOptions } from './options.ts';
 import { jsonOf } from './payload.ts';
 import type { AskingPorts } from './read/asking.ts';
 import { countDown } from './read/deadline.ts';
@@ -26,6 +27,27 @@ import type { ChannelReader } from './read/reader.ts';
 import { findLast } from './search.ts';
 import { throwIfAborted } from './signals.ts';
 import { checkSubmission } from './submit/transactions.ts';
+import type { ChannelWriter } from './submit/writer.ts';
+
+export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
+  /** The newest version of the key that the application has read, or 0 for a new key. */
+  readonly after: number;
+}
+
+/** `timeoutMs` applies to each request, not to the entire iteration. */
+export interface HistoryOptions extends ReadOptions {
+  /** Starts after this version. Defaults to 0, which reads the entire history. */
+  readonly after?: number | undefined;
+}
+
+const versionCheck = must(
+  (value) => isCount(value) && value < VERSION_MAX,
+  `a version: a whole number from 0 to ${VERSION_MAX - 1}`,
+);
+
+const appendChecks: Checks<AppendOptions> = { after: versionCheck, ...writeChecks };
+
+const historyChecks: Checks<HistoryOptions> = { after: versionCheck, ...readChecks };
 
 /** One version of a key. Decode its payload with `jsonOf` or `textOf`. */
 export interface KeyEntry extends CommittedTransaction {
@@ -41,7 +63,7 @@ export interface KeyReceipt extends Receipt {
 /** Access to one ledger. A call keeps its ledger, even if the channel is re-created meanwhile. */
 interface KeyLedger {
   readonly reader: ChannelReader;
-  submit(payload: Uint8Array | string, options: SubmitOptions): Promise<Receipt>;
+  readonly writer: ChannelWriter;
 }
 
 const READ_AHEAD_MAX = 16;
@@ -81,23 +103,23 @@ export class ChannelKey {
     if (options?.after === undefined) throw malformed(AFTER_MISSING);
     const eventId = requireEventId(payload);
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
-    const { after, timeoutMs = defaultMs, signal, author, authorship, certified, trace } = options;
+    const { after, timeoutMs = defaultMs, signal } = options;
     const limits = countDown(clock, { timeoutMs, signal });
-    const ledger = this.#openLedger();
-    if (after > 0) await this.#requireVersion(ledger.reader, after, limits);
+    const { reader, writer } = this.#openLedger();
+    if (after > 0) await this.#requireVersion(reader, after, limits);
     const version = after + 1;
+    const id = this.#idOf(version);
     try {
-      const details = { id: this.#idOf(version), author, authorship, certified, trace };
-      const receipt = await ledger.submit(payload, { ...details, ...limits });
+      const { author, authorship, certified, trace } = options;
+      const details = { id, author, authorship, certified, trace };
+      const receipt = await writer.submit(payload, { ...details, ...limits });
       // A copy of the receipt would lose its non-enumerable timestamp.
       return Object.assign(receipt, { version });
     } catch (error) {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
+      const lookup = createLookup(reader, limits);
       // The conflict is certain, so it is reported even if the existing version cannot be read.
-      const existing = await createLookup(
-        ledger.reader,
-        limits,
-      )(this.#idOf(version)).catch(() => null);
+      const existing = await lookup(id).catch(() => null);
       throw this.#versionTaken(after, eventId, existing);
     }
   }

@@ -1,5 +1,6 @@
 /**
- * The options of the library's methods. `checks.ts` and `connect/connect-checks.ts` validate them.
+ * The options of the library's core methods, which `checks.ts` and `connect/connect-checks.ts`
+ * validate. A feature with its own file, such as `key.ts`, keeps its options and checks there.
  */
 import type { Approval, Authorship, Crypto, Signer } from '@cairn/ledger';
 import type { CairnError, NatsTls } from '@cairn/transport';
@@ -96,17 +97,6 @@ export interface SubmitOptions {
   readonly certified?: boolean | undefined;
   /** Trace headers for the orderers' logs. A traced transaction is sent in its own request. */
   readonly trace?: TraceHeaders | undefined;
-}
-
-export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
-  /** The newest version of the key that the application has read, or 0 for a new key. */
-  readonly after: number;
-}
-
-/** `timeoutMs` applies to each request, not to the entire iteration. */
-export interface HistoryOptions extends ReadOptions {
-  /** Starts after this version. Defaults to 0, which reads the entire history. */
-  readonly after?: number | undefined;
 }
 
 export interface SubmitManyOptions {

@@ -4,19 +4,28 @@
  * applied only once.
  */
 import {
+  type Approval,
+  approversOf,
+  approveSettings,
+  asHash,
   type ChannelConfig,
   type ChannelSettings,
+  encodeKey,
+  fromHex,
   orThrow,
   parseConfig,
   settingsOf,
   utf8,
 } from '@cairn/ledger';
-import { type BusMessage, isReceipt, type Receipt, refusal, type Subjects } from '@cairn/transport';
-import type { ConfigureOptions } from '../options.ts';
+import { type BusMessage, isReceipt, type Receipt, refusal } from '@cairn/transport';
+import { checkOptions, readChecks } from '../checks.ts';
+import type { Author, ConfigureOptions, ReadOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import { type AskingPorts, ask } from '../read/asking.ts';
+import { countDown } from '../read/deadline.ts';
+import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import { badReply, fieldsIn } from '../read/replies.ts';
-import type { VerifiedBlock } from '../read/verified-block.ts';
+import { signerOf } from '../submit/signing.ts';
 
 export interface Configuration {
   readonly block: number;
@@ -28,8 +37,24 @@ export interface Configuration {
 /** Allows for a commit on a slow disk. A retry returns the outcome of the earlier attempt. */
 const ATTEMPT_TIMEOUT_MS = 5_000;
 
-/** Extracts the configuration from a config block. `settledBy` comes from the `info` reply. */
-export function configurationIn(settledBy: string, block: VerifiedBlock): Configuration {
+/** The ledger whose settings are changed, and the administrator who changes them. */
+interface ChangeTarget extends Pick<ReaderOptions, 'subjects' | 'pin' | 'crypto'> {
+  readonly reader: ChannelReader;
+  readonly administrator: Author | null;
+}
+
+export async function readConfiguration(
+  { clock }: AskingPorts,
+  reader: ChannelReader,
+  options: ReadOptions,
+): Promise<Configuration> {
+  checkOptions('configuration', options, readChecks);
+  const limits = countDown(clock, options);
+  const { configNumber, settledBy } = await reader.info(limits);
+  let block = await reader.knownBlock(configNumber, limits);
+  // A lagging or dishonest orderer may report an older configuration than the certified one.
+  const certified = reader.certified.height.head?.configNumber ?? 0;
+  if (certified > configNumber) block = await reader.knownBlock(certified, limits);
   const { config } = orThrow(parseConfig(block.transactions[0]!.payload));
   return { block: block.number, settledBy, config };
 }
@@ -37,7 +62,40 @@ export function configurationIn(settledBy: string, block: VerifiedBlock): Config
 /** Resolves with the receipt, or null for a successful dry run. Rejects with a `CairnError`. */
 export async function configure(
   ports: AskingPorts,
-  { subjects, pin }: { readonly subjects: Subjects; readonly pin: ChannelPin },
+  target: ChangeTarget,
+  settings: ChannelSettings,
+  options: ConfigureOptions,
+): Promise<Receipt | null> {
+  if (options.approvals !== undefined || target.administrator === null) {
+    return sendChange(ports, target, settings, options);
+  }
+  const limits = countDown(ports.clock, options);
+  const approvals = await approve(ports, target, settings, options);
+  return sendChange(ports, target, settings, { ...options, ...limits, approvals });
+}
+
+/** Returns the approvals that the channel requires and this client can provide. */
+async function approve(
+  ports: AskingPorts,
+  { reader, administrator, crypto }: ChangeTarget,
+  settings: ChannelSettings,
+  { timeoutMs, signal, settledBy }: ConfigureOptions,
+): Promise<Approval[]> {
+  const [{ config }, { channelId }] = await Promise.all([
+    readConfiguration(ports, reader, { timeoutMs, signal }),
+    reader.info({ timeoutMs, signal }),
+  ]);
+  const approvers = approversOf(config, settings);
+  if (administrator === null || approvers.length === 0) return [];
+  const signer = signerOf(administrator, crypto);
+  if (!approvers.includes(encodeKey(signer.publicKey))) return [];
+  const at = { channelId: asHash(fromHex(channelId)), settledBy: asHash(fromHex(settledBy)) };
+  return [approveSettings(crypto, signer, at, settings)];
+}
+
+async function sendChange(
+  ports: AskingPorts,
+  { subjects, pin }: ChangeTarget,
   settings: ChannelSettings,
   options: ConfigureOptions,
 ): Promise<Receipt | null> {

@@ -2,12 +2,14 @@
  * Remembers the ids of submissions that ended without a receipt, which the application is likely to
  * resubmit.
  *
- * The client rejects some submissions locally. If an earlier outcome for the same id is unknown, it
- * must not claim that the transaction is in no block. An id is also tied to the ledger that it was
- * first submitted to. If the channel has since been re-created, the application gets an error once
- * per id before anything is ordered in the new ledger.
+ * The client needs this record for two reasons:
+ * - It rejects some submissions without sending them. If an earlier submission with the same id had
+ *   an unknown outcome, the rejection must not claim that the transaction is in no block.
+ * - The channel may have been re-created since the id was first submitted. The first resubmission
+ *   then fails, so that the application notices before the id is ordered in the new ledger.
  *
- * The set is bounded. Once it overflows with unknown outcomes, every id is treated as unknown.
+ * The set is bounded. If an id with an unknown outcome does not fit, the client assumes from then on
+ * that any id may have been ordered.
  */
 import type { ChannelPin } from '../pin.ts';
 import { isReceipt, type Outcome } from './pending.ts';

@@ -1,0 +1,203 @@
+/**
+ * Submits transactions to one ledger: validates and signs them, queues them in the `Submitter`, and
+ * has their receipts audited. `ChannelClient` documents the methods.
+ */
+import type { Signer, Transaction } from '@cairn/ledger';
+import { keepFreedMemory } from '@cairn/platform';
+import {
+  CairnError,
+  type HeaderRecord,
+  headerNames,
+  type Receipt,
+  TIMEOUT_MS_MAX,
+} from '@cairn/transport';
+import { checkOptions, submitChecks, submitManyChecks } from '../checks.ts';
+import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
+import type { ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
+import type { AskingPorts } from '../read/asking.ts';
+import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
+import { throwIfAborted, withManyListeners } from '../signals.ts';
+import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
+import type { OpenIds } from './open-ids.ts';
+import { OpenLimit } from './open-limit.ts';
+import { errorOf, isReceipt, type Outcome, type Pending, pendingOf } from './pending.ts';
+import { withProof } from './proof-of-receipt.ts';
+import type { ReceiptAudit } from './receipt-audit.ts';
+import { signed, signerOf } from './signing.ts';
+import {
+  type Begun,
+  type HasRoom,
+  OrderedSubmissions,
+  readAfter,
+  type Submissions,
+  type Submitted,
+  untilCommitted,
+} from './submit-many.ts';
+import { Submitter } from './submitter.ts';
+import {
+  isTransaction,
+  type Submission,
+  type TransactionIds,
+  transactionOf,
+} from './transactions.ts';
+
+export interface WriterOptions extends ReaderOptions {
+  /** Signs submissions that do not specify an author. If null, they are not signed. */
+  readonly author: Signer | null;
+  readonly ids: TransactionIds;
+  readonly openIds: OpenIds;
+}
+
+export class ChannelWriter {
+  readonly #options: WriterOptions;
+  readonly #ports: AskingPorts;
+  readonly #reader: ChannelReader;
+  readonly #audit: ReceiptAudit;
+  readonly #submitter: Submitter;
+
+  constructor(
+    options: WriterOptions,
+    ports: AskingPorts,
+    reader: ChannelReader,
+    audit: ReceiptAudit,
+  ) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#reader = reader;
+    this.#audit = audit;
+    this.#submitter = new Submitter(options, ports);
+    ports.closed.addEventListener('abort', () => this.#submitter.close(), { once: true });
+  }
+
+  async submit(payload: Uint8Array | string, options: SubmitOptions): Promise<Receipt> {
+    const { channel, ids } = this.#options;
+    checkOptions('submit', options, submitChecks);
+    this.#audit.report();
+    throwIfAborted(options.signal);
+    const author = this.#authorOf(options);
+    const isSigned = author !== null || options.authorship !== undefined;
+    const submission = { id: options.id, payload };
+    const plain = transactionOf(channel, submission, () => ids.next(), isSigned);
+    if (!isTransaction(plain)) throw new CairnError(plain);
+    const { timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
+    const deadlineMs = this.#ports.clock.monotonicMs() + (options.timeoutMs ?? defaultMs);
+    const transaction =
+      author === null
+        ? { ...plain, ...options.authorship }
+        : await this.#sign(plain, author, options);
+    // The signal may have been aborted while the transaction was being signed.
+    throwIfAborted(options.signal);
+    const receipt = await this.#receiptOf(transaction, deadlineMs, options);
+    if (options.certified !== true) {
+      this.#audit.received(receipt);
+      return receipt;
+    }
+    const timeoutMs = Math.max(1, deadlineMs - this.#ports.clock.monotonicMs());
+    const { signal } = options;
+    const proved = await withProof(this.#reader.certified, receipt, transaction, {
+      timeoutMs,
+      signal,
+    });
+    if (proved.proof === undefined) this.#audit.received(receipt);
+    return proved;
+  }
+
+  submitMany(
+    submissions: Submissions,
+    options: SubmitManyOptions,
+  ): AsyncIterableIterator<Submitted> {
+    checkOptions('submitMany', options, submitManyChecks);
+    keepFreedMemory();
+    const { clock } = this.#ports;
+    const { channel, pin, ids, author, crypto } = this.#options;
+    let { channelId } = pin;
+    const { concurrency } = options;
+    const isRepeated = options.untilCommitted === true;
+    const timeoutMs = isRepeated ? TIMEOUT_MS_MAX : (options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    const limit = new OpenLimit(clock);
+    const freshId = () => ids.next();
+    const begin = (submission: Submission, settled: () => void): Begun => {
+      const plain = transactionOf(channel, submission, freshId, author !== null);
+      if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
+      const transaction = author === null ? plain : signed(crypto, author, channelId!, plain);
+      const hasNewId = submission.id === undefined;
+      const attempt = (done: (outcome: Outcome) => void): Pending => {
+        const deadlineMs = clock.monotonicMs() + timeoutMs;
+        const pending = pendingOf(transaction, deadlineMs, done, { hasNewId });
+        this.#submitter.add(pending);
+        return pending;
+      };
+      const done = this.#audit.listening(limit.measuring(settled));
+      return isRepeated ? untilCommitted(this.#ports, attempt, done) : attempt(done);
+    };
+    const hasRoom: HasRoom =
+      concurrency === undefined
+        ? (open, openBytes) => limit.hasRoom(open, openBytes)
+        : (open) => open < Math.max(1, concurrency);
+    const input =
+      author === null || channelId !== null
+        ? submissions
+        : readAfter(
+            this.#reader.info({ timeoutMs }).then((info) => {
+              channelId = info.channelId;
+            }),
+            submissions,
+          );
+    const submitted = isList(submissions)
+      ? new AwaitableSubmissions(submissions, input, begin, hasRoom)
+      : new OrderedSubmissions(input, begin, hasRoom);
+    warnIfUnread(this.#ports, submitted);
+    return submitted;
+  }
+
+  /** The signature covers the channel id, so this fetches the id first if it is unknown. */
+  async #sign(
+    transaction: Transaction,
+    author: Signer,
+    options: ReadOptions,
+  ): Promise<Transaction> {
+    const { timeoutMs, signal } = options;
+    const { pin, crypto } = this.#options;
+    const channelId = pin.channelId ?? (await this.#reader.info({ timeoutMs, signal })).channelId;
+    return signed(crypto, author, channelId, transaction);
+  }
+
+  #authorOf({ author, authorship }: SubmitOptions): Signer | null {
+    if (author !== undefined) return signerOf(author, this.#options.crypto);
+    return authorship === undefined ? this.#options.author : null;
+  }
+
+  #receiptOf(
+    transaction: Transaction,
+    deadlineMs: number,
+    { id, signal, trace }: SubmitOptions,
+  ): Promise<Receipt> {
+    const details = { headers: traceHeaders(trace), hasNewId: id === undefined };
+    return new Promise((resolve, reject) => {
+      const done = (outcome: Outcome) => {
+        signal?.removeEventListener('abort', giveUp);
+        if (isReceipt(outcome)) resolve(outcome);
+        else reject(errorOf(outcome, pending));
+      };
+      const pending = pendingOf(transaction, deadlineMs, done, details);
+      const giveUp = () => {
+        this.#submitter.abandon(pending);
+        reject(signal?.reason);
+      };
+      if (signal !== undefined) withManyListeners(signal).addEventListener('abort', giveUp);
+      this.#submitter.add(pending);
+    });
+  }
+}
+
+const isList = (submissions: Submissions): submissions is readonly Submission[] =>
+  Array.isArray(submissions);
+
+function traceHeaders(trace: SubmitOptions['trace']): HeaderRecord | null {
+  if (trace === undefined) return null;
+  const { traceparent, tracestate } = trace;
+  return {
+    [headerNames.traceparent]: traceparent,
+    ...(tracestate !== undefined && { [headerNames.tracestate]: tracestate }),
+  };
+}
