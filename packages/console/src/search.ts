@@ -49,7 +49,7 @@ export async function findMatches(info: Searched, text: string): Promise<readonl
 
 const OTHER_CHANNELS_MAX = 20;
 
-export interface Found {
+export interface SearchMatch {
   readonly channel: string;
   readonly href: string;
 }
@@ -58,7 +58,7 @@ export interface Found {
 export async function findElsewhere(
   others: readonly ChannelSummary[],
   text: string,
-): Promise<Found | null> {
+): Promise<SearchMatch | null> {
   for (const other of others.slice(0, OTHER_CHANNELS_MAX)) {
     const { channel } = other;
     const [match, ...more] = await findMatches(other, text);

@@ -134,10 +134,10 @@ export interface ConfigWalkOptions {
 type Failure = Extract<ChainVerdict, { readonly ok: false }>;
 
 /** The result of a walk: the chain state after each config block visited, oldest first. */
-type Found = { readonly ok: true; readonly states: readonly ChainState[] } | Failure;
+type WalkResult = { readonly ok: true; readonly states: readonly ChainState[] } | Failure;
 
 /** Yields the numbers of the blocks that it needs. The caller may supply unverified blocks. */
-export type ConfigWalk = Generator<BlockNumber, Found, WalkedBlock>;
+export type ConfigWalk = Generator<BlockNumber, WalkResult, WalkedBlock>;
 
 /** Verifies the config block `number`, or the configuration that is active at block `given`. */
 export function* walkConfigs(

@@ -36,13 +36,12 @@ import {
   CONFIG_BYTES_MAX,
   SIGNATURE_BYTES,
   TIMESTAMP_MS_MAX,
-  TRANSACTION_BYTES_MIN,
   TRANSACTION_PREFIX_BYTES,
-  TRANSACTIONS_MAX,
   U32_MAX,
 } from './limits.ts';
 import { type ChannelName, isName, type OrdererName } from './names.ts';
 import { decodeKey } from './nkey.ts';
+import { type BatchConfig, type RaftConfig, readBatch, readRaft } from './numeric-settings.ts';
 
 const notJson = errorsOf('CONFIG_NOT_JSON');
 
@@ -66,20 +65,6 @@ export interface Node {
   /** A random number that was assigned to the data directory when it was created. */
   readonly directory: number;
   readonly votes: boolean;
-}
-
-export interface BatchConfig {
-  readonly maxTransactions: number;
-  /** The maximum size of a block's body, unless a single transaction is larger. */
-  readonly preferredBytes: number;
-  readonly maxTransactionBytes: number;
-  readonly timeoutMs: number;
-}
-
-export interface RaftConfig {
-  readonly tickMs: number;
-  readonly electionTicks: number;
-  readonly heartbeatTicks: number;
 }
 
 /** A change of settings must be approved by `required` of these keys. */
@@ -156,30 +141,9 @@ export interface ConfigDocument {
   readonly isFirstVersion?: true;
 }
 
-export const defaultBatch: BatchConfig = {
-  maxTransactions: 2_000,
-  preferredBytes: 512 * 1024,
-  maxTransactionBytes: 256 * 1024,
-  timeoutMs: 100,
-};
-
-export const defaultRaft: RaftConfig = { tickMs: 100, electionTicks: 10, heartbeatTicks: 2 };
-
 /** Leaves room in a config block for nodes and approvals. */
 const SETTINGS_BYTES_MAX = 56 * 1024;
 const APPROXIMATE_WRITERS_MAX = 900;
-
-/** The longest delay that a Node or browser timer supports. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
-
-/** A busy process would miss shorter ticks between event loop iterations. */
-const TICK_MS_MIN = 10;
-const TICK_MS_MAX = 5_000;
-/** With a shorter timeout, one slow write triggers an election and elections never settle. */
-const ELECTION_MS_MIN = 100;
-/** A hung leader blocks the channel for this long, including any change to the timeout itself. */
-const ELECTION_MS_MAX = 60_000;
-const TICKS_MAX = ELECTION_MS_MAX / TICK_MS_MIN;
 
 export function bodyBytesMax(batch: BatchConfig): number {
   return Math.max(batch.preferredBytes, batch.maxTransactionBytes + TRANSACTION_PREFIX_BYTES);
@@ -302,20 +266,6 @@ const publicKey: Read<string> = (value, what) => {
   return key;
 };
 
-function checkRaft({ tickMs, electionTicks, heartbeatTicks }: RaftConfig): void {
-  if (electionTicks <= heartbeatTicks) {
-    throw wrongField(
-      'electionTicks must be greater than heartbeatTicks, so that a heartbeat can arrive before the election timeout',
-    );
-  }
-  const electionMs = tickMs * electionTicks;
-  if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return;
-  const range = `from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`;
-  throw wrongField(
-    `the election timeout, tickMs times electionTicks, must be ${range}, not ${electionMs} ms`,
-  );
-}
-
 function checkAdmins({ keys, required }: AdminPolicy): void {
   checkKeys(keys, 'administrator');
   requireRule(keys.length > 0, 'the admins policy must list at least one key');
@@ -344,20 +294,8 @@ const settingsFields = (isAllowed: NameRule) => ({
     }),
     'member',
   ),
-  batch: object<BatchConfig>({
-    maxTransactions: integer(1, TRANSACTIONS_MAX),
-    preferredBytes: integer(1, BLOCK_BYTES_MAX),
-    maxTransactionBytes: integer(TRANSACTION_BYTES_MIN, BLOCK_BYTES_MAX),
-    timeoutMs: integer(1, TIMER_MS_MAX),
-  }),
-  raft: checked(
-    object<RaftConfig>({
-      heartbeatTicks: integer(1, TICKS_MAX - 1),
-      tickMs: integer(TICK_MS_MIN, TICK_MS_MAX),
-      electionTicks: integer(2, TICKS_MAX),
-    }),
-    checkRaft,
-  ),
+  batch: readBatch,
+  raft: readRaft,
   policies: object<Policies>({
     admins: optional(
       checked(

@@ -10,17 +10,13 @@ import { transactionAt } from './body.ts';
 import { equalBytes, isZero } from './bytes.ts';
 import {
   type Approval,
-  type BatchConfig,
   type ChannelConfig,
   type ChannelSettings,
   type ConfigDocument,
-  defaultBatch,
-  defaultRaft,
   encodeConfig,
   type Member,
   type Policies,
   parseConfig,
-  type RaftConfig,
   readSettings,
 } from './config.ts';
 import { type Crypto, nobleCrypto } from './crypto.ts';
@@ -34,6 +30,12 @@ import {
   parseBlockNumber,
   ZERO_HASH,
 } from './names.ts';
+import {
+  type BatchConfig,
+  defaultBatch,
+  defaultRaft,
+  type RaftConfig,
+} from './numeric-settings.ts';
 import { encodeBodyTransaction } from './transaction.ts';
 
 export const GENESIS_NUMBER: BlockNumber = parseBlockNumber(0);
@@ -198,4 +200,10 @@ function hasFirstNodes({ members, nodes, nextNodeId }: ChannelConfig): boolean {
       return node?.votes === (role === 'voter');
     })
   );
+}
+
+/** Returns true for a config block that `cairn recover` created. */
+export function isRecovery(block: Block): boolean {
+  const document = documentOf(block);
+  return !(document instanceof LedgerError) && document.recovered === true;
 }

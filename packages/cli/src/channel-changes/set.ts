@@ -1,33 +1,33 @@
 /** Parses the numeric settings for `cairn channel config set`: `batch.maxTransactions=500`. */
 import { nearestOf } from '@cairn/client';
-import { type ChannelSettings, LedgerError, readSettings } from '@cairn/ledger';
+import { type ChannelSettings, LedgerError, numericSettings, readSettings } from '@cairn/ledger';
 import { usageError } from '@cairn/toolkit';
+
+/** Includes optional settings that a channel does not have yet. */
+const paths = Object.entries(numericSettings).flatMap(([section, rows]) =>
+  Object.keys(rows).map((name) => `${section}.${name}`),
+);
 
 /** Applies one or more comma-separated assignments. */
 export function withNumericSettings(settings: ChannelSettings, text: string): ChannelSettings {
-  const batch: Record<string, number> = { ...settings.batch };
-  const raft: Record<string, number> = { ...settings.raft };
-  const known = [
-    ...Object.keys(batch).map((name) => `batch.${name}`),
-    ...Object.keys(raft).map((name) => `raft.${name}`),
-  ];
+  let edited = settings;
   for (const each of text.split(',')) {
     const [path = '', value = ''] = each.split('=').map((word) => word.trim());
-    if (!known.includes(path)) throw unknownNumber(path, known);
+    if (!paths.includes(path)) throw unknownNumber(path);
     if (!/^\d+$/.test(value))
       throw usageError(`${path} must be a whole number, for example ${path}=500.`);
-    const [part, name = ''] = path.split('.');
-    (part === 'raft' ? raft : batch)[name] = Number(value);
+    const [section, name] = path.split('.') as [keyof typeof numericSettings, string];
+    edited = { ...edited, [section]: { ...edited[section], [name]: Number(value) } };
   }
-  const changed = readSettings({ ...settings, batch, raft });
+  const changed = readSettings(edited);
   if (changed instanceof LedgerError) throw usageError(`${changed.message}.`);
   return changed;
 }
 
-function unknownNumber(path: string, known: readonly string[]) {
-  const guess = nearestOf(path, known);
+function unknownNumber(path: string) {
+  const guess = nearestOf(path, paths);
   const names =
-    guess === null ? `the valid settings are ${known.join(', ')}.` : `did you mean ${guess}?`;
+    guess === null ? `the valid settings are ${paths.join(', ')}.` : `did you mean ${guess}?`;
   return usageError(
     `Unknown numeric setting ${path}: ${names} Use "cairn channel config edit" for all other settings.`,
   );

@@ -9,16 +9,14 @@
 import { checkHandover, parseHandover } from '@cairn/archiver';
 import { readDisk } from '@cairn/cluster';
 import {
-  type ChainState,
+  ChainAuditor,
   type Crypto,
   equalBytes,
   Frontier,
   type Hash,
   type Node,
-  parseBlockNumber,
   TILE_WIDTH,
   toHex,
-  verifyNext,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type StoreFinding, verifyStore } from '@cairn/store';
@@ -55,13 +53,12 @@ interface VoterChange {
 }
 
 /** The verification state of one channel. Nothing after the first bad block is checked. */
-class ChannelWalk {
+class StoredChannelAuditor {
   readonly height: number;
   verified = 0;
-  elsewhere = 0;
-  isBroken = false;
+  pruned = 0;
+  readonly chain = new ChainAuditor(null);
   readonly #channel: Stored<'channel'>['channel'];
-  #state: ChainState | null = null;
   readonly #frontier = new Frontier();
   readonly #roots = new Map<string, Hash>();
   readonly #voterChanges = new Map<number, VoterChange>();
@@ -73,18 +70,16 @@ class ChannelWalk {
 
   get audit(): ChannelAudit {
     const { name: channel, channelId } = this.#channel;
-    const { height, verified, elsewhere } = this;
-    return { channel, channelId: toHex(channelId), height, verified, elsewhere };
+    const { height, verified, pruned } = this;
+    return { channel, channelId: toHex(channelId), height, verified, elsewhere: pruned };
   }
 
   /** Checks the next block. Returns null if it is valid or the chain is already broken. */
   checkBlock({ bytes, hash }: Stored<'block'>, verifying: Crypto): string | null {
-    if (this.isBroken) return null;
-    const verdict = verifyNext(verifying, this.#state, bytes);
-    this.isBroken = !verdict.ok;
-    if (!verdict.ok) return `${verdict.message} (${verdict.reason})`;
-    this.#append(verdict.state);
-    if (hash === null || equalBytes(hash, verdict.state.hash)) return null;
+    const fault = this.chain.append(verifying, bytes);
+    if (!this.chain.isIntact) return fault;
+    this.#recordNewest();
+    if (hash === null || equalBytes(hash, this.chain.state!.hash)) return null;
     return 'its hash in the Merkle tree is wrong';
   }
 
@@ -93,14 +88,15 @@ class ChannelWalk {
    * pruned, so the configuration stays known.
    */
   skipPruned({ number, hash }: Stored<'elsewhere'>): void {
-    if (this.#state === null || this.isBroken) return;
-    this.#append({ ...this.#state, number: parseBlockNumber(number), hash: hash as Hash });
-    this.elsewhere += 1;
+    if (this.chain.state === null || !this.chain.isIntact) return;
+    this.chain.skipTo(number, hash);
+    this.#recordNewest();
+    this.pruned += 1;
   }
 
-  #append(state: ChainState): void {
-    const { hash, number, config } = state;
-    this.#state = state;
+  /** Adds the newest block to the Merkle tree, and remembers it if it changes the voters. */
+  #recordNewest(): void {
+    const { hash, number, config } = this.chain.state!;
     this.verified = number + 1;
     for (const { level, index, root } of this.#frontier.append(crypto, hash)) {
       this.#roots.set(`${level}/${index}`, root);
@@ -147,31 +143,34 @@ function* inBatches(findings: Iterable<StoreFinding>): Generator<StoreFinding[]>
   yield batch;
 }
 
-type Walks = Map<string, ChannelWalk>;
+type Auditors = Map<string, StoredChannelAuditor>;
 
-function checkFinding(walks: Walks, finding: StoreFinding, verifying: Crypto): DataFinding | null {
+function checkFinding(
+  auditors: Auditors,
+  finding: StoreFinding,
+  verifying: Crypto,
+): DataFinding | null {
   if (finding.type === 'damage') {
     const { channel = null, number = null, record } = finding.error.details;
-    const walk = walks.get(channel ?? '');
-    if (walk !== undefined) walk.isBroken = true;
+    auditors.get(channel ?? '')?.chain.markDamaged();
     return { channel, number: record === 'block' ? number : null, message: finding.error.message };
   }
   if (!('channel' in finding)) return null;
   const { name: channel } = finding.channel;
-  if (finding.type === 'channel') walks.set(channel, new ChannelWalk(finding));
-  const walk = walks.get(channel)!;
+  if (finding.type === 'channel') auditors.set(channel, new StoredChannelAuditor(finding));
+  const auditor = auditors.get(channel)!;
   const found = (number: number | null, message: string | null): DataFinding | null =>
     message === null ? null : { channel, number, message };
   switch (finding.type) {
     case 'block':
-      return found(finding.number, walk.checkBlock(finding, verifying));
+      return found(finding.number, auditor.checkBlock(finding, verifying));
     case 'elsewhere':
-      walk.skipPruned(finding);
+      auditor.skipPruned(finding);
       return null;
     case 'subtree':
-      return found(null, walk.checkRoot(finding));
+      return found(null, auditor.checkRoot(finding));
     case 'handover':
-      return found(null, walk.checkHandover(finding));
+      return found(null, auditor.checkHandover(finding));
     default:
       return null;
   }
@@ -189,19 +188,19 @@ export const auditData = (
   readDisk(
     directory,
     async (disk) => {
-      const walks: Walks = new Map();
+      const auditors: Auditors = new Map();
       const findings: DataFinding[] = [];
       const lookahead = new SignatureLookahead();
       for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
         for (const finding of batch) {
-          const fault = checkFinding(walks, finding, lookahead.crypto);
+          const fault = checkFinding(auditors, finding, lookahead.crypto);
           if (fault !== null) findings.push(fault);
           if (finding.type !== 'block') continue;
-          const { verified, height } = walks.get(finding.channel.name)!;
+          const { verified, height } = auditors.get(finding.channel.name)!;
           progress(verified, height);
         }
       }
-      return { channels: [...walks.values()].map(({ audit }) => audit), findings };
+      return { channels: [...auditors.values()].map(({ audit }) => audit), findings };
     },
     { onCheckProgress },
   );

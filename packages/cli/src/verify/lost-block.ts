@@ -2,15 +2,9 @@
  * Detects blocks lost in `cairn recover`. A receipt for such a block was valid when it was issued.
  */
 import type { ChannelClient } from '@cairn/client';
-import { decodeBlock, documentOf, LedgerError } from '@cairn/ledger';
+import { decodeBlock, isRecovery, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { CairnError } from '@cairn/transport';
-
-function isRecovery(bytes: Uint8Array): boolean {
-  const block = decodeBlock(nodeCrypto, bytes);
-  const document = block instanceof LedgerError ? block : documentOf(block);
-  return !(document instanceof LedgerError) && document.recovered === true;
-}
 
 /**
  * Returns the latest recovery block at or below `number`. Blocks that were at that position or
@@ -24,7 +18,8 @@ export async function recoveryBelow(
   const newest = (await reader.block('newest')).number;
   for (let next = Math.min(number, newest); next >= 0; ) {
     const { configNumber } = await reader.block(next);
-    if (isRecovery((await reader.block(configNumber)).bytes)) return configNumber;
+    const block = decodeBlock(nodeCrypto, (await reader.block(configNumber)).bytes);
+    if (!(block instanceof LedgerError) && isRecovery(block)) return configNumber;
     next = configNumber - 1;
   }
   return null;

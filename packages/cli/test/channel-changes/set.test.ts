@@ -32,6 +32,14 @@ test('changes only the given settings', () => {
   });
 });
 
+test('sets a setting that the channel does not have yet', () => {
+  const settings = channelSettings();
+  const batch = { ...settings.batch };
+  Reflect.deleteProperty(batch, 'timeoutMs');
+  const changed = withNumericSettings({ ...settings, batch }, 'batch.timeoutMs=50');
+  expect(changed.batch).toEqual({ ...defaultBatch, timeoutMs: 50 });
+});
+
 test.each([
   ['batch.maxTransaction=500', 'did you mean batch.maxTransactions?'],
   ['members=orderer1', '"cairn channel config edit" for all other settings'],

@@ -9,11 +9,11 @@ import {
 } from '@cairn/transport';
 import { ChannelPin } from '../pin.ts';
 import {
+  type ChannelService,
+  type DiscoveredService,
   type DiscoveryPorts,
   discover,
-  type Found,
   isOfChannel,
-  type Place,
 } from '../read/discovery.ts';
 import { infoIn } from '../read/replies.ts';
 import {
@@ -121,12 +121,15 @@ export async function discoverOrderers(ports: DiscoveryPorts): Promise<readonly 
   return [...new Set((await discover(ports)).map(({ orderer }) => orderer))].sort();
 }
 
-function channelsOf(places: readonly Place[], known: readonly string[]): readonly string[] {
+function channelsOf(
+  places: readonly ChannelService[],
+  known: readonly string[],
+): readonly string[] {
   return [...new Set([...known, ...places.map(({ channel }) => channel)])].sort();
 }
 
 /** Finds names used by several processes. Each process has one service without a channel. */
-function runningTwice(found: readonly Found[]): readonly string[] {
+function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
   const processes = found.filter((each) => !isOfChannel(each)).map(({ orderer }) => orderer);
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }

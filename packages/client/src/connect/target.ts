@@ -85,7 +85,7 @@ export function findTarget(
   environment: Environment,
   optionNames: OptionNames,
 ): Target {
-  const find = (option: keyof typeof targetVariables, given?: string): Found | null =>
+  const find = (option: keyof typeof targetVariables, given?: string): ResolvedSetting | null =>
     findText(given, targetVariables[option], environment);
   const contextName = find('context', options.context);
   const context = contextName && readNatsContext(contextName.text, environment);
@@ -130,13 +130,13 @@ export function findTarget(
   };
 }
 
-interface Found {
+interface ResolvedSetting {
   readonly text: string;
   /** The variable, context or cluster that provided the value, or null for an option. */
   readonly from: string | null;
 }
 
-const found = (text: string | null, from: string): Found | null =>
+const found = (text: string | null, from: string): ResolvedSetting | null =>
   text === null ? null : { text, from };
 
 /** Throws if CAIRN_DIR is set, because the default address would reach a different cluster. */
@@ -147,14 +147,14 @@ function requireNoFolder(environment: Environment): void {
   throw cairnError('NO_NATS', { message });
 }
 
-type Find = (option: keyof typeof targetVariables, given?: string) => Found | null;
+type Find = (option: keyof typeof targetVariables, given?: string) => ResolvedSetting | null;
 
 /** The CLI copies variables into options, so an equal value is attributed to the variable. */
 function findText(
   given: string | undefined,
   variables: readonly string[],
   environment: Environment,
-): Found | null {
+): ResolvedSetting | null {
   const name = variables.find((each) => variableIn(environment, each) !== undefined);
   const value = name === undefined ? undefined : variableIn(environment, name);
   const text = given ?? value;
@@ -212,12 +212,12 @@ const DEFAULT_PORT = '4222';
 /** Host names that reach a server on 127.0.0.1. */
 const LOOPBACK = /^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;
 
-interface Place {
+interface ServerAddress {
   readonly host: string;
   readonly port: string;
 }
 
-function placeOf(address: string): Place | null {
+function placeOf(address: string): ServerAddress | null {
   const bare = withoutSecrets(address.trim()).replace(/^(nats|tls):\/\//i, '');
   if (/[\s/](?!$)/.test(bare)) return null;
   try {

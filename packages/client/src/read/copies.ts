@@ -8,10 +8,9 @@
  *   handovers     the proofs that lead from the voters in the genesis block to the signers
  */
 import {
-  advanceChain,
   type Block,
   type BlockHeader,
-  type ChainState,
+  ChainAuditor,
   type Crypto,
   concatBytes,
   decodeBlock,
@@ -24,7 +23,6 @@ import {
   majoritySignedAtMs,
   nobleCrypto,
   orThrow,
-  parseBlockNumber,
   parseProof,
   parseUpdate,
   type Root,
@@ -129,9 +127,7 @@ export class CopyAudit {
   readonly #genesis: Uint8Array;
   readonly #root: Root;
   readonly #tiles = new TileWriter();
-  /** The chain state after the last valid block. */
-  #state: ChainState;
-  #isIntact = true;
+  readonly #chain: ChainAuditor;
   #certified: Update | null = null;
 
   /** Throws `VERIFICATION_FAILED` if the genesis block or the state is invalid. */
@@ -142,7 +138,7 @@ export class CopyAudit {
     try {
       this.#root =
         state === undefined ? { trust, checkpoint: null } : parseState(crypto, trust, state);
-      this.#state = orThrow(startChain(crypto, trust.block));
+      this.#chain = new ChainAuditor(orThrow(startChain(crypto, trust.block)));
     } catch (error) {
       throw unverified('The given state cannot be used', error);
     }
@@ -193,12 +189,12 @@ export class CopyAudit {
       }
       const bytes = concatBytes(head, ...transactions.map(encodeBodyTransaction));
       const block = orThrow(decodeBlock(this.#crypto, bytes));
-      this.#step(number, block);
+      this.#verifyLink(number, block);
       this.#tiles.append(this.#crypto, block.hash);
       this.#compareWithState();
       return null;
     } catch (error) {
-      this.#isIntact = false;
+      this.#chain.markDamaged();
       if (error instanceof LedgerError) return error.message;
       throw error;
     }
@@ -206,38 +202,28 @@ export class CopyAudit {
 
   /** Records that a block is missing. */
   skip(): void {
-    this.#isIntact = false;
+    this.#chain.markDamaged();
   }
 
-  #step(number: number, block: Block): void {
-    const { header } = block;
-    const state = this.#state;
+  #verifyLink(number: number, block: Block): void {
     if (number === 0) {
       if (equalBytes(block.bytes, this.#genesis)) return;
       throw invalidCopy('it is not the given block 0');
     }
-    const { previousHash, configNumber, kind } = header;
-    if (kind === 'data' && !this.#isIntact && configNumber !== state.config.number) {
-      throw invalidCopy(`it cannot be verified without block ${configNumber}`);
-    }
-    // After a gap, take the previous block's hash from this block's header.
-    const before = { ...state, number: parseBlockNumber(number - 1), hash: previousHash };
-    const isNext = state.number === number - 1;
-    const verdict = advanceChain(this.#crypto, isNext ? state : before, block);
-    if (!verdict.ok) throw invalidCopy(verdict.message);
-    this.#state = verdict.state;
+    const fault = this.#chain.appendOrResume(this.#crypto, block, number);
+    if (fault !== null) throw invalidCopy(fault);
   }
 
   #compareWithState(): void {
     const { checkpoint } = this.#root;
-    if (!this.#isIntact || checkpoint?.size !== this.#tiles.size) return;
+    if (!this.#chain.isIntact || checkpoint?.size !== this.#tiles.size) return;
     if (equalBytes(checkpoint.root, this.#tiles.root(this.#crypto))) return;
     throw invalidCopy('the blocks up to this one do not match the given state');
   }
 
   /** True if the audited blocks are exactly those that the certificate covers. */
   get isCertified(): boolean {
-    if (!this.#isIntact || this.#certified === null) return false;
+    if (!this.#chain.isIntact || this.#certified === null) return false;
     const { oldSize, consistency: proof, checkpoint } = this.#certified;
     if (this.#tiles.size !== oldSize) return false;
     const oldRoot = this.#tiles.root(this.#crypto);

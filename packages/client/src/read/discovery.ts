@@ -8,13 +8,13 @@ export interface DiscoveryPorts {
   readonly clock: Clock;
 }
 
-export interface Place {
+export interface ChannelService {
   readonly channel: string;
   readonly orderer: string;
 }
 
 /** The channel and orderer in a service's metadata. The orderer's own service has no channel. */
-export type Found = Partial<Place> & Pick<Place, 'orderer'>;
+export type DiscoveredService = Partial<ChannelService> & Pick<ChannelService, 'orderer'>;
 
 /** Discovery ends after this time without a reply. */
 const QUIET_MS = 100;
@@ -22,9 +22,9 @@ const DISCOVERY_MS_MAX = 500;
 const NOTHING = new Uint8Array(0);
 
 /** Returns every service that replies to `$SRV.PING`. */
-export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Found[]> {
+export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly DiscoveredService[]> {
   return new Promise((resolve) => {
-    const places: Found[] = [];
+    const places: DiscoveredService[] = [];
     const inbox = bus.createInbox();
     let quiet = clock.after(DISCOVERY_MS_MAX, finish);
     const longest = clock.after(DISCOVERY_MS_MAX, finish);
@@ -45,10 +45,11 @@ export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Found
   });
 }
 
-export const isOfChannel = (found: Found): found is Place => found.channel !== undefined;
+export const isOfChannel = (found: DiscoveredService): found is ChannelService =>
+  found.channel !== undefined;
 
-function parseServiceMetadata(value: unknown): Found | null {
-  const metadata = (value as { metadata?: Partial<Place> } | null | undefined)?.metadata;
+function parseServiceMetadata(value: unknown): DiscoveredService | null {
+  const metadata = (value as { metadata?: Partial<ChannelService> } | null | undefined)?.metadata;
   const { channel, orderer } = metadata ?? {};
   const areNames = [channel ?? orderer, orderer].every(
     (name) => typeof name === 'string' && isName(name),

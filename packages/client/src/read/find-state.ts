@@ -15,6 +15,7 @@ import {
   configOf,
   equalBytes,
   formatOrigin,
+  isRecovery,
   LedgerError,
   type Node,
   orThrow,
@@ -28,7 +29,6 @@ import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient } from './light-client.ts';
 import {
   type ConfigHistory,
-  isRecovery,
   type LightFetch,
   readConfigHistory,
   TreeSource,

@@ -14,12 +14,12 @@ import {
   type Crypto,
   configBlockIn,
   decodeHeader,
-  documentOf,
   equalBytes,
   formatOrigin,
   HASH_BYTES,
   type Hash,
   hashesInEntryTile,
+  isRecovery,
   LedgerError,
   orThrow,
   type ParsedProof,
@@ -268,10 +268,5 @@ export async function readConfigHistory(
  * Returns true if this config block is a recovery, which restarted the channel with a single
  * orderer.
  */
-export function isRecovery(block: Block): boolean {
-  const document = documentOf(block);
-  return !(document instanceof LedgerError) && document.recovered === true;
-}
-
 const invalidHistory = (why: string): LedgerError =>
   new LedgerError('BAD_CHECKPOINT', `the checkpoint does not follow from block 0: ${why}`);

@@ -23,6 +23,7 @@ import {
   equalBytes,
   expectationsOf,
   type Hash,
+  isRecovery,
   LedgerError,
   parseBlockNumber,
   rootOf,
@@ -35,7 +36,6 @@ import {
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
 import type { ChannelPin } from '../pin.ts';
-import { isRecovery } from './tree-source.ts';
 
 export interface VerifierOptions {
   readonly channel: string;

@@ -53,7 +53,7 @@ export interface Waiting {
 }
 
 /** Receives the leader, or null if no leader is known. */
-type Found = (leader: Leader | null) => void;
+type LeaderCallback = (leader: Leader | null) => void;
 
 export class LeaderWatch {
   readonly #ports: { readonly bus: Bus; readonly clock: Clock };
@@ -66,7 +66,7 @@ export class LeaderWatch {
   /** When the last reply arrived, and when its request was sent. */
   #answered = { atMs: 0, startMs: 0 };
   /** The callers waiting for the current query, and the number of its requests that timed out. */
-  #query: { readonly asking: Found[]; silent: number } | null = null;
+  #query: { readonly asking: LeaderCallback[]; silent: number } | null = null;
   #next: Cancellable | null = null;
   /** The newest leadership that an orderer has reported. */
   #newest: (Leader & { readonly sinceMs: number }) | null = null;
@@ -151,7 +151,7 @@ export class LeaderWatch {
   }
 
   /** Looks up the leader. Concurrent callers share one query. */
-  ask(done: Found): void {
+  ask(done: LeaderCallback): void {
     if (this.#query !== null) return void this.#query.asking.push(done);
     const query = { asking: [done], silent: 0 };
     this.#query = query;
@@ -159,7 +159,7 @@ export class LeaderWatch {
   }
 
   /** Uses the first reply. Other requests stay open, because the bus reports unexpected replies. */
-  #sendQuery(query: { readonly asking: Found[]; silent: number }, asked: number): void {
+  #sendQuery(query: { readonly asking: LeaderCallback[]; silent: number }, asked: number): void {
     const { bus, clock } = this.#ports;
     const askedAtMs = clock.monotonicMs();
     // Ask for an immediate hint, which does not require a quorum check.

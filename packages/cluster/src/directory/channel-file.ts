@@ -5,7 +5,12 @@
  */
 import { existsSync } from 'node:fs';
 import { basename, extname, join } from 'node:path';
-import { defaultBatch, defaultRaft } from '@cairn/ledger';
+import {
+  type BatchConfig,
+  type NumericSection,
+  numericSettings,
+  type RaftConfig,
+} from '@cairn/ledger';
 import {
   describeIssues,
   linesOfValues,
@@ -17,7 +22,15 @@ import { CommandError, listFileStems, readTextOrFail } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 
-const positive = (defaultValue: number) => z.number().int().min(1).default(defaultValue);
+const positive = z.number().int().min(1);
+
+function sectionSchema<Section>(rows: NumericSection): z.ZodType<Section> {
+  const fields = Object.entries(rows).map(([name, { byDefault, description }]) => {
+    const schema = byDefault === undefined ? positive.exactOptional() : positive.default(byDefault);
+    return [name, schema.describe(description)];
+  });
+  return z.strictObject(Object.fromEntries(fields)).prefault({}) as z.ZodType<Section>;
+}
 
 export const keySchema = z.string().regex(/^U[A-Z2-7]{55}$/, 'must be a public signing key (U...)');
 
@@ -50,43 +63,18 @@ const channelFileSchema = z.strictObject({
     .describe(
       'Either "all" for every orderer of the cluster, or a list of names or {name, role, key} objects.',
     ),
-  batch: z
-    .strictObject({
-      maxTransactions: positive(defaultBatch.maxTransactions).describe(
-        'Maximum number of transactions in a block, up to 5000.',
-      ),
-      preferredBytes: positive(defaultBatch.preferredBytes).describe(
-        'A block is cut before its transactions exceed this size.',
-      ),
-      maxTransactionBytes: positive(defaultBatch.maxTransactionBytes).describe(
-        'Maximum size of an encoded transaction. Larger transactions are rejected.',
-      ),
-      timeoutMs: positive(defaultBatch.timeoutMs).describe(
-        'Longest time that a transaction waits while other blocks are in flight.',
-      ),
-    })
-    .prefault({})
-    .describe('Rules for cutting blocks.'),
-  raft: z
-    .strictObject({
-      tickMs: positive(defaultRaft.tickMs).describe(
-        'Duration of a tick, from 10 to 5000. The next two settings are measured in ticks.',
-      ),
-      electionTicks: positive(defaultRaft.electionTicks).describe(
-        'Ticks without a message from the leader before an election starts. The total must be between 100 ms and 60 s.',
-      ),
-      heartbeatTicks: positive(defaultRaft.heartbeatTicks).describe(
-        'Ticks between heartbeats from the leader.',
-      ),
-    })
-    .prefault({})
-    .describe('Heartbeats and election timeout.'),
+  batch: sectionSchema<BatchConfig>(numericSettings.batch).describe('Rules for cutting blocks.'),
+  raft: sectionSchema<RaftConfig>(numericSettings.raft).describe(
+    'Heartbeats and election timeout.',
+  ),
   policies: z
     .strictObject({
       admins: z
         .strictObject({
           keys: z.array(keySchema).min(1).describe('Public signing keys of administrators.'),
-          required: positive(1).describe('Number of administrators who must sign a change.'),
+          required: positive
+            .default(1)
+            .describe('Number of administrators who must sign a change.'),
         })
         .optional()
         .describe('Accept only configuration changes signed by these administrators.'),

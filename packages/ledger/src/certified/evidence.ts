@@ -162,7 +162,7 @@ function findContradiction(crypto: Crypto, text: string, names: KeyNames | null)
 }
 
 /** A `Contradiction` whose signers are identified only by public key. */
-interface Found extends Omit<Contradiction, 'liars' | 'others'> {
+interface KeyedContradiction extends Omit<Contradiction, 'liars' | 'others'> {
   readonly liars: readonly Pick<Cosignature, 'publicKey'>[];
   readonly others: readonly Pick<Cosignature, 'publicKey'>[];
 }
@@ -172,7 +172,7 @@ function judgeFork(
   cosigners: readonly Cosigner[],
   [rootLine = '', ...hashes]: readonly string[],
   parts: readonly string[],
-): Found {
+): KeyedContradiction {
   const first = orThrow(parseCheckpoint(`${parts[0]}\n\n${parts[1]}\n`));
   const second = orThrow(parseCheckpoint(`${parts[2]}\n\n${parts[3]}`));
   const [oldRoot, ...proof] = hashesIn([rootLine.replace(/^root /, ''), ...hashes]) ?? [];
@@ -204,7 +204,7 @@ function judgeBlocks(
   crypto: Crypto,
   [cosigner]: readonly Cosigner[],
   lines: readonly string[],
-): Found {
+): KeyedContradiction {
   const heads = lines.map((line) => headIn(crypto, line));
   const [left, right] = heads;
   if (cosigner === undefined || heads.length !== 2 || !left || !right) {

@@ -151,7 +151,7 @@ function transactionIn({ transaction: bytes }: TransactionContent, given?: Trans
   throw invalidProof('the file omits the transaction, which must be provided separately');
 }
 
-type Place = Pick<VerifiedProof, 'block' | 'index' | 'blockHash' | 'timestampMs'>;
+type TransactionPosition = Pick<VerifiedProof, 'block' | 'index' | 'blockHash' | 'timestampMs'>;
 
 function placeOf(
   crypto: Crypto,
@@ -159,7 +159,7 @@ function placeOf(
   { header: bytes, position, path }: TransactionContent,
   transaction: Uint8Array,
   trust: Trust,
-): Place {
+): TransactionPosition {
   const header = orThrow(decodeHeader(bytes));
   const isInBlock = verifyInclusion(crypto, {
     leaf: leafHash(crypto, transaction),
