@@ -61,14 +61,14 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
 /** Commands whose argument is arbitrary text, so a trailing "help" is not a request for help. */
 const TEXT_COMMANDS = ['submit', 'prove'];
 
-interface Found {
+interface CommandMatch {
   readonly command: Command;
   /** The remaining words, without the command name. */
   readonly rest: readonly string[];
 }
 
 /** Finds the command, whose name can come before or after options. */
-function findCommand({ commands }: CommandLine, words: readonly string[]): Found | null {
+function findCommand({ commands }: CommandLine, words: readonly string[]): CommandMatch | null {
   // In `--dir down status`, "down" is a value and not a command.
   const isValue = (flag = ''): boolean => {
     if (!flag.startsWith('-')) return false;

@@ -55,7 +55,7 @@ export interface TablesInput {
 }
 
 /** `cairn verify --postgres`: verifies the tables against the genesis block. */
-export async function judgeTables(
+export async function verifyMirror(
   address: string,
   input: TablesInput,
   { terminal, signal }: Session,

@@ -98,7 +98,7 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
   return `${heading}${columns(lines)}${more}`;
 }
 
-interface Place {
+interface TransactionPosition {
   readonly channel: string;
   readonly block: number;
   readonly index: number;
@@ -106,7 +106,7 @@ interface Place {
 }
 
 /** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */
-export function transactionView(transaction: Transaction, place: Place): string {
+export function transactionView(transaction: Transaction, place: TransactionPosition): string {
   const { id, payload, author } = transaction;
   const rows = [
     ['block', `${place.block}, transaction ${place.index}`],

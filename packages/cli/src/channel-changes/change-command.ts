@@ -3,9 +3,10 @@
 import { type ChangeInput, sendChange } from '@cairn/cluster';
 import type { ChannelSettings, Policies } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
+import { z } from 'zod';
 import type { Result, Session } from '../command.ts';
 import { type ConnectionInput, withAdministration } from '../connection.ts';
-import { optionalText, setting, text, toggle } from '../options.ts';
+import { connectionOptions, option, optionalText, setting, text, toggle } from '../options.ts';
 import { tick } from '../present.ts';
 import { paint } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
@@ -24,6 +25,19 @@ export const changeOptions = {
 export const outOption = text(
   'Write the change to this file for other administrators to sign, instead of applying it',
 );
+
+export const policyAction = option(
+  z.enum(['add', 'remove', 'list']),
+  'Action: add, remove or list',
+  { positional: true },
+);
+
+export const policyOptions = {
+  signWith: changeOptions.signWith,
+  dryRun: changeOptions.dryRun,
+  out: outOption,
+  ...connectionOptions,
+};
 
 export function savedChangeResult({ terminal }: Session, file: string): Result {
   const next = `  to sign it    ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}

@@ -4,16 +4,12 @@ import { type ClusterDirectory, keyOf, loadSigners, resolveSigningKeys } from '@
 import type { AdminPolicy, Policies } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { changeOptions, outOption, withPolicies } from '../channel-changes/change-command.ts';
+import { policyAction, policyOptions, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand } from '../command.ts';
-import { channelOption, connectionOptions, list, option, wholeNumber } from '../options.ts';
-
-const { signWith, dryRun } = changeOptions;
+import { channelOption, list, option, wholeNumber } from '../options.ts';
 
 const schema = z.object({
-  action: option(z.enum(['add', 'remove', 'list']), 'Action: add, remove or list', {
-    positional: true,
-  }),
+  action: policyAction,
   keys: option(list.optional(), 'Comma-separated public keys (U...) or names of users in --dir', {
     positional: true,
   }),
@@ -22,10 +18,7 @@ const schema = z.object({
     wholeNumber(1).optional(),
     'Number of signatures required for a change; default: unchanged, or 1 for a new policy',
   ),
-  signWith,
-  dryRun,
-  out: outOption,
-  ...connectionOptions,
+  ...policyOptions,
 });
 
 type Input = z.output<typeof schema>;

@@ -4,26 +4,19 @@ import { type ClusterDirectory, publicKeyOf, readUsers, resolveSigningKeys } fro
 import type { Policies, WriterPolicy } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { changeOptions, outOption, withPolicies } from '../channel-changes/change-command.ts';
+import { policyAction, policyOptions, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand } from '../command.ts';
-import { channelOption, connectionOptions, list, option } from '../options.ts';
-
-const { signWith, dryRun } = changeOptions;
+import { channelOption, list, option } from '../options.ts';
 
 const schema = z.object({
-  action: option(z.enum(['add', 'remove', 'list']), 'Action: add, remove or list', {
-    positional: true,
-  }),
+  action: policyAction,
   writers: option(
     list.optional(),
     'Comma-separated users in --dir or public keys (U...); "remove all" lets any client write',
     { positional: true },
   ),
   channel: channelOption,
-  signWith,
-  dryRun,
-  out: outOption,
-  ...connectionOptions,
+  ...policyOptions,
 });
 
 type Input = z.output<typeof schema>;

@@ -71,8 +71,9 @@ export async function* examine(
     if (isRunning) running.push(config.name);
     if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });
     const isSilent = isLocal && !isRunning && runningProcess(clusterDir, config.name) !== null;
-    // Skip the listener findings of an unresponsive orderer, which occupies its own ports. Skip
-    // readiness while NATS is down, because that finding would add nothing.
+    // If the orderer is running but not responding, its ports would be misreported as taken by
+    // another process, so these findings are omitted. While NATS is down, no orderer can be ready,
+    // so readiness is reported once below instead of for each orderer.
     if (!isSilent) yield listeners.filter(({ check }) => hasNats || check !== 'readiness');
   }
   if (hasNats) {

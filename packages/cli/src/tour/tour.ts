@@ -19,11 +19,11 @@ import { CairnError } from '@cairn/transport';
 import { type Session, shellWord } from '../command.ts';
 import { statusOf, statusView } from '../commands/status.ts';
 import { addressLines, fact } from '../commands/up.ts';
-import { verifyMembers } from '../commands/verify.ts';
 import { blockView } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { paint } from '../terminal.ts';
 import { quotedCommand, typedCommand } from '../typed-commands.ts';
+import { verifyMembers } from '../verify/channel.ts';
 import { tourInput } from './input.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 5;

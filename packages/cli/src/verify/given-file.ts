@@ -137,3 +137,13 @@ export function genesisSourceOf(directory: string, channel: string) {
   const file = `${channel}.genesis`;
   return { file, command: `cairn fetch 0 -c ${channel} --out ${file}` };
 }
+
+/** Reads the --genesis file, if given. Throws if it belongs to a different channel. */
+export function genesisFor(path: string | undefined, channel: string, channelId: string) {
+  if (path === undefined) return undefined;
+  const genesis = readGenesis(path);
+  if (genesis.channelId === channelId) return genesis;
+  throw verificationFailed(
+    `${path} is block 0 of ${genesis.channel} with channel id ${genesis.channelId}, but ${channel} has the channel id ${channelId}.`,
+  );
+}

@@ -175,7 +175,7 @@ async function* readRows(
 const firstCopyIn = ({ copies }: Row): Uint8Array | undefined =>
   copies.map(({ fetched }) => fetched).find((fetched) => typeof fetched !== 'string');
 
-interface Judged {
+interface Comparison {
   /** The chain state after the block, or null if no valid copy extends the chain. */
   readonly state: ChainState | null;
   readonly findings: readonly Finding[];
@@ -186,11 +186,11 @@ interface Judged {
 }
 
 /** Verifies every copy of one block against the chain before it, and compares the copies. */
-export function judgeRow(
+export function compareCopies(
   state: ChainState | null,
   { number, copies }: Row,
   crypto = nodeCrypto,
-): Judged {
+): Comparison {
   const findings = unreadableIn({ number, copies });
   const versions: { bytes: Uint8Array; state: ChainState; members: string[] }[] = [];
   for (const { member, fetched: bytes } of copies) {
@@ -252,15 +252,15 @@ export async function auditMembers(
         findings.push(...unreadableIn(row));
         continue;
       }
-      const judged = judgeRow(state, row, lookahead.crypto);
-      findings.push(...judged.findings);
-      for (const member of judged.forked) forked.add(member);
-      state = judged.state;
+      const compared = compareCopies(state, row, lookahead.crypto);
+      findings.push(...compared.findings);
+      for (const member of compared.forked) forked.add(member);
+      state = compared.state;
       if (state === null) continue;
       verified = number + 1;
       if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
       const message = 'it differs from the block that a majority of the voters certified';
-      findings.push(...judged.holders.map((member) => ({ member, number, message })));
+      findings.push(...compared.holders.map((member) => ({ member, number, message })));
     }
   }
   return { members, verified, channelId: channel.channelId, findings };

@@ -16,7 +16,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { verifyChain } from '../../../../test/support/verify-chain.ts';
-import { auditMembers, judgeRow, membersOfLedger } from '../../src/verify/members.ts';
+import { auditMembers, compareCopies, membersOfLedger } from '../../src/verify/members.ts';
 
 const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const genesis = genesisBlock(
@@ -70,14 +70,17 @@ function damaged(bytes: Uint8Array): Uint8Array {
 describe('the copies of one block', () => {
   test('let the audit continue if they are identical and valid', () => {
     const { bytes } = blockOne('x');
-    const judged = judgeRow(afterGenesis(), row({ orderer1: bytes, orderer2: bytes.slice() }));
-    expect(judged).toMatchObject({ state: { number: 1 } });
+    const compared = compareCopies(
+      afterGenesis(),
+      row({ orderer1: bytes, orderer2: bytes.slice() }),
+    );
+    expect(compared).toMatchObject({ state: { number: 1 } });
   });
 
   test('are reported for the member whose copy is corrupt', () => {
     const { bytes } = blockOne('x');
     const copies = row({ orderer1: bytes, orderer2: bytes, orderer3: damaged(bytes) });
-    expect(judgeRow(afterGenesis(), copies)).toMatchObject({
+    expect(compareCopies(afterGenesis(), copies)).toMatchObject({
       state: { number: 1 },
       findings: [{ member: 'orderer3', number: 1 }],
     });
@@ -86,7 +89,7 @@ describe('the copies of one block', () => {
   test('are also reported if the first member has the corrupt copy', () => {
     const { bytes } = blockOne('x');
     const copies = row({ orderer1: damaged(bytes), orderer2: bytes });
-    expect(judgeRow(afterGenesis(), copies)).toMatchObject({
+    expect(compareCopies(afterGenesis(), copies)).toMatchObject({
       state: { number: 1 },
       findings: [{ member: 'orderer1' }],
     });
@@ -94,7 +97,7 @@ describe('the copies of one block', () => {
 
   test('are reported as a fork if they differ and both are validly signed', () => {
     const copies = row({ orderer1: blockOne('x').bytes, orderer2: blockOne('y').bytes });
-    expect(judgeRow(afterGenesis(), copies)).toMatchObject({
+    expect(compareCopies(afterGenesis(), copies)).toMatchObject({
       findings: [{ member: 'orderer2', number: 1, message: expect.stringContaining('fork') }],
       forked: ['orderer2'],
     });
@@ -103,11 +106,11 @@ describe('the copies of one block', () => {
   test("let the audit continue with the majority's copy", () => {
     const [own, other] = [blockOne('x').bytes, blockOne('y').bytes];
     const copies = row({ orderer1: own, orderer2: other, orderer3: other });
-    expect(judgeRow(afterGenesis(), copies).forked).toEqual(['orderer1']);
+    expect(compareCopies(afterGenesis(), copies).forked).toEqual(['orderer1']);
   });
 
   test('are reported if no member has one', () => {
-    expect(judgeRow(afterGenesis(), row({}))).toMatchObject({
+    expect(compareCopies(afterGenesis(), row({}))).toMatchObject({
       findings: [{ member: 'every member', message: 'no member has it' }],
     });
   });

@@ -9,8 +9,8 @@ import { withConnection } from '../../connection.ts';
 import { columns, noChannels } from '../../present.ts';
 import { paint } from '../../terminal.ts';
 import { withTypedCommands } from '../../typed-commands.ts';
+import { certificateOf } from '../../verify/channel.ts';
 import { statusOf } from '../status.ts';
-import { certificateOf } from '../verify.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 
 const namesOf = (members: readonly { readonly name: string }[]): string[] =>

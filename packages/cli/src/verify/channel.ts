@@ -1,0 +1,146 @@
+/** `cairn verify -c`: audits all reachable members of a channel, and reports the result. */
+import { type ChannelClient, type InfoAnswer, surveyChannel } from '@cairn/client';
+import type { LightClient } from '@cairn/client/verification';
+import type { Connection } from '@cairn/cluster';
+import { formatCount, unavailable } from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport';
+import type { Result, Session } from '../command.ts';
+import { tick } from '../present.ts';
+import { withProgress } from '../progress.ts';
+import { failureOf } from './faults.ts';
+import { genesisFor, isStateError, readGenesis, stateIn, withStateFileName } from './given-file.ts';
+import {
+  auditMembers,
+  type CertifiedBlock,
+  type Finding,
+  type MembersAudit,
+  membersOfLedger,
+} from './members.ts';
+
+interface ChannelInput {
+  readonly channel?: string | undefined;
+  readonly genesis?: string | undefined;
+  readonly state?: string | undefined;
+}
+
+/** The certified height, and the reason why it may be out of date. */
+interface Certificate {
+  readonly height: number;
+  readonly problem: string | null;
+}
+
+function membersResult(
+  channel: string,
+  audit: MembersAudit,
+  answers: readonly InfoAnswer[],
+  { height: certifiedHeight, problem }: Certificate,
+): Result {
+  const { members, verified, findings } = audit;
+  // Take the member list from the orderer with the most blocks.
+  const [newest] = answers.toSorted((one, other) => other.info.height - one.info.height);
+  const named = newest?.info.members.map(({ name }) => name) ?? [];
+  const missing = named.filter((name) => !answers.some(({ orderer }) => orderer === name));
+  const certified = Math.min(certifiedHeight, verified);
+  // `finding` is the first finding or null. Scripts written for release 0.1 read it.
+  const json = { channel, ...audit, finding: findings[0] ?? null, missing, certified };
+  if (findings.length > 0) {
+    return { json, failure: failureOf(findings, ({ member }) => `${channel} on ${member}`) };
+  }
+  const lines = members.map(({ name, height }) => {
+    const behind = named.includes(name) ? `${verified - height} behind` : 'removed since';
+    return `${tick} ${name}: ${formatCount(height, 'block')}${height < verified ? `, ${behind}` : ''}`;
+  });
+  const all = members.length + missing.length;
+  const whole = missing.length === 0 ? `all ${all}` : `${members.length} of ${all}`;
+  const isShort = members.some(({ height, kept }) => height < verified || kept !== undefined);
+  const where = isShort ? 'every orderer that has them' : whole;
+  const text = [
+    ...lines,
+    ...missing.map((name) => `- ${name} did not answer`),
+    `${tick} ${channel}: ${formatCount(verified, 'block')} verified from the bytes, the same on ${where}.`,
+  ];
+  const archived = Math.min(...members.map(({ kept = 0 }) => kept));
+  if (archived > 0) {
+    text.push(
+      `- The first ${formatCount(archived, 'block')} were pruned on all members, and were read once from the archive.`,
+    );
+  }
+  if (problem !== null) {
+    text.push(`- ${certified} of them certified by a majority of the voters. ${problem}`);
+  }
+  return { json, text };
+}
+
+/**
+ * Reports each orderer on which the channel has stopped, even if its blocks are valid. A full disk
+ * is not reported, because it says nothing about the blocks.
+ */
+function stoppedOn(answers: readonly InfoAnswer[]): Finding[] {
+  return answers.flatMap(({ orderer, info: { state, problem } }) =>
+    state === 'stopped' && problem !== null && problem.code !== 'DISK_FULL'
+      ? [{ member: orderer, number: null, message: `${problem.code}: ${problem.message}` }]
+      : [],
+  );
+}
+
+export async function verifyMembers(
+  connection: Connection,
+  input: ChannelInput,
+  { terminal }: Session,
+): Promise<Result> {
+  const { channel = '' } = input;
+  const { client, cluster, timeoutMs } = connection;
+  const orderers = cluster?.orderers.map(({ name }) => name) ?? [];
+  const { answers } = await surveyChannel(connection, channel, orderers);
+  if (answers.length === 0) {
+    // Throws if no orderer has the channel.
+    await client.channel(channel).info({ timeoutMs });
+    throw unavailable('NOT_RUNNING', `No member of ${channel} answers; see "cairn status".`);
+  }
+  const pinned = input.genesis === undefined ? null : readGenesis(input.genesis).channelId;
+  const { channelId, members, others } = membersOfLedger(answers, pinned);
+  if (members.length === 0) genesisFor(input.genesis, channel, answers[0]?.info.channelId ?? '');
+  const certified = client.channel(channel, { channelId, state: stateIn(input.state) });
+  const light = await certified.light().catch((error: unknown) => {
+    if (isStateError(error)) throw withStateFileName(error, input.state);
+    return null;
+  });
+  const height = members[0]?.height ?? 0;
+  const certifiedHeight = Math.min((await certificateOf(light)).height, height);
+  const newest =
+    certifiedHeight === 0 ? null : await certifiedBlock(certified, certifiedHeight - 1);
+  const unverified = client.channel(channel, { verify: false, channelId });
+  const audit = await withProgress(terminal, `verifying ${channel}`, height, (progress) =>
+    auditMembers(unverified, members, progress, newest),
+  );
+  const findings = [...stoppedOn(answers), ...others, ...audit.findings];
+  // Reusing the light client detects a different history that was presented during the audit.
+  return membersResult(channel, { ...audit, findings }, answers, await certificateOf(light));
+}
+
+/**
+ * Updates the light client. An orderer could serve an outdated configuration, so `problem` is null
+ * only if a majority signed recently.
+ */
+export async function certificateOf(light: LightClient | null): Promise<Certificate> {
+  let problem: string | null = null;
+  try {
+    await light?.update();
+  } catch (error) {
+    if (!(error instanceof CairnError) || error.code === 'FORKED') throw error;
+    problem = error.message;
+  }
+  return { height: light?.checkpoint?.size ?? 0, problem };
+}
+
+async function certifiedBlock(
+  channel: ChannelClient,
+  number: number,
+): Promise<CertifiedBlock | null> {
+  try {
+    return { number, hash: (await channel.block(number, { certified: true })).hash };
+  } catch (error) {
+    if (!(error instanceof CairnError)) throw error;
+    return error.code === 'VERIFICATION_FAILED' ? { number, hash: null } : null;
+  }
+}
