@@ -131,9 +131,10 @@ describe('packages', () => {
     const imported = cairnPackagesIn(sourcesOf(name).flatMap(specifiersIn));
     const allowed = allowedImports(name);
     expect(imported.filter((target) => !allowed.includes(target))).toEqual([]);
-    // A bundled package is a development dependency, not a runtime one.
-    const { dependencies, devDependencies } = JSON.parse(textOf(`packages/${name}/package.json`));
-    const declared = cairnPackagesIn(Object.keys({ ...dependencies, ...devDependencies }));
+    const manifest = JSON.parse(textOf(`packages/${name}/package.json`));
+    // Development dependencies are for tests, except in the console, which bundles its imports.
+    const needed = name === 'console' ? manifest.devDependencies : manifest.dependencies;
+    const declared = cairnPackagesIn(Object.keys(needed ?? {}));
     expect(declared).toEqual(imported);
   });
 
