@@ -1,6 +1,6 @@
 /** Shares the background work on id indexes fairly between the channels of a store. */
-import { type ChannelStore, StoredChannel } from './channel-store.ts';
-import { FilterBudget } from './id-index/filters.ts';
+import type { ChannelStore, StoredChannel } from './channel-store.ts';
+import type { FilterBudget } from './id-index/filters.ts';
 import { FORMAT_VERSION_RUNS } from './records.ts';
 
 /**
