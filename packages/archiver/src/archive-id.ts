@@ -4,10 +4,11 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createFile, writeFile } from '@cairn/platform/files';
-import { isBlankFile, unavailable } from '@cairn/toolkit';
+import { isBlankFile, readFileOrFail, unavailable } from '@cairn/toolkit';
 
 const readArchiveId = (directory: string): Promise<string | null> =>
   readFile(join(directory, 'place'), 'utf8').catch(() => null);
@@ -15,6 +16,8 @@ const readArchiveId = (directory: string): Promise<string | null> =>
 export interface PinnedArchive {
   /** Whether the archive was just created. */
   readonly isNew: boolean;
+  /** Whether the archive has channels but had no usable id, so that a new id was generated. */
+  readonly isIdReplaced: boolean;
   /** Rejects if the directory no longer holds the same archive. */
   readonly requireSame: () => Promise<void>;
 }
@@ -24,21 +27,26 @@ export interface PinnedArchive {
  * the archiver would otherwise start a new archive.
  */
 export async function pinArchiveDirectory(directory: string): Promise<PinnedArchive> {
-  ensureArchiveId(directory);
-  const before = await readArchiveId(directory);
+  const isGenerated = ensureArchiveId(directory);
+  const before = `${readFileOrFail(join(directory, 'place'))}`;
   const requireSame = async (): Promise<void> => {
     if ((await readArchiveId(directory)) === before) return;
     const message = `${directory} no longer holds the same archive: its "place" file is missing or has changed. Check that the file system is mounted.`;
     throw unavailable('FILE_UNWRITABLE', message);
   };
-  return { isNew: (await readdir(directory)).length === 1, requireSame };
+  const names = await readdir(directory);
+  const isIdReplaced = isGenerated && names.some((name) => /^[0-9a-f]{64}$/.test(name));
+  return { isNew: names.length === 1, isIdReplaced, requireSame };
 }
 
-function ensureArchiveId(directory: string): void {
+/** Returns false if the archive already has an id. */
+function ensureArchiveId(directory: string): boolean {
   const path = join(directory, 'place');
+  const hasId = existsSync(path) && !isBlankFile(path);
   const name = `${randomUUID()}\n`;
   // If two archivers start at the same time, only one creates the file.
   createFile(path, name);
   // A full disk or a power failure can leave the file empty or zero-filled.
   if (isBlankFile(path)) writeFile(path, name);
+  return !hasId;
 }

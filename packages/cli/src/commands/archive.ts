@@ -210,6 +210,13 @@ export const archiveCommand = defineCommand({
       const advice = 'If you expected an existing archive, check that its file system is mounted.';
       session.terminal.note(`${resolve(to)} is a new archive. ${advice}`);
     }
+    if (place?.isIdReplaced) {
+      const advice = 'If other files were lost too, "cairn archive --check" repairs them.';
+      const path = resolve(to, 'place');
+      session.terminal.note(
+        `! ${path} was missing or empty, so the archive has a new id. ${advice}`,
+      );
+    }
     const server = serve === undefined ? null : await serveArchive(resolve(to), serve, hosts);
     if (server !== null) session.terminal.note(`Serving ${resolve(to)} on port ${server.port}.`);
     try {
