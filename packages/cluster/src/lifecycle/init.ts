@@ -11,6 +11,7 @@ import {
   CommandError,
   clusterMismatch,
   isBlankFile,
+  readFileOrFail,
   readTextOrFail,
   writeIfDifferent,
 } from '@cairn/toolkit';
@@ -137,8 +138,9 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   // Release 0.1 had no console, administrator or list of REST API users.
   const isFirstRelease = present?.console === null;
   const { generated, warnings } = ensureKeys(clusterDir, names);
-  if (!isNew && !isFirstRelease) warnings.push(...generated.map(replacedKeyWarning));
-  const keysMade = generated.filter((path) => path !== clusterDir.natsRoutePassword).length;
+  const keys = generated.filter((path) => path !== clusterDir.natsRoutePassword);
+  const replaced = predatesRoutePassword(clusterDir) ? keys : generated;
+  if (!isNew && !isFirstRelease) warnings.push(...replaced.map(replacedKeyWarning));
   recordAdministrators(clusterDir);
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
   copyDefinitions(clusterDir, channelsDirectory);
@@ -161,8 +163,12 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   for (const orderer of cluster.orderers) writeOrdererFile(clusterDir, cluster, orderer);
   writeClusterFile(clusterDir, cluster);
   const channelsEdited = edited.map(({ channel }) => channel);
-  return { cluster, keysMade, warnings, channelsEdited, spareAdministrator };
+  return { cluster, keysMade: keys.length, warnings, channelsEdited, spareAdministrator };
 }
+
+/** Releases before 0.6 had no route password, and began the NATS configuration with these words. */
+const predatesRoutePassword = ({ natsConfiguration: path }: ClusterDirectory): boolean =>
+  existsSync(path) && readFileOrFail(path).indexOf('# Written by ') === 0;
 
 /**
  * Generates the missing keys, except for an administrator's seed that channels may list. That seed
