@@ -5,7 +5,7 @@
  */
 import { type SourceFile, type SyntaxNode, textAt } from './sources.ts';
 
-const readers = /^(fs\.|promises\.)?(readFile|readFileSync|createReadStream)$/;
+const readers = /^(fs\.|promises\.)?(readFile|readFileSync|readInput|createReadStream)$/;
 /** These functions return bytes, which must be decoded with `decodeText`. */
 const byteReaders = /^(\(?await )?(readFileOrFail|allBytes)\(/;
 

@@ -7,7 +7,8 @@
  * position, because a wrong guess would silently change the text.
  */
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
+import { closeSync, readFileSync } from 'node:fs';
+import { openInput } from './files/open.ts';
 
 /** An encoding error. The message is addressed to the author of the text. */
 export class TextError extends Error {
@@ -61,7 +62,17 @@ const FENCED = /^(\s*)(`{3,}|~{3,})[^\n`]*(\n(?:.*\n)*)\2\s*$/;
 
 const withoutFence = (text: string): string => text.replace(FENCED, '$1$3');
 
-export const readTextFile = (path: string): string => decodeText(readFileSync(path), path);
+/** Like `readFileSync`, but root does not follow a link that another user controls. */
+export function readInput(path: string): Buffer {
+  const descriptor = openInput(path);
+  try {
+    return readFileSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+export const readTextFile = (path: string): string => decodeText(readInput(path), path);
 
 const INVISIBLE = String.raw`[\s\u0000-\u001f\u00ad\u180e\u200b-\u200f\u202a-\u202e\u2060-\u2064\ufeff]`;
 const atEnds = new RegExp(`^${INVISIBLE}+|${INVISIBLE}+$`, 'g');

@@ -18,6 +18,7 @@ import {
   writeFile,
   writeLargeFile,
 } from '../src/files/index.ts';
+import { readTextFile } from '../src/text.ts';
 
 const NOBODY = 65_534;
 const isRoot = process.getuid?.() === 0;
@@ -168,6 +169,7 @@ describe.runIf(isRoot).each([
     overwriteFile: (path) => overwriteFile(path, Buffer.from('x')),
     openFile: (path) => openFile(path, 'a'),
     makeDirectory: (path) => makeDirectory(path),
+    readTextFile,
     cloneFile: (path) => cloneFile(path, at('shared/clone'), () => {}),
   };
 
@@ -175,6 +177,36 @@ describe.runIf(isRoot).each([
     for (const name of ['file', 'dangling', 'directory/file', 'directory/new']) {
       await expect(async () => change(at('shared', name))).rejects.toThrow(/is a link/);
     }
+  });
+
+  test("reads through root's own links, as in a Kubernetes secret", () => {
+    fs.mkdirSync(at('shared/..2026'));
+    fs.writeFileSync(at('shared/..2026/seed'), 'seed');
+    fs.symlinkSync('..2026', at('shared/..data'));
+    fs.symlinkSync('..data/seed', at('shared/seed'));
+    expect(readTextFile(at('shared/seed'))).toBe('seed');
+  });
+
+  test('names a missing file by its own path', () => {
+    const path = at('shared/missing');
+    expect(() => readTextFile(path)).toThrow(
+      expect.objectContaining({ code: 'ENOENT', path, message: expect.stringContaining(path) }),
+    );
+  });
+
+  test('does not read through a link that is redirected after its target was examined', () => {
+    fs.writeFileSync(at('shared/own'), 'own');
+    fs.symlinkSync('own', at('shared/input'));
+    for (const name of ['own', 'input']) fs.lchownSync(at('shared', name), NOBODY, NOBODY);
+    const { readlinkSync } = fs;
+    vi.spyOn(fs, 'readlinkSync').mockImplementation((path) => {
+      if (`${path}`.endsWith('/input') && readlinkSync(path) === 'own') {
+        fs.renameSync(at('shared/file'), path);
+      }
+      return readlinkSync(path);
+    });
+    applyMocks();
+    expect(() => readTextFile(at('shared/input'))).toThrow(/is a link/);
   });
 
   test('moves and deletes nothing behind a link', async () => {
@@ -212,5 +244,5 @@ test.runIf(isRoot)("root follows a user's link to a directory of the same user",
   fs.symlinkSync('disk', at('data'));
   for (const name of ['', 'disk', 'data']) fs.lchownSync(at(name), NOBODY, NOBODY);
   writeFile(at('data/file'), 'x');
-  expect(read('disk/file')).toBe('x');
+  expect([read('disk/file'), readTextFile(at('data/file'))]).toEqual(['x', 'x']);
 });

@@ -8,10 +8,11 @@
  * interrupted conversion can be repeated or abandoned. Damage and a lack of space are detected
  * before the first write.
  */
-import { readFileSync } from 'node:fs';
+
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '@cairn/ledger';
+import { readInput } from '@cairn/platform';
 import { AppendOnlyFile, PARTIAL_SUFFIX, removeFile } from '@cairn/platform/files';
 import { readCatalog, readStoreRecord } from './catalog.ts';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
@@ -88,7 +89,7 @@ function fileSpill(directory: string): Spill {
     },
     take(group) {
       const path = pathOf(group);
-      const records = readFileSync(path);
+      const records = readInput(path);
       if (crc32(records) !== (checksums[group] ?? 0)) {
         const message = `The temporary file ${path} was corrupted. Check the disk, and run the command again.`;
         throw new StoreError('WRITE_FAILED', message, { path });

@@ -1,21 +1,12 @@
 /** Reads files with user-friendly errors, and defines how the tools write secrets and lists. */
 
 import { randomBytes } from 'node:crypto';
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-} from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { decodeText, shownPath, TextError } from '@cairn/platform';
+import { decodeText, readInput, shownPath, TextError } from '@cairn/platform';
 import {
   makeDirectory,
-  openInput,
   overwriteFile,
   removeFile,
   systemReason,
@@ -36,14 +27,10 @@ export function readError(path: string, error: unknown): CommandError {
 }
 
 export function readFileOrFail(path: string): Buffer {
-  let descriptor: number | undefined;
   try {
-    descriptor = openInput(path);
-    return readFileSync(descriptor);
+    return readInput(path);
   } catch (error) {
     throw readError(path, error);
-  } finally {
-    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 
@@ -115,8 +102,12 @@ const hasPendingCopy = (path: string): boolean =>
 
 /** Completes a `writeInPlace` call whose process was killed. */
 export function finishInPlaceWrite(path: string): void {
-  if (hasPendingCopy(path)) writeInPlace(path, readTextOrFail(nextOf(path)));
-  else removeFile(nextOf(path));
+  if (hasPendingCopy(path)) {
+    // The copy is not written again, because the disk may be full.
+    const write = isAccessible(path, constants.W_OK) ? overwriteFile : writeFile;
+    write(path, readFileOrFail(nextOf(path)));
+  }
+  removeFile(nextOf(path));
 }
 
 /** Reads a file written by `writeInPlace`. Returns null if it does not exist. */
@@ -137,7 +128,7 @@ export function writeIfDifferent(
   content: string,
   write: (path: string, content: string) => void = writeFile,
 ): void {
-  if (!existsSync(path) || readFileSync(path, 'utf8') !== content) write(path, content);
+  if (!existsSync(path) || `${readInput(path)}` !== content) write(path, content);
 }
 
 export function writeSecret(path: string, content: string | Uint8Array, like?: string): void {

@@ -3,7 +3,8 @@
  *
  * Partial lines are never returned, and memory use is bounded by the number of lines requested.
  */
-import { closeSync, fstatSync, openSync, readSync, statSync } from 'node:fs';
+import { closeSync, fstatSync, readSync, statSync } from 'node:fs';
+import { openInput } from '@cairn/platform/files';
 
 const CHUNK_BYTES = 64 * 1024;
 const LINE_FEED = 0x0a;
@@ -63,7 +64,7 @@ export class LogFile {
   #open(): boolean {
     if (this.#descriptor !== null) return true;
     try {
-      this.#descriptor = openSync(this.#path, 'r');
+      this.#descriptor = openInput(this.#path);
       return true;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;

@@ -4,10 +4,10 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
-import { seedIn } from '@cairn/platform';
+import { readInput, seedIn } from '@cairn/platform';
 import { overwriteFile, removeFile } from '@cairn/platform/files';
 import { describeAllChannels } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
@@ -34,7 +34,7 @@ export async function destroyOldKey(key: string, connection: Connection): Promis
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));
   for (const path of seeds) {
-    const seed = seedIn(readFileSync(path, 'utf8'));
+    const seed = seedIn(`${readInput(path)}`);
     if (seed !== null && publicKeyOfSeed(seed) === key) destroyFile(path);
   }
   return null;

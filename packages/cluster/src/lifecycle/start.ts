@@ -1,7 +1,8 @@
 /** Starts the processes of a local cluster and waits until they are ready. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelAnswers, channelStatus } from '@cairn/client';
+import { readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';
 import { findChannelCopies } from '../channels/stale-copies.ts';
@@ -40,7 +41,7 @@ const POLL_MS = 50;
  */
 function lastLogMessage(clusterDir: ClusterDirectory, name: string): string {
   const path = clusterDir.log(name);
-  const text = existsSync(path) ? readFileSync(path, 'utf8').trimEnd() : '';
+  const text = existsSync(path) ? `${readInput(path)}`.trimEnd() : '';
   const line = text.split('\n').at(-1) ?? '';
   return line === '' || line.startsWith('{') ? `see ${path}.` : line.replace(/^cairn: /, '');
 }

@@ -4,9 +4,10 @@
  */
 
 import { createPrivateKey, randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Client } from '@cairn/client';
+import { readInput } from '@cairn/platform';
 import { makeDirectory, removeFile, writeFile } from '@cairn/platform/files';
 import type { BlockSigner } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
@@ -76,7 +77,7 @@ export class Adapter {
     for (const name of readdirSync(this.#options.directory)) {
       if (!existsSync(this.#markerPath(name))) continue;
       const store = this.#storeOf(name);
-      const channelId = readFileSync(this.#markerPath(name), 'utf8');
+      const channelId = `${readInput(this.#markerPath(name))}`;
       const hasBase = store.height >= store.baseHeight;
       if (hasBase && /^[0-9a-f]{64}$/.test(channelId)) {
         this.#follow(name, channelId, store);

@@ -11,9 +11,10 @@
  *     derived blocks can follow it. Otherwise they stay in the file, without an index entry.
  */
 
-import { existsSync, readFileSync, readSync } from 'node:fs';
+import { existsSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { readInput } from '@cairn/platform';
 import { AppendOnlyFile, writeFile } from '@cairn/platform/files';
 
 /** The position of the next Cairn transaction to process. */
@@ -64,7 +65,7 @@ export class BlockStore {
     this.#data = new AppendOnlyFile(join(directory, 'blocks'));
     this.#index = new AppendOnlyFile(join(directory, 'index'));
     const base = join(directory, BASE_FILE);
-    this.#baseHeight = (existsSync(base) && Number(readFileSync(base, 'utf8'))) || 0;
+    this.#baseHeight = (existsSync(base) && Number(`${readInput(base)}`)) || 0;
     this.#height = this.#intactHeight(Math.floor(this.#index.size / ENTRY_BYTES));
     const last = this.#height === 0 ? null : this.#entry(this.#height - 1);
     this.#end = last?.place ? last.offset + last.length : this.#data.size;

@@ -6,7 +6,7 @@
  * `FileError`, which names the file.
  *
  * This module has its own entry point, `@cairn/platform/files`, so that the client library does not
- * load it.
+ * load the writers.
  */
 export * from './append-only-file.ts';
 export { errnoOf, FileError, isRenameUnsupported, systemReason } from './errors.ts';

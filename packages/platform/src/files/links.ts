@@ -21,6 +21,11 @@ import { FileError } from './errors.ts';
 
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
+/**
+ * Linux's flag for a descriptor that only names a file. It needs no read permission, and closing it
+ * releases no file locks.
+ */
+export const O_PATH = 0o10_000_000;
 
 export const isRoot = (): boolean => process.geteuid?.() === 0;
 
@@ -66,15 +71,21 @@ export function resolveLinks(path: string, { isInput = false } = {}): string {
   const entry = join(directory, basename(path));
   const own = lstatSync(entry, { throwIfNoEntry: false });
   if (own?.isSymbolicLink() !== true) return entry;
-  // This also throws if the links form a loop.
-  const target = statSync(entry, { throwIfNoEntry: false });
+  // This throws if the links form a loop.
+  statSync(entry, { throwIfNoEntry: false });
+  const text = readlinkSync(entry);
+  // The link can be replaced at any moment. The check must apply to the link that was read.
+  const { ino, uid } = lstatSync(entry);
+  if (ino !== own.ino || uid !== own.uid) return resolveLinks(path, { isInput });
+  // Links in /proc describe a pipe, socket or deleted file with a text that is not a path.
+  const hasNoPath =
+    entry.startsWith('/proc/') && /^(pipe|socket):\[\d+\]$| \(deleted\)$/.test(text);
+  const next = isAbsolute(text) ? text : `${directory}/${text}`;
+  const resolved = hasNoPath ? entry : resolveLinks(next, { isInput });
+  const target = (hasNoPath ? statSync : lstatSync)(resolved, { throwIfNoEntry: false });
   const isHarmless = isInput && (own.uid === 0 || own.uid === target?.uid);
   if (isRoot() && !isHarmless && !mayFollow(directory, own, target)) throw untrustedLink(entry);
-  const text = readlinkSync(entry);
-  // Links in /proc describe a pipe, socket or deleted file with a text that is not a path.
-  if (entry.startsWith('/proc/') && /^(pipe|socket):\[\d+\]$| \(deleted\)$/.test(text))
-    return entry;
-  return resolveLinks(isAbsolute(text) ? text : `${directory}/${text}`, { isInput });
+  return resolved;
 }
 
 export interface PinnedEntry {
@@ -87,7 +98,7 @@ export interface PinnedEntry {
 export function pinEntry(path: string): PinnedEntry {
   const directory = resolveLinks(dirname(path));
   if (!needsPinning(directory)) return { path: join(directory, basename(path)), release: () => {} };
-  const descriptor = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY);
+  const descriptor = openSync(directory, O_PATH | constants.O_DIRECTORY);
   const release = (): void => closeSync(descriptor);
   const pinned = pathOfDescriptor(descriptor);
   if (readlinkSync(pinned) === directory) return { path: join(pinned, basename(path)), release };

@@ -19,6 +19,7 @@ import { attempt, errnoOf, ignoreUnsupported } from './errors.ts';
 import {
   isRoot,
   needsPinning,
+  O_PATH,
   pathOfDescriptor,
   resolveLinks,
   untrustedLink,
@@ -81,9 +82,16 @@ export function openFile(path: string, flags: keyof typeof FLAGS, mode = 0o666):
   return attempt(verb, path, () => openWithFlags(path, FLAGS[flags], mode));
 }
 
-/** Opens a file that a command reads. Throws the system's error unchanged. */
-export const openInput = (path: string): number =>
-  openWithFlags(isRoot() ? resolveLinks(path, { isInput: true }) : path, O_RDONLY, 0);
+/** Opens a file that a command reads. Throws the system's error, not a `FileError`. */
+export function openInput(path: string): number {
+  try {
+    return openWithFlags(isRoot() ? resolveLinks(path, { isInput: true }) : path, O_RDONLY, 0);
+  } catch (error) {
+    // Name the caller's path instead of the pinned one.
+    const { path: pinned = path, message } = error as NodeJS.ErrnoException;
+    throw Object.assign(error as Error, { path, message: message.replace(pinned, () => path) });
+  }
+}
 
 function openWithFlags(path: string, flags: number, mode: number): number {
   if (!isRoot()) return openSync(path, flags, mode);
@@ -99,9 +107,6 @@ function openWithFlags(path: string, flags: number, mode: number): number {
     return openSync(pinned, target.startsWith('/proc/') ? flags : flags | O_NOFOLLOW, mode);
   });
 }
-
-/** Linux's flag for a descriptor that only names a file. Closing it releases no file locks. */
-const O_PATH = 0o10_000_000;
 
 /**
  * Lets a library such as LMDB open files by name without following another user's links. `open`

@@ -9,6 +9,7 @@
  *   that moment crashes the process.
  * - In TLS 1.3, a server rejects a client certificate only after the handshake. The library ignores
  *   that alert, and reports a timeout.
+ * - It rereads the certificate files on every reconnect, and follows any link, even as root.
  *
  * The library creates its transports itself, so the workaround has to patch their prototype. It
  * applies only to connections that use `dialingOptions`, not to an application's own connections.
@@ -21,6 +22,7 @@ import { NodeTransport } from 'nats/lib/src/node_transport.js';
 import { endGracefully } from './end-socket.ts';
 import { type NatsProtocol, protocolOf } from './internals.ts';
 import { connectByName, lookUp } from './name-lookup.ts';
+import { readPemFile } from './tls.ts';
 
 let isPatched = false;
 
@@ -32,6 +34,7 @@ export function dialingOptions(): { readonly resolve: false; readonly cairnOwnsS
       if (!('cairnOwnsSocket' in options)) return connect.call(this, server, options);
       // The library sets the TLS server name only when it resolves the host name itself.
       const tlsName = isIP(server.hostname) === 0 ? server.hostname : server.tlsName;
+      this.loadFile = async (path) => readPemFile(path);
       const failure = provideSocket(this, server);
       return Promise.race([failure, connect.call(this, { ...server, tlsName }, options)]);
     };

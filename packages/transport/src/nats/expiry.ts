@@ -1,10 +1,9 @@
 /** Reports when NATS credentials and certificates expire, after which new connections fail. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { isIP, type Socket } from 'node:net';
 import { type DetailedPeerCertificate, connect as startTls, type TLSSocket } from 'node:tls';
-import { wasReplaced } from '@cairn/platform';
+import { readInput, wasReplaced } from '@cairn/platform';
 import type { NatsCredentials } from './credentials.ts';
 import { endGracefully } from './end-socket.ts';
 import { connectByName, lookUp } from './name-lookup.ts';
@@ -34,7 +33,7 @@ export function credentialsExpireMs(credentials: NatsCredentials): number {
 /** Returns the earliest expiry in a PEM file. Rereads the file, which may have been renewed. */
 export function certificateFileExpiresMs(path: string): number {
   try {
-    return certificatesExpireMs(readFileSync(path, 'utf8'));
+    return certificatesExpireMs(`${readInput(path)}`);
   } catch {
     return NEVER;
   }
@@ -160,7 +159,7 @@ async function secureSocket(socket: Socket, host: string, tls: NatsTls): Promise
     rejectUnauthorized: false,
     servername: isIP(host) === 0 ? host : '',
     ...Object.fromEntries(
-      Object.entries(files).flatMap(([key, path]) => (path ? [[key, readFileSync(path)]] : [])),
+      Object.entries(files).flatMap(([key, path]) => (path ? [[key, readInput(path)]] : [])),
     ),
   });
   secure.on('error', () => {});

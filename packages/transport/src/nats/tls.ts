@@ -1,9 +1,8 @@
 /** Validates the certificate files and builds the TLS options for connecting to NATS. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
-import { shownPath } from '@cairn/platform';
+import { readInput, shownPath } from '@cairn/platform';
 import { cairnError } from '../protocol/refusals.ts';
 
 /** Paths of PEM files. Setting any of them makes TLS mandatory. */
@@ -83,7 +82,7 @@ function checkFiles({ caFile, certFile, keyFile }: NatsTls): void {
 }
 
 function read<T>(path: string, what: string, parse: (pem: Buffer) => T): T {
-  const pem = readOrThrow(path);
+  const pem = readPemFile(path);
   try {
     return parse(pem);
   } catch {
@@ -93,9 +92,9 @@ function read<T>(path: string, what: string, parse: (pem: Buffer) => T): T {
   }
 }
 
-function readOrThrow(path: string): Buffer {
+export function readPemFile(path: string): Buffer {
   try {
-    return readFileSync(path);
+    return readInput(path);
   } catch (error) {
     throw invalid(`Cannot read ${shownPath(path)}: ${systemReasonOf(error as Error)}.`);
   }
@@ -103,6 +102,6 @@ function readOrThrow(path: string): Buffer {
 
 /** Extracts the reason from a message such as "ENOENT: no such file or directory, open '/x'". */
 export const systemReasonOf = ({ message }: Error): string =>
-  /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message;
+  /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message.replace(/\.$/, '');
 
 const invalid = (message: string) => cairnError('CREDENTIALS_INVALID', { message });

@@ -1,5 +1,15 @@
 /** Tests expiry dates, and the messages when an expired certificate breaks the NATS connection. */
-import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  closeSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -140,6 +150,36 @@ test('a lost connection is reported, with the reason why it stays down and when 
   }
   expect(said.at(-1), 'closing is no loss').toBeNull();
 });
+
+test.runIf(process.getuid?.() === 0)(
+  "root reads no certificate through another user's link, even when it reconnects",
+  async () => {
+    const configuration = tlsOf('good', selfSignedCertificate, selfSignedKey);
+    let server = await startNatsServer({ configuration });
+    onTestFinished(() => server.stop());
+    const { port } = server;
+    mkdirSync(join(directory, 'shared'));
+    chmodSync(join(directory, 'shared'), 0o777);
+    const caFile = join(directory, 'shared/ca.pem');
+    symlinkSync(join(directory, 'good.pem'), caFile);
+    const problems: (string | null)[] = [];
+    const connect = () =>
+      connectNatsBus({
+        servers: [`tls://localhost:${port}`],
+        credentials,
+        name: 'test',
+        tls: { caFile },
+        onConnection: (problem) => problems.push(problem),
+      });
+    const bus = await connect();
+    onTestFinished(() => bus.close());
+    lchownSync(caFile, 65_534, 65_534);
+    await expect(connect()).rejects.toThrow('root does not follow it');
+    await server.stop();
+    server = await startNatsServer({ port, configuration });
+    await eventually(() => problems.some((text) => text?.includes('does not follow it')), 10_000);
+  },
+);
 
 test('a server that offers TLS but stalls or aborts the handshake can be probed safely', async () => {
   for (const act of [(socket: Socket) => void socket.destroy(), () => {}]) {
