@@ -1,6 +1,6 @@
 /** `cairn down`: stops the processes of the local cluster and keeps its data. */
 
-import { stopCluster } from '@cairn/cluster';
+import { isRunning, stopCluster, unrecordedProcesses } from '@cairn/cluster';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { commonOptions } from '../options.ts';
@@ -17,8 +17,19 @@ export const downCommand = defineCommand({
   schema: z.object(commonOptions),
   run: async (_, { clusterDir, terminal }) => {
     terminal.note(`Stopping the cluster in ${clusterDir.directory}.`);
-    const stopped = await stopCluster(clusterDir);
+    const unrecorded = unrecordedProcesses(clusterDir);
+    const launched = unrecorded.filter(({ isLaunched }) => isLaunched);
+    const stopped = await stopCluster(clusterDir, launched);
     const lines = stopped.map(({ name, kind }) => `${name} ${kind}`);
-    return { json: { stopped }, text: lines.length === 0 ? 'Nothing was running.' : lines };
+    const running = unrecorded
+      .filter(({ isLaunched, identity }) => !isLaunched && isRunning(identity))
+      .map(({ name, identity }) => ({ name, pid: identity.pid }));
+    for (const { name, pid } of running) {
+      lines.push(`${name} was started manually and is still running. Stop it with "kill ${pid}".`);
+    }
+    return {
+      json: { stopped, running },
+      text: lines.length === 0 ? 'Nothing was running.' : lines,
+    };
   },
 });

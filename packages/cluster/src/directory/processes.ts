@@ -4,9 +4,16 @@
  * command that starts it is killed.
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { closeSync, existsSync, readFileSync, realpathSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { makeDirectory, openFile, removeFile, writeFile } from '@cairn/platform/files';
+import { closeSync, existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { readInput } from '@cairn/platform';
+import {
+  makeDirectory,
+  openFile,
+  removeFile,
+  resolveLinks,
+  writeFile,
+} from '@cairn/platform/files';
 import { isLinux } from '@cairn/platform/system';
 import { listFileStems, unavailable, until } from '@cairn/toolkit';
 import { requireOwnDirectory } from './cluster-file.ts';
@@ -83,7 +90,7 @@ export function isRunning({ pid, startTime }: ProcessIdentity): boolean {
 
 function readIdentity(path: string): ProcessIdentity | null {
   try {
-    const { pid, startTime = UNKNOWN } = JSON.parse(readFileSync(path, 'utf8')) as ProcessIdentity;
+    const { pid, startTime = UNKNOWN } = JSON.parse(`${readInput(path)}`) as ProcessIdentity;
     return Number.isInteger(pid) && typeof startTime === 'string' ? { pid, startTime } : null;
   } catch {
     return null;
@@ -129,6 +136,22 @@ export const runningNames = (clusterDir: ClusterDirectory): string[] =>
   listFileStems(clusterDir.runDirectory, '.json').filter(
     (name) => runningProcess(clusterDir, name) !== null,
   );
+
+/**
+ * Finds the running processes that have no record. `isLaunched` is false for a process that was
+ * started manually, which Linux reveals by where its output goes.
+ */
+export function unrecordedProcesses(clusterDir: ClusterDirectory) {
+  const orderers = listFileStems(join(clusterDir.directory, 'orderers'), '.yaml');
+  return [...orderers, consoleName, natsServerName].flatMap((name) => {
+    const identity = runningProcess(clusterDir, name) ? null : findProcess(clusterDir, name);
+    if (identity === null) return [];
+    const output = `/proc/${identity.pid}/fd/1`;
+    const log = resolveLinks(clusterDir.log(name));
+    const isLaunched = !existsSync(output) || readlinkSync(output).startsWith(log);
+    return [{ name, identity, isLaunched }];
+  });
+}
 
 export interface Launch {
   readonly name: string;

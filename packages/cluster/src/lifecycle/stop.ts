@@ -30,11 +30,21 @@ export async function stopOrderer(
   return kind;
 }
 
-export async function stopCluster(clusterDir: ClusterDirectory) {
-  const server = runningProcess(clusterDir, natsServerName);
-  const others = runningNames(clusterDir).filter((name) => name !== natsServerName);
+/** Stops the recorded processes, and those in `unrecorded`. */
+export async function stopCluster(
+  clusterDir: ClusterDirectory,
+  unrecorded: readonly { readonly name: string; readonly identity: ProcessIdentity }[] = [],
+) {
+  const identityOf = (name: string) =>
+    runningProcess(clusterDir, name) ?? unrecorded.find((each) => each.name === name)?.identity;
+  const server = identityOf(natsServerName) ?? null;
+  const names = new Set([...runningNames(clusterDir), ...unrecorded.map(({ name }) => name)]);
+  names.delete(natsServerName);
   const reports = await Promise.all(
-    others.sort().map(async (name) => ({ name, kind: await stopProcess(clusterDir, name) })),
+    [...names].sort().map(async (name) => ({
+      name,
+      kind: await stopProcess(clusterDir, name, { identity: identityOf(name) ?? null }),
+    })),
   );
   const nats = await stopProcess(clusterDir, natsServerName, { identity: server });
   await refreshPids(clusterDir);
