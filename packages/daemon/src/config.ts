@@ -9,6 +9,7 @@
 import { accessSync, constants } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { readTextFile, TextError, variableIn } from '@cairn/platform';
+import { FileError } from '@cairn/platform/files';
 import {
   describeIssues,
   linesOfValues,
@@ -44,6 +45,7 @@ function readText(path: string): string {
     return readTextFile(path);
   } catch (error) {
     if (error instanceof TextError) throw new SettingsError('CONFIG_INVALID', error.message);
+    if (error instanceof FileError) throw new SettingsError('CONFIG_NOT_FOUND', error.message);
     const reason =
       (error as NodeJS.ErrnoException).code === 'ENOENT' ? 'does not exist' : 'cannot be read';
     throw new SettingsError('CONFIG_NOT_FOUND', `The configuration file ${path} ${reason}.`);

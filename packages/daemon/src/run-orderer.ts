@@ -7,7 +7,6 @@
  * fatal error exits immediately, because nothing may be acknowledged after it.
  */
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RunningServer } from '@cairn/http';
 import {
@@ -24,7 +23,14 @@ import { countReason, type Logger, Orderer } from '@cairn/orderer';
 import { StartError } from '@cairn/orderer/errors';
 import { endingsOf, Metrics, surroundingsOf } from '@cairn/orderer/metrics';
 import type { ArchiveSettings, Ports } from '@cairn/orderer/ports';
-import { genesisIn, keepFreedMemory, nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import {
+  genesisIn,
+  keepFreedMemory,
+  nodeCrypto,
+  readInput,
+  realClock,
+  realRandom,
+} from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { version } from '@cairn/platform/version';
 import { readSeedFile } from '@cairn/settings';
@@ -317,7 +323,7 @@ function createOrderer(
 function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): void {
   const pins = config.channels.map(({ name, genesis }) => ({
     name,
-    genesis: new Uint8Array(genesisIn(readFileSync(genesis))),
+    genesis: new Uint8Array(genesisIn(readInput(genesis))),
   }));
   orderer.open(pins);
   if (orderer.channels.length === 0) {
