@@ -16,6 +16,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import type { ChannelStatus } from '@cairn/client';
+import { statusOf } from '@cairn/cluster';
 import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { afterEach, expect, test } from 'vitest';
@@ -46,8 +48,21 @@ async function startedCluster(orderers: number, channels: readonly string[] = ['
   const words = ['up', '--detach', '--dir', dir, '--channels-dir', definitions, ...anyFreePorts];
   const first = await cairn([...words, '--orderers', `${orderers}`]);
   expect(first.exitCode, first.stderr).toBe(0);
+  /** A receipt and a leader need only a majority, so another member can still be behind. */
+  const untilInSync = () =>
+    until(
+      'every member responds and has every block',
+      async () => {
+        const { stdout, exitCode } = await commands.here('status', '--json');
+        const isInSync = ({ up, voters, members }: ChannelStatus): boolean =>
+          up === voters && members.every(({ term, lag }) => term !== null && lag === 0);
+        return exitCode === 0 && JSON.parse(stdout).channels.every(isInSync);
+      },
+      60_000,
+    );
   /** Makes a backup outside the cluster directory. */
   const backUp = async (orderer: string): Promise<string> => {
+    await untilInSync();
     const copy = join(directory.path, `copy-of-${orderer}`);
     const { path } = JSON.parse(await commands.done('backup', orderer, '--json'));
     copyData(path, copy);
@@ -60,7 +75,7 @@ async function startedCluster(orderers: number, channels: readonly string[] = ['
   };
   const submit = async (id: string, channel = 'mychannel') =>
     JSON.parse(await commands.done('submit', '-c', channel, 'x', '--id', id, '--json'));
-  return { ...commands, dir, definitions, up, backUp, wipe, submit };
+  return { ...commands, dir, definitions, up, backUp, wipe, submit, untilInSync };
 }
 
 test.each([1, 3])(
@@ -90,10 +105,11 @@ test.each([1, 3])(
 );
 
 test('a surviving learner continues alone until the voter returns', async () => {
-  const { done, here, submit, wipe } = await startedCluster(1);
+  const { done, here, submit, wipe, untilInSync } = await startedCluster(1);
   await done('orderer', 'add', 'orderer2');
   await done('member', 'add', 'orderer2', '-c', 'mychannel', '--learner');
   await submit('before');
+  await untilInSync();
   await done('kill', 'orderer1');
   const isKnown = async () => {
     const { channels } = JSON.parse((await here('status', '--json')).stdout);
@@ -168,7 +184,7 @@ test('an orderer on a separate disk is removed, while a removed member keeps old
 }, 300_000);
 
 test('an orderer with a custom data directory is restored, gets a new key, and is removed', async () => {
-  const { done, dir, backUp, submit } = await startedCluster(3);
+  const { done, dir, backUp, submit, untilInSync } = await startedCluster(3);
   const copy = await backUp('orderer3');
   await done('stop', 'orderer3');
   const moved = join(dir, 'larger-disk');
@@ -180,6 +196,7 @@ test('an orderer with a custom data directory is restored, gets a new key, and i
   await done('start', 'orderer3');
   await done('orderer', 'rotate-key', 'orderer3');
   await submit('with-a-new-key');
+  await untilInSync();
   expect(await done('verify', '-c', 'mychannel')).toMatch(/the same on all 3/);
   await done('member', 'remove', 'orderer3', '--all');
   await done('orderer', 'remove', 'orderer3');
@@ -197,9 +214,10 @@ test('orderers can be started one at a time after a power failure', async () => 
 }, 300_000);
 
 test('the commands find a NATS server that was restarted by hand', async () => {
-  const { done, here, dir } = await startedCluster(3);
+  const { done, here, dir, untilInSync } = await startedCluster(3);
   const { pid } = JSON.parse(readFileSync(join(dir, 'run', 'nats-server.json'), 'utf8'));
   process.kill(pid, 'SIGKILL');
+  await until('the port is free', () => statusOf(pid) === null);
   const server = await startGuarded({
     command: findNatsServer(),
     parameters: ['--config', join(dir, 'nats', 'nats-server.conf')],
@@ -209,8 +227,7 @@ test('the commands find a NATS server that was restarted by hand', async () => {
     server.signal('SIGKILL');
     await server.ended;
   });
-  const isLed = async () => (await here('status')).exitCode === 0;
-  await until('the orderers are connected again', isLed, 20_000);
+  await untilInSync();
   await done('stop', 'orderer3');
   expect(await here('stop', 'orderer2')).toMatchObject({
     exitCode: 1,
@@ -223,6 +240,8 @@ test('the commands find a NATS server that was restarted by hand', async () => {
     exitCode: 0,
     stderr: expect.stringMatching(/NATS server at .* was started manually/),
   });
+  expect(await done('down')).toMatch(/nats-server was started manually and is still running/);
+  expect(server.isRunning()).toBe(true);
 }, 300_000);
 
 test('a change waits in a file until enough administrators have signed it', async () => {

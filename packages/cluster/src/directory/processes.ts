@@ -51,7 +51,9 @@ function exists(pid: number): boolean {
 function statusFromProc(pid: number): Status {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return { state: fields[0]!, startTime: fields[19] ?? UNKNOWN };
+  // The main thread can be a zombie while other threads still hold the ports and locks.
+  const isExiting = fields[0] === 'Z' && Number(fields[17]) > 1;
+  return { state: isExiting ? 'R' : fields[0]!, startTime: fields[19] ?? UNKNOWN };
 }
 
 /** Uses a fixed locale and time zone, because the start time is compared across calls. */

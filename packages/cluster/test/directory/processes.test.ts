@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
@@ -50,6 +50,24 @@ test('a killed process has exited when the call returns', async () => {
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('killed');
   expect(isRunning(started)).toBe(false);
 });
+
+test.runIf(process.platform === 'linux')(
+  'a killed process runs until its last thread has exited',
+  async () => {
+    const clusterDir = clusterDirectoryAt(temporaryFolder());
+    // The last thread releases the memory before the ports and locks, which widens the window.
+    const started = launchNode(
+      clusterDir,
+      'orderer1',
+      `globalThis.kept = Buffer.alloc(1e8, 1); ${STAYS}`,
+    );
+    await expect.poll(() => readFileSync(clusterDir.log('orderer1'), 'utf8')).toBe('here\n');
+    process.kill(started.pid, 'SIGKILL');
+    // Polling synchronously keeps Node.js from reaping the process.
+    while (isRunning(started));
+    expect(readdirSync(`/proc/${started.pid}/task`)).toHaveLength(1);
+  },
+);
 
 test('a process that survives SIGKILL is not reported as stopped', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
