@@ -16,7 +16,7 @@
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { errnoOf, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
+import { errnoOf, FileError, removeFile, resolveLinks, withSafeFiles } from '@cairn/platform/files';
 import { type FolderLock, type Holder, lockFolder } from '@cairn/platform/lock';
 import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
@@ -46,7 +46,10 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
   } catch (error) {
     await release();
     if (readOnly && isForbidden(error)) return unlocked(directory);
-    throw error;
+    // LMDB's errors have a numeric code and no path. It reports a short write as an I/O error.
+    if (typeof Object(error).code !== 'number') throw error;
+    const message = `Cannot lock ${directory}: ${(error as Error).message}. Check whether the disk is full.`;
+    throw new FileError(message, { cause: error });
   }
 }
 

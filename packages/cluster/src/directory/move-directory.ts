@@ -30,7 +30,10 @@ export async function moveDirectory(from: string, folder: string): Promise<strin
     if (errnoOf(error) !== 'EXDEV') throw error;
     const unfinished = `${target}${PARTIAL_SUFFIX}`;
     await removeTree(unfinished);
-    await copyDurably(from, unfinished);
+    await copyDurably(from, unfinished).catch(async (failure: unknown) => {
+      await removeTree(unfinished);
+      throw failure;
+    });
     try {
       movePath(unfinished, target);
     } catch (refusal) {
