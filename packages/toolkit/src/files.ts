@@ -6,14 +6,18 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { decodeText, readInput, shownPath, TextError } from '@cairn/platform';
 import {
+  errnoOf,
   makeDirectory,
   overwriteFile,
   removeFile,
+  syncPath,
   systemReason,
   writeFile,
 } from '@cairn/platform/files';
 import { exitCodes } from '@cairn/transport';
 import { CommandError } from './errors.ts';
+
+export type Writer = (path: string, text: string) => void;
 
 /** Creates an error with exit code 3 (missing file), 1 (unreadable file) or 2 (invalid text). */
 export function readError(path: string, error: unknown): CommandError {
@@ -81,6 +85,23 @@ export function writeInPlace(path: string, text: string): void {
   removeFile(next);
 }
 
+/**
+ * Writes a list that has lost an entry. If `write` fails, overwrites the file instead, which is not
+ * atomic but needs no free space. That counts as a success only on a full disk: after any other
+ * error, the change takes effect but may not be durable, so the error is thrown.
+ */
+export function writeShorterList(path: string, text: string, write: Writer): void {
+  try {
+    write(path, text);
+  } catch (error) {
+    const bytes = Buffer.from(text);
+    if (!existsSync(path) || statSync(path).size < bytes.length) throw error;
+    overwriteFile(path, bytes);
+    if (!['ENOSPC', 'EDQUOT'].includes(errnoOf(error))) throw error;
+    syncPath(dirname(path));
+  }
+}
+
 export function isAccessible(path: string, mode: number): boolean {
   try {
     accessSync(path, mode);
@@ -123,11 +144,7 @@ export function saveToTempFile(name: string, content: string | Uint8Array): stri
   return path;
 }
 
-export function writeIfDifferent(
-  path: string,
-  content: string,
-  write: (path: string, content: string) => void = writeFile,
-): void {
+export function writeIfDifferent(path: string, content: string, write: Writer = writeFile): void {
   if (!existsSync(path) || `${readInput(path)}` !== content) write(path, content);
 }
 

@@ -21,13 +21,14 @@ const LOCK_TIMEOUT_MS = 60_000;
 export const withFileLock = <Result>(
   clusterDir: ClusterDirectory,
   change: () => Result | Promise<Result>,
+  finishWrite = finishInPlaceWrite,
 ): Promise<Result> =>
   withLock(
     clusterDir,
     clusterDir.directory,
     { what: 'is modifying the files', patienceMs: LOCK_TIMEOUT_MS },
     () => {
-      for (const path of [clusterDir.httpUsers, clusterDir.natsUsers]) finishInPlaceWrite(path);
+      for (const path of [clusterDir.httpUsers, clusterDir.natsUsers]) finishWrite(path);
       return change();
     },
   );

@@ -18,6 +18,7 @@ import {
   listFileStems,
   readInPlaceFile,
   readTextOrFail,
+  type Writer,
   writeIfDifferent,
   writeInPlace,
   writeSecret,
@@ -63,14 +64,21 @@ function readList<Schema extends z.ZodType>(
   );
 }
 
+/** Decides whether and how a list is written with its usual writer. */
+export type Save = (path: string, text: string, write: Writer) => void;
+
 const jsonOf = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
 export function readUsers(clusterDir: ClusterDirectory): readonly ClientUser[] {
   return readList(clusterDir.users, z.array(userSchema), []);
 }
 
-export function writeUsers(clusterDir: ClusterDirectory, users: readonly ClientUser[]): void {
-  writeFile(clusterDir.users, jsonOf(sorted(users)));
+export function writeUsers(
+  clusterDir: ClusterDirectory,
+  users: readonly ClientUser[],
+  save: Save = writeIfDifferent,
+): void {
+  save(clusterDir.users, jsonOf(sorted(users)), writeFile);
 }
 
 /** Callers need no token until the first user is added. */
@@ -83,8 +91,9 @@ export function readHttpUsers(clusterDir: ClusterDirectory): HttpUsersFile {
 export function writeHttpUsers(
   clusterDir: ClusterDirectory,
   { tokensRequired, users }: HttpUsersFile,
+  save: Save = writeIfDifferent,
 ): void {
-  writeInPlace(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sorted(users) }));
+  save(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sorted(users) }), writeInPlace);
 }
 
 /**
@@ -124,6 +133,7 @@ export function writeNatsConfiguration(
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
   prefix: string,
   users = readUsers(clusterDir),
+  save: Save = writeIfDifferent,
 ): void {
   const userOf = (name: string, permissions: SubjectPermissions): NatsUser => ({
     name,
@@ -136,8 +146,8 @@ export function writeNatsConfiguration(
     ...sorted(users).map((user) => natsUserOf(prefix, user)),
     userOf(administratorName, administratorPermissions(prefix, administratorName)),
   ];
-  writeIfDifferent(clusterDir.natsConfiguration, natsConfiguration(portOf(nats), all));
-  writeIfDifferent(clusterDir.natsUsers, natsUsers(all), writeInPlace);
+  save(clusterDir.natsConfiguration, natsConfiguration(portOf(nats), all), writeFile);
+  save(clusterDir.natsUsers, natsUsers(all), writeInPlace);
 }
 
 /** Generates the route password for external NATS servers. Returns false if it already exists. */
@@ -154,18 +164,23 @@ export function generateRoutePassword({ natsRoutePassword: path }: ClusterDirect
 
 /**
  * Deletes a user's entry from the NATS configuration, for when it cannot be generated again because
- * other files are damaged. Returns false if the server's configuration has no such entry.
+ * other files are damaged. Returns false if there is no such entry.
  */
-export function deleteNatsEntry(clusterDir: ClusterDirectory, name: string): boolean {
-  const deleteFrom = (path: string, write: typeof writeInPlace): boolean => {
+export function deleteNatsEntry(clusterDir: ClusterDirectory, name: string, save: Save): boolean {
+  const deleteFrom = (path: string, write: Writer): boolean => {
     const text = existsSync(path) && !isBlankFile(path) ? readTextOrFail(path) : '';
     const rest = text.replace(USER_BLOCK, (entry, user) => (user === name ? '' : entry));
-    if (rest !== text) write(path, rest);
+    if (rest !== text) save(path, rest, write);
     return rest !== text;
   };
-  deleteFrom(clusterDir.natsUsers, writeInPlace);
-  return deleteFrom(clusterDir.natsConfiguration, writeFile);
+  const isDeleted = deleteFrom(clusterDir.natsConfiguration, writeFile);
+  return deleteFrom(clusterDir.natsUsers, writeInPlace) || isDeleted;
 }
+
+export const hasNatsEntry = (clusterDir: ClusterDirectory, name: string): boolean =>
+  [...readTextOrFail(clusterDir.natsConfiguration).matchAll(USER_BLOCK)].some(
+    ([, user]) => user === name,
+  );
 
 export const natsUserOf = (prefix: string, { name, nkey, access }: ClientUser): NatsUser => ({
   name,

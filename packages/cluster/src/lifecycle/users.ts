@@ -2,11 +2,13 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { isName } from '@cairn/ledger';
-import { FileError, movePath, removeFile } from '@cairn/platform/files';
+import { FileError, movePath, removeFile, syncPath } from '@cairn/platform/files';
 import { readSeedFile } from '@cairn/settings';
 import {
   describeFailure,
+  finishInPlaceWrite,
   isBlankFile,
   notFound,
   refused,
@@ -14,6 +16,7 @@ import {
   until,
   usageError,
   writeSecret,
+  writeShorterList,
 } from '@cairn/toolkit';
 import { CairnError, connectNatsBus, type UserAccess } from '@cairn/transport';
 import {
@@ -38,9 +41,11 @@ import {
 import { findProcess, runningProcess } from '../directory/processes.ts';
 import {
   deleteNatsEntry,
+  hasNatsEntry,
   listUsers,
   readHttpUsers,
   readUsers,
+  type Save,
   writeHttpUsers,
   writeNatsConfiguration,
   writeUsers,
@@ -122,22 +127,24 @@ export function addHttpUser(
  * Removes a user. The signing seed is kept under another name, because it may be a channel's only
  * writer. The user list is updated last, so that an interrupted removal can be rerun.
  *
- * A damaged file must not keep a user's access open, so it is reported in `warnings` instead.
+ * No file may keep a user's access open. A damaged file is therefore reported in `warnings`, and a
+ * failed write is thrown only after all other steps have been tried.
  */
 export async function removeUser(
   clusterDir: ClusterDirectory,
   { name, prefix }: Omit<UserSpec, 'access'>,
 ) {
   if (!existsSync(clusterDir.directory)) throw noSuchUser(clusterDir, name);
-  const damage: unknown[] = [];
-  const { seed, nats, ...removed } = await withFileLock(clusterDir, () => {
+  const faults: Faults = { damage: [], failures: [] };
+  const { damage, failures } = faults;
+  const remove = () => {
     const http = tolerate(damage, () => readHttpUsers(clusterDir));
     if (!http?.users.some((user) => user.name === name)) {
-      return removeNatsUser(clusterDir, { name, prefix }, damage);
+      return removeNatsUser(clusterDir, { name, prefix }, faults);
     }
-    removeFile(clusterDir.token(name));
+    tolerate(failures, () => removeFile(clusterDir.token(name)));
     const users = http.users.filter((user) => user.name !== name);
-    writeHttpUsers(clusterDir, { ...http, users });
+    writeHttpUsers(clusterDir, { ...http, users }, saveDespite(failures));
     const isLast = users.length === 0;
     return {
       kind: 'http' as const,
@@ -146,23 +153,39 @@ export async function removeUser(
       nats: undefined,
       signingKey: undefined,
     };
-  });
+  };
+  const finishWrite = (path: string) => tolerate(failures, () => finishInPlaceWrite(path));
+  const { seed, nats, ...removed } = await withFileLock(clusterDir, remove, finishWrite);
   const warnings = damage.map((error) => describeFailure(error).message);
-  if (removed.kind === 'http') return { ...removed, warnings, isCutOff: true };
-  const isRunning = natsServerOf(clusterDir) !== null;
-  if (isRunning && seed !== undefined && nats !== undefined) {
+  const isCutOff = removed.kind === 'http' || natsServerOf(clusterDir) !== null;
+  const canLogIn = isCutOff && seed !== undefined && nats !== undefined;
+  if (canLogIn && (failures.length === 0 || !hasNatsEntry(clusterDir, name))) {
     await waitForReload(clusterDir, { name, seed, isWanted: false });
   }
-  return { ...removed, warnings, isCutOff: isRunning };
+  if (failures.length === 0) return { ...removed, warnings, isCutOff };
+  const message = `${describeFailure(failures[0]).message} The removal is incomplete, so ${name} may keep or regain access. Fix the cause, and run the command again.`;
+  throw new FileError(message, { cause: failures[0] });
 }
 
-/** Returns undefined if `work` fails, and adds its error to `damage`. */
-function tolerate<Result>(damage: unknown[], work: () => Result): Result | undefined {
+interface Faults {
+  /** Errors from reading files. */
+  readonly damage: unknown[];
+  /** Errors from changing files. */
+  readonly failures: unknown[];
+}
+
+/** Also rewrites an unchanged list, because an earlier attempt may have failed to sync it. */
+const saveDespite =
+  (failures: unknown[]): Save =>
+  (path, text, write) =>
+    tolerate(failures, () => writeShorterList(path, text, write));
+
+/** Returns undefined if `work` fails, and adds its error to `errors`. */
+function tolerate<Result>(errors: unknown[], work: () => Result): Result | undefined {
   try {
     return work();
   } catch (error) {
-    if (error instanceof FileError) throw error;
-    damage.push(error);
+    errors.push(error);
     return undefined;
   }
 }
@@ -170,23 +193,30 @@ function tolerate<Result>(damage: unknown[], work: () => Result): Result | undef
 function removeNatsUser(
   clusterDir: ClusterDirectory,
   { name, prefix }: Omit<UserSpec, 'access'>,
-  damage: unknown[],
+  { damage, failures }: Faults,
 ) {
   requireOwnDirectory(clusterDir);
+  const save = saveDespite(failures);
   const users = tolerate(damage, () => readUsers(clusterDir)) ?? [];
   const others = users.filter((user) => user.name !== name);
   const isListed = others.length < users.length;
   const cluster = tolerate(damage, () => readClusterFile(clusterDir));
-  const regenerate = (): true => {
-    writeNatsConfiguration(clusterDir, cluster!, prefix, others);
-    return true;
+  const regenerate = (): boolean => {
+    writeNatsConfiguration(clusterDir, cluster!, prefix, others, save);
+    return failures.length === 0;
   };
   const isBuiltIn =
     [clientName, administratorName].includes(name) || existsSync(clusterDir.ordererFile(name));
   const isRevoked =
     (isListed && cluster && tolerate(damage, regenerate)) ||
-    (!isBuiltIn && deleteNatsEntry(clusterDir, name));
-  if (!isListed && !isRevoked) throw damage[0] ?? noSuchUser(clusterDir, name);
+    (!isBuiltIn && deleteNatsEntry(clusterDir, name, save));
+  if (!isListed && !isRevoked) {
+    // An earlier attempt may have removed the user, but failed to sync the change.
+    for (const path of [clusterDir.users, clusterDir.httpUsers, clusterDir.natsUsers]) {
+      if (existsSync(path)) for (const each of [path, dirname(path)]) syncPath(each);
+    }
+    throw damage[0] ?? noSuchUser(clusterDir, name);
+  }
   // A server that reloads an empty configuration would accept everyone.
   if (natsServerOf(clusterDir) !== null) {
     readKeyFile(clusterDir.natsConfiguration, 'Run "cairn down", and remove the user again.');
@@ -197,11 +227,10 @@ function removeNatsUser(
   const [seedFile, signingSeed] = [clusterDir.loginSeed(name), clusterDir.signingSeed(name)];
   const seed = readIfPresent(seedFile, readSeedFile);
   const signingKey = readIfPresent(signingSeed, publicKeyOf);
-  if (existsSync(signingSeed)) {
-    movePath(signingSeed, clusterDir.removedSigningSeed(signingKey ?? `${name}-${Date.now()}`));
-  }
-  removeFile(seedFile);
-  if (isListed) writeUsers(clusterDir, others);
+  const kept = clusterDir.removedSigningSeed(signingKey ?? `${name}-${Date.now()}`);
+  if (existsSync(signingSeed)) tolerate(failures, () => movePath(signingSeed, kept));
+  tolerate(failures, () => removeFile(seedFile));
+  if (isListed) writeUsers(clusterDir, others, save);
   return { kind: 'nats' as const, isLast: false, seed, nats: cluster?.nats, signingKey };
 }
 
