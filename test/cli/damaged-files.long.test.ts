@@ -6,11 +6,22 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { basename, join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { type CommandResult, cairnHere, cairnProgram } from '../support/command.ts';
-import { damages, withFullDisk } from '../support/file-faults.ts';
+import {
+  type CommandResult,
+  cairnHere,
+  cairnProgram,
+  environmentWithoutSettings,
+} from '../support/command.ts';
+import { damages, withFailingSync, withFullDisk } from '../support/file-faults.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { until } from '../support/until.ts';
-import { anyFreePorts, commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
+import {
+  anyFreePorts,
+  commandsIn,
+  isAlive,
+  type LocalCluster,
+  startLocalCluster,
+} from './support.ts';
 
 const channel = ['-c', 'mychannel'];
 let cluster: LocalCluster;
@@ -109,6 +120,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
       damage(join(archive, file));
       const result = await cluster.run(words);
       expectWorksOrNames(file, result, file);
+      if (file === 'place') expect(result.stderr).toContain('place was missing or empty');
       if (result.exitCode === 0) expect(textOf(join(archive, file)), file).toMatch(/[^\0]/);
       fs.writeFileSync(join(archive, file), intact);
     }
@@ -127,6 +139,24 @@ describe.each(damages)('a file that is %s', (_, damage) => {
       expectWorksOrNames(file, result, file);
       if (result.exitCode === 0) expect(textOf(join(copy, 'witness.vkey'))).toBe(vkey);
       else expect(textOf(join(copy, file))).toBe(damaged);
+    }
+  });
+
+  test('as the journal of a key rotation is named, and no key is replaced', async () => {
+    const key = join(cluster.dir, 'keys/orderer1.signing.nk');
+    const before = textOf(key);
+    for (const [file, target] of [
+      ['orderer1.rotation.json', 'orderer1'],
+      ['rotations.json', '--all'],
+    ] as const) {
+      const journal = join(cluster.dir, 'keys', file);
+      fs.writeFileSync(journal, '{"first":null,"left":["orderer1"]}\n');
+      damage(journal);
+      const { exitCode, stderr } = await cluster.run(['orderer', 'rotate-key', target]);
+      // Without a journal, a new rotation begins, and is refused because there is only one voter.
+      expect(stderr).toContain(fs.existsSync(journal) ? file : 'is the only voter');
+      expect([exitCode === 0, textOf(key)]).toEqual([false, before]);
+      fs.rmSync(journal, { force: true });
     }
   });
 
@@ -230,6 +260,86 @@ describe('a disk that fills up', () => {
     expect(`${stderr}`).toContain('http-users.json: the disk is full');
     expect(`${stdout}`).toBe('intact\n'.repeat(4));
   });
+
+  /** Runs a script in a small file system of its own. `fill N` leaves N pages free. */
+  function onSmallDisk(script: string, ...parameters: string[]) {
+    const prelude = `mount -t tmpfs -o size=64m none "$1" && cd "$1" || exit
+      node=$2 program=$3; shift 3
+      cairn() { "$node" "$program" "$@"; }
+      fill() { cat /dev/zero >filler 2>/dev/null; truncate -s -$(($1 * 4096)) filler; }`;
+    const words = [temporaryFolder(), process.execPath, cairnProgram, ...parameters];
+    const options = { encoding: 'utf8', env: environmentWithoutSettings() } as const;
+    return spawnSync(
+      'unshare',
+      ['-m', 'sh', '-c', `${prelude}\n${script}`, 'sh', ...words],
+      options,
+    );
+  }
+
+  test.skipIf(!canMount)('on a real file system does not prevent the removal of a user', () => {
+    const script = `cp -a "$1" cluster; fill 0
+      for name in billing web; do cairn user remove $name --dir cluster >&2 || exit; done
+      cairn user list --dir cluster && cat cluster/nats/*.conf`;
+    const { status, stdout, stderr } = onSmallDisk(script, stoppedCopy().dir);
+    expect(status, stderr).toBe(0);
+    expect(stdout).toMatch(/app[\s\S]*shop[\s\S]*# shop[\s\S]*# shop/);
+    expect(stdout).not.toMatch(/\b(billing|web)\b/);
+  });
+
+  test.skipIf(!canMount)('during a backup or restore is reported, and loses no data', () => {
+    const script = `fill 3
+      cairn orderer backup orderer1 --to backups --dir "$1" || echo backup failed
+      ls backups
+      rm filler; cairn orderer backup orderer1 --to backups --dir "$1" >/dev/null || exit
+      backup=$(ls -d backups/*)
+      cairn orderer restore $backup --to data --dir "$1" >/dev/null || exit
+      before=$(cksum data/data.mdb); fill 3
+      cairn orderer restore $backup --to data --force --dir "$1" || echo restore failed
+      [ "$before" = "$(cksum data/data.mdb)" ] && ! ls data | grep part && echo intact`;
+    const { stdout, stderr } = onSmallDisk(script, cluster.dir);
+    expect(stdout, stderr).toBe('backup failed\nrestore failed\nintact\n');
+    expect(stderr).toMatch(
+      /backups\S*data\.mdb: the disk is full[\s\S]*Cannot (lock|write) \S*data.*disk is full/,
+    );
+  });
+});
+
+type Fault = (work: () => Promise<CommandResult>) => Promise<CommandResult | null>;
+
+test.each<[string, number, Fault]>([
+  ['the disk is full', 0, (work) => withFullDisk(1, work, { canOverwrite: true })],
+  ['no file can be synced', 1, (work) => withFailingSync('file', work)],
+  ['no directory can be synced', 1, (work) => withFailingSync('directory', work)],
+])('a user is cut off if %s, and the command exits with %i', async (_, exitCode, withFault) => {
+  const { done, here } = commandsIn(cluster.dir);
+  await done('user', 'add', 'leaver');
+  await done('user', 'add', 'caller', '--http');
+  const seed = join(temporaryFolder(), 'leaver.nk');
+  fs.copyFileSync(join(cluster.dir, 'keys/leaver.nk'), seed);
+  const headers = {
+    Authorization: `Bearer ${textOf(join(cluster.dir, 'keys/caller.token')).trim()}`,
+  };
+  const url = `${cluster.clusterJson().orderers[0]!.http}/v1/channels`;
+  await expect.poll(async () => (await fetch(url, { headers })).status).toBe(200);
+  for (const name of ['leaver', 'caller']) {
+    const stderr = exitCode === 0 ? '' : expect.stringMatching(/EIO.*removal is incomplete/);
+    expect(await withFault(() => here('user', 'remove', name))).toMatchObject({ exitCode, stderr });
+  }
+  const words = ['submit', ...channel, '--user', 'leaver', '--nkey', seed, 'hello'];
+  expect((await cluster.run(words)).stderr).toContain('refuses this login');
+  await expect.poll(async () => (await fetch(url, { headers })).status).toBe(401);
+  expect(await done('user', 'list')).not.toMatch(/leaver|caller/);
+});
+
+test('a directory of release 0.5 gets a route password without a warning', async () => {
+  const { dir, here } = stoppedCopy();
+  const configuration = join(dir, 'nats/nats-server.conf');
+  const header = '# Written by "cairn init" and "cairn up"; changes are lost.';
+  fs.writeFileSync(configuration, textOf(configuration).replace(/^.*/, header));
+  fs.rmSync(join(dir, 'nats/route.password'));
+  expect((await here('init', ...anyFreePorts)).stderr).not.toContain('route.password');
+  fs.rmSync(join(dir, 'nats/route.password'));
+  expect((await here('init', ...anyFreePorts)).stderr).toContain('route.password was missing');
 });
 
 test('a rewritten file keeps its mode', async () => {
@@ -314,7 +424,7 @@ test.each(damages)('a removed user is cut off if the record of NATS is %s', asyn
 });
 
 test.runIf(process.getuid?.() === 0)(
-  "root does not submit its file through a user's link",
+  "root does not read its file through a user's link",
   async () => {
     const [secret, shared] = [join(temporaryFolder(), 'secret'), temporaryFolder()];
     const link = join(shared, 'input');
@@ -325,10 +435,27 @@ test.runIf(process.getuid?.() === 0)(
     // Kubernetes mounts files as root's links in a directory that everyone can write to.
     expect(await cluster.run(submit)).toMatchObject({ exitCode: 0 });
     fs.lchownSync(link, 65_534, 65_534);
-    for (const words of [submit, ['verify', '--receipt', link]]) {
-      expect((await cluster.run(words)).stderr).toContain('root does not follow it');
+    for (const words of [
+      submit,
+      ['verify', '--receipt', link],
+      ['orderer', '--config', link],
+      ['status', '--nkey', link],
+      ['status', '--tls-ca-file', link],
+    ]) {
+      expect((await cluster.run(words)).stderr, `${words}`).toContain('root does not follow it');
     }
     fs.chownSync(secret, 65_534, 65_534);
     expect(await cluster.run(submit)).toMatchObject({ exitCode: 0 });
   },
 );
+
+// This test stops the cluster, so it comes last.
+test('down stops the processes whose records were deleted', async () => {
+  const run = join(cluster.dir, 'run');
+  const records = fs.readdirSync(run).filter((name) => name.endsWith('.json'));
+  const pids = records.map((name) => JSON.parse(textOf(join(run, name))).pid);
+  for (const name of records) fs.rmSync(join(run, name));
+  const { stdout } = await cluster.run(['down']);
+  expect(stdout).toBe('console stopped\norderer1 stopped\nnats-server stopped\n');
+  expect(pids.filter(isAlive)).toEqual([]);
+});

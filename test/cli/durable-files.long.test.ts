@@ -1,9 +1,11 @@
 /**
  * Traces every command that writes files, and checks that it syncs them before it reports success.
- * The Fabric adapter is traced in packages/fabric/test/command.long.test.ts.
+ * The Fabric adapter is traced in packages/fabric/test/command.long.test.ts, and evidence of a fork
+ * in lying-orderer.long.test.ts.
  */
-import { execFile } from 'node:child_process';
-import { readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile, execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdtempSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -39,8 +41,8 @@ describe.skipIf(!canTrace)('with strace', { timeout: 300_000 }, () => {
   function traced(words: readonly string[], options: readonly string[] = []) {
     const file = at(`trace-${++count}.log`);
     const command = [process.execPath, cairnProgram, ...words, '--dir', at('cluster')];
-    const check = (expected: readonly string[], checksOutput: boolean): void => {
-      const { written, problems } = checkSyncs(readFileSync(file, 'utf8'), root, checksOutput);
+    const check = (expected: readonly string[], checksOutput: boolean, top = root): void => {
+      const { written, problems } = checkSyncs(readFileSync(file, 'utf8'), top, checksOutput);
       expect(problems, words.join(' ')).toEqual([]);
       for (const name of expected) expect(written.join(' '), words.join(' ')).toContain(name);
     };
@@ -77,6 +79,26 @@ describe.skipIf(!canTrace)('with strace', { timeout: 300_000 }, () => {
     await until(`${words[0]} is ready`, isReady, 120_000);
     return { stop, check: (...expected: string[]) => check(expected, false) };
   }
+
+  test('a downloaded nats-server is synced', async () => {
+    writeFileSync(at('nats-server'), '#!/bin/sh\n');
+    const archive = execFileSync('tar', ['-cz', '-C', root, 'nats-server']);
+    const source = {
+      url: `data:application/gzip;base64,${archive.toString('base64')}`,
+      sha256: createHash('sha256').update(archive).digest('hex'),
+    };
+    // The commands download the server only on a machine without one, so call the function.
+    const module = new URL(
+      '../../packages/cluster/dist/lifecycle/nats-download.js',
+      import.meta.url,
+    );
+    const script = `const { downloadNatsServer } = await import('${module}');
+      await downloadNatsServer('${at('new/nats-server')}', ${JSON.stringify(source)}, () => {});`;
+    const node = [process.execPath, '--input-type=module', '-e', script];
+    await execute([...traceOptions(at('download.log')), ...node]);
+    const report = checkSyncs(readFileSync(at('download.log'), 'utf8'), root);
+    expect(report).toEqual({ written: ['new/nats-server'], problems: [] });
+  });
 
   test('init and up sync keys and settings', async () => {
     await run(
@@ -134,12 +156,26 @@ describe.skipIf(!canTrace)('with strace', { timeout: 300_000 }, () => {
     orderer.check('.part/data.mdb');
     await orderer.stop();
     await run(['orderer', 'restore', JSON.parse(output).path, '--to', at('d/data')], 'data.mdb');
+    await run(['orderer', 'downgrade', at('d/data')]);
     await run(['orderer', 'start', 'orderer3'], 'cluster.json');
   });
 
+  test('a backup is synced when it is copied to another file system', async ({ skip }) => {
+    skip(statSync('/dev/shm').dev === statSync(root).dev, 'needs a second file system');
+    const disk = mkdtempSync('/dev/shm/cairn-backups-');
+    onTestFinished(() => rmSync(disk, { recursive: true }));
+    const { parameters, check } = traced(['orderer', 'backup', 'orderer1', '--to', `${disk}/new`]);
+    await execute(parameters);
+    check(['data.mdb'], true, disk);
+  });
+
   test('the orderer commands sync keys and journals', async () => {
-    await run(['orderer', 'rotate-key', 'orderer1'], 'orderer1.signing.nk', 'rotation.json');
+    const journals = ['orderer1.rotation.json', 'rotations.json'];
+    await run(['orderer', 'rotate-key', 'orderer1', '--all'], 'orderer1.signing.nk', ...journals);
     await run(['orderer', 'add', 'orderer4'], 'orderer4.signing.nk', 'orderer4.yaml');
+    await done('orderer', 'stop', 'orderer4');
+    const config = at('cluster/orderers/orderer4.yaml');
+    await run(['orderer', 'rotate-key', '--config', config], 'orderer4.signing.nk');
     await run(['orderer', 'remove', 'orderer4'], 'cluster.json');
     await run(['down'], 'cluster.json');
   });

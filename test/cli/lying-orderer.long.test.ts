@@ -2,8 +2,10 @@
  * Tests the worst case, in which the only responding orderer lies. No reader may believe it. The
  * gateway in front of the console and the witness verifies nothing, because they do so themselves.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { type ChannelClient, createClient, realClock, realRandom } from '@cairn/client';
 import { type ForkError, verifyProof } from '@cairn/client/verification';
 import { Gateway } from '@cairn/gateway';
@@ -13,11 +15,12 @@ import { nodeCrypto } from '@cairn/platform';
 import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { cairnHere } from '../support/command.ts';
+import { cairnHere, cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { answersOf, firstVoters, ModelChannel } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { type Story, serveScriptedChannel } from '../support/scripted-channel.ts';
+import { canTrace, checkSyncs, traceOptions } from '../support/sync-trace.ts';
 import { until } from '../support/until.ts';
 
 const program = '/usr/bin/chromium';
@@ -284,6 +287,27 @@ describe('the CLI', () => {
     const [, file = ''] = /The evidence is in (\S+)\. Run/.exec(text) ?? [];
     expect(await judged(readFileSync(file, 'utf8'))).toMatch(namesAll);
     rmSync(dirname(file), { recursive: true });
+  });
+
+  test.skipIf(!canTrace)('syncs the evidence of a second history', async () => {
+    let isSecond = false;
+    const tree: Story['tree'] = (request) => {
+      isSecond ||= request === 'update 10';
+      return answersOf(isSecond ? forged : honest)(request);
+    };
+    story = { ...truth, tree };
+    const root = realpathSync(folder.path);
+    const trace = join(root, 'trace.log');
+    const words = ['verify', '-c', CHANNEL, '--server', nats.url, '--dir', join(root, 'cluster')];
+    const parameters = [...traceOptions(trace), process.execPath, cairnProgram, ...words];
+    const env = { ...environmentWithoutSettings(), TMPDIR: root, NODE_DISABLE_COMPILE_CACHE: '1' };
+    await expect(promisify(execFile)('strace', parameters, { env })).rejects.toThrow(
+      'two histories',
+    );
+    expect(checkSyncs(readFileSync(trace, 'utf8'), root, false)).toEqual({
+      written: [expect.stringMatching(/\.evidence$/)],
+      problems: [],
+    });
   });
 });
 

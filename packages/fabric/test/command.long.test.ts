@@ -1,9 +1,11 @@
 /** `cairn fabric` as users run it, in front of a real cluster. */
+import { execFile } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -122,6 +124,19 @@ test.skipIf(!canTrace)('syncs the blocks that it cannot derive before it serves'
   expect(problems).toEqual([]);
   const files = ['base-height', 'blocks', 'cairn-channel', 'index'];
   expect(written.toSorted()).toEqual(files.map((name) => `new/blocks/trial/${name}`));
+});
+
+test.skipIf(!canTrace)('copy syncs the blocks before it reports success', async () => {
+  const [root, trace] = [realpathSync(cluster.directory), inside('copy.log')];
+  writeFileSync(inside('ca.crt'), tlsRoot.pem);
+  await promisify(execFile)('strace', [
+    ...[...traceOptions(trace), process.execPath, cairnProgram, 'fabric', 'copy', '-c', 'trial'],
+    ...['--from', `localhost:${port}`, '--from-ca', inside('ca.crt'), '--dir', cluster.directory],
+    ...['--msp-dir', inside('msp'), '--tls-dir', inside('tls'), '--blocks-dir', join(root, 'copy')],
+  ]);
+  const { written, problems } = checkSyncs(readFileSync(trace, 'utf8'), root);
+  expect(problems).toEqual([]);
+  expect(written).toEqual(expect.arrayContaining(['copy/trial/blocks', 'copy/trial/index']));
 });
 
 test('a Fabric transaction is stored in the Cairn channel under its own id', async () => {
