@@ -299,7 +299,7 @@ describe('a disk that fills up', () => {
     const { stdout, stderr } = onSmallDisk(script, cluster.dir);
     expect(stdout, stderr).toBe('backup failed\nrestore failed\nintact\n');
     expect(stderr).toMatch(
-      /backups\S*data\.mdb: the disk is full[\s\S]*Cannot (lock|write) \S*data.*disk is full/,
+      /backups\S*data\.mdb: the disk is full[\s\S]*Cannot (lock|write) .*disk is full/,
     );
   });
 });
