@@ -17,9 +17,9 @@ import {
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ChannelStatus } from '@cairn/client';
-import { statusOf } from '@cairn/cluster';
 import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { lookAtNats } from '@cairn/transport';
 import { afterEach, expect, test } from 'vitest';
 import { cairn, cairnProgram } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
@@ -217,7 +217,8 @@ test('the commands find a NATS server that was restarted by hand', async () => {
   const { done, here, dir, untilInSync } = await startedCluster(3);
   const { pid } = JSON.parse(readFileSync(join(dir, 'run', 'nats-server.json'), 'utf8'));
   process.kill(pid, 'SIGKILL');
-  await until('the port is free', () => statusOf(pid) === null);
+  const { nats } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
+  await until('the port is free', async () => (await lookAtNats(nats).catch(() => null)) === null);
   const server = await startGuarded({
     command: findNatsServer(),
     parameters: ['--config', join(dir, 'nats', 'nats-server.conf')],
