@@ -161,7 +161,7 @@ describe('selecting a channel', () => {
     expect(client.channel(CHANNEL, { genesis }).channelId).toBe(channelId);
   });
 
-  test('a different prefix uses different subjects', async () => {
+  test('with a different prefix uses different subjects', async () => {
     const world = stage();
     const { clientBus, ordererBus, time } = world;
     const client = createClient(clientBus, {
@@ -220,7 +220,7 @@ describe('queries', () => {
     expect(await settled(world, channel.transaction('b'))).toMatchObject({ code: 'BAD_REPLY' });
   });
 
-  test('waits if no orderer has started yet', async () => {
+  test('a query waits if no orderer has started yet', async () => {
     const world = stage();
     const channel = world.client.channel(CHANNEL);
     expect(await settled(world, channel.info({ timeoutMs: 500 }))).toMatchObject({
@@ -231,7 +231,7 @@ describe('queries', () => {
     expect(await settled(world, channel.info())).toMatchObject({ status: 200 });
   });
 
-  test('waits for an orderer that lists the channel but does not serve it yet', async () => {
+  test('a query waits if an orderer lists the channel but does not serve it yet', async () => {
     const world = stage();
     serveOthers(world, CHANNEL);
     world.time.after(2_000, () => serveInfo(world));
@@ -240,7 +240,7 @@ describe('queries', () => {
     });
   });
 
-  test('no responders is 404; a timeout is retried and then becomes NO_ANSWER', async () => {
+  test('a query without responders is a 404; one that keeps timing out is NO_ANSWER', async () => {
     const world = stage();
     serveOthers(world);
     const channel = world.client.channel(CHANNEL);
@@ -255,7 +255,7 @@ describe('queries', () => {
     expect(asked).toBeGreaterThan(1);
   });
 
-  test('waits for a lost connection until the timeout', async () => {
+  test('a query waits until its timeout for a lost connection to be restored', async () => {
     const world = stage();
     world.clientBus.disconnect();
     expect(await settled(world, world.client.channel(CHANNEL).info())).toMatchObject({

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { createMemoryBroker } from '../../../test/support/memory.ts';
 import { createClient } from '../src/client.ts';
 
-test('overlapping calls of close end open calls, close the bus once, and wait for it', async () => {
+test('concurrent close() calls end pending calls, close the bus once, and await it', async () => {
   const bus = createMemoryBroker().connect({ name: 'client' });
   const closeBus = bus.close.bind(bus);
   let release = () => {};

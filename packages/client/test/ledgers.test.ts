@@ -1,4 +1,7 @@
-/** A channel is recreated under the same name: what a client that knew the old ledger sees. */
+/**
+ * Tests what a client that knew the old ledger sees after a channel is recreated under the same
+ * name.
+ */
 import { utf8Decode } from '@cairn/ledger';
 import { type BusMessage, channelMismatch, headerNames, subjectsOf } from '@cairn/transport';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -56,7 +59,7 @@ describe('submitting after the channel was recreated', () => {
     expect(world.client.channel(CHANNEL).channelId).toBe(NEW_ID);
   });
 
-  test('an id first submitted to the old one is never silently ordered in the new one', async () => {
+  test('never silently orders an id that was first submitted to the old ledger', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     submit(world, { id: 'before' });
@@ -82,7 +85,7 @@ describe('submitting after the channel was recreated', () => {
     }
   });
 
-  test('an append is not ordered in the new one after a lookup in the old one', async () => {
+  test('does not order an append whose version was looked up in the old ledger', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     submit(world, { id: 'account-7@1' });
@@ -115,7 +118,7 @@ describe('submitting after the channel was recreated', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('in bulk goes to one ledger only', async () => {
+  test('sends all transactions of a bulk submission to the same ledger', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     const input = async function* () {
@@ -136,7 +139,7 @@ describe('submitting after the channel was recreated', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('to orderers that do not check ids is never both refused and ordered', async () => {
+  test('never reports an ordered transaction as refused if orderers do not check ids', async () => {
     const world = stage();
     let channelId = CHANNEL_ID;
     serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { channelId })));
@@ -188,7 +191,7 @@ function serveLeaderInfo({ ordererBus }: Stage, channel: SampleChannel) {
 }
 
 describe('resuming from a position in the old channel', () => {
-  test('does not wait for a block number that the new one does not have', async () => {
+  test('does not wait for a block number that the new channel does not have', async () => {
     const world = stage();
     serveReads(world, serveLeaderInfo(world, ledgerOf(3)));
     const channel = world.client.channel(CHANNEL);
@@ -200,7 +203,7 @@ describe('resuming from a position in the old channel', () => {
     expect(next).toEqual({ numbers: [] });
   });
 
-  test('checks that the block itself belongs to the channel', async () => {
+  test('checks that the block at that position belongs to the current channel', async () => {
     const world = stage();
     const channel = ledgerOf(6);
     const old = ledgerOf(9, 1_700_000_000_000);
@@ -222,7 +225,7 @@ describe('resuming from a position in the old channel', () => {
     expect(error?.message).toContain(channel.channelId);
   });
 
-  test('an interrupted stream ends if the name now belongs to another ledger', async () => {
+  test('ends an interrupted stream if the name now belongs to another ledger', async () => {
     const world = stage();
     const channel = ledgerOf(5);
     serveInfo(world, channel);
@@ -292,7 +295,7 @@ test('a transaction is not reported as unknown just because one orderer lags', a
   expect(await asked).toMatchObject({ state: 'committed', block: 7 });
 });
 
-test("the height in `info` is never below the client's own receipts", async () => {
+test("the height in `info` always includes the blocks of the client's own receipts", async () => {
   const world = stage();
   const { ordererBus, client } = world;
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));

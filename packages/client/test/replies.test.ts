@@ -51,7 +51,7 @@ describe('a reply to a different request', () => {
     expect(asked).toHaveLength(3);
   });
 
-  test('is not accepted as a refusal either', async () => {
+  test('is ignored even if it is a refusal', async () => {
     const world = stage();
     world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), ({ reply }) => {
       const other = { ...refusalOf('BLOCK_NOT_FOUND'), channel: 'audit' };
@@ -96,7 +96,7 @@ test('a transaction that was signed elsewhere is sent with its author', async ()
   expect(sent.includes(Buffer.from(authorship.signature))).toBe(true);
 });
 
-test('a read soon moves on from a hung orderer', async () => {
+test('a read quickly switches from a hung orderer to another one', async () => {
   const world = stage();
   let asked = 0;
   world.ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { findLast } from '../src/search.ts';
 
-test('findLast finds every boundary, and probes neither beyond the limit nor twice the result', async () => {
+test('findLast finds every boundary without probing past the limit or 2x the result', async () => {
   for (let limit = 0; limit <= 40; limit++) {
     for (let boundary = 0; boundary <= 45; boundary++) {
       const probed: number[] = [];

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { eitherSignal } from '../src/signals.ts';
 
 describe('a combination of two signals', () => {
-  test('is aborted by the first of them, with its reason', () => {
+  test("is aborted as soon as either signal is, with that signal's reason", () => {
     for (const at of [0, 1]) {
       const sources = [new AbortController(), new AbortController()];
       const { signal } = eitherSignal(sources[0]!.signal, sources[1]!.signal);

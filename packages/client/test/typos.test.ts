@@ -35,7 +35,7 @@ describe('an unknown option name', () => {
   test.each([
     ...['userId', 'orderId', 'traceId', 'ip', 'comment', 'retries', 'auth', 'signed', 'meta'],
     ...['waitMs', 'connectTimeoutMs', 'stallTimeoutMs', 'untilCommitted', 'kid', 'idle'],
-  ])("may be the application's own: %s", (name) => {
+  ])("is not a typo if it could be the application's own option: %s", (name) => {
     expect(findIntendedOption(name, ofSubmit)).toBeNull();
   });
 });
@@ -74,9 +74,13 @@ describe('submit', () => {
   };
 
   test.each([
-    ['a slip', { ID: 'a' }, /has no option "ID"\. Did you mean id\?$/],
-    ['a slip in a prototype', Object.create({ ID: 'a' }), /Did you mean id\?$/],
-    ['a slip in a class', new Misspelt(), /has no option "messageId"\. Did you mean id\?$/],
+    ['a misspelled option', { ID: 'a' }, /has no option "ID"\. Did you mean id\?$/],
+    ['a misspelled option in a prototype', Object.create({ ID: 'a' }), /Did you mean id\?$/],
+    [
+      'a misspelled option in a class',
+      new Misspelt(),
+      /has no option "messageId"\. Did you mean id\?$/,
+    ],
     ['a wrong value from a class', new Mistyped(), /timeoutMs of submit must be a number/],
     ['a list', ['order-17'], /as an object, not an array/],
     ['a Map', new Map([['id', 'a']]), /as an object, not a collection/],

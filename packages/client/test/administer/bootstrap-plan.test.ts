@@ -41,7 +41,7 @@ const second = genesisMadeAt(2);
 
 type Standing = JoinState | null | readonly [JoinState, typeof first];
 
-/** One standing per orderer; null means no reply. */
+/** Builds one reply per orderer from its standing in the channel. Null means no reply. */
 function answers(...standings: readonly Standing[]): JoinAnswers {
   return new Map(
     standings.map((standing, at) => {
@@ -72,14 +72,14 @@ const plan = (given: JoinAnswers, saved: typeof first | null = null) =>
   planBootstrap({ spec, answers: given, saved, crypto: nobleCrypto, nowMs: 7 });
 
 describe('a channel', () => {
-  test('that no member has is created with the keys that the members report', () => {
+  test('is created with the keys that the members report if no member has it yet', () => {
     const { isNew, genesis } = plan(answers('none', 'none', 'none'));
     expect(isNew).toBe(true);
     expect(genesis.config).toMatchObject({ createdMs: 7 });
     expect(genesis.config.members.map(({ key }) => key)).toEqual(NAMES.map(keyOf));
   });
 
-  test('that some members have prepared is created with the same deterministically chosen genesis block', () => {
+  test('reuses a deterministically chosen genesis block if some members have prepared it', () => {
     const both = [second, first].map(({ block }) => toHex(block.hash)).sort();
     for (const standings of [
       [['prepared', first], 'none', ['prepared', second]],
@@ -90,12 +90,12 @@ describe('a channel', () => {
     }
   });
 
-  test('that was prepared from another definition is created from this one', () => {
+  test('is created from the current definition if it was prepared from another one', () => {
     const other = genesisMadeAt(1, { timeoutMs: 5 });
     expect(plan(answers(['prepared', other], 'none', 'none')).genesis.config.createdMs).toBe(7);
   });
 
-  test('that some members have started is started by the prepared ones', () => {
+  test('is started on the prepared members if other members have already started it', () => {
     expect(plan(answers('active', 'prepared', 'prepared'))).toMatchObject({
       isNew: false,
       waiting: ['orderer2', 'orderer3'],
@@ -103,7 +103,7 @@ describe('a channel', () => {
     });
   });
 
-  test('is never created again once a member has started it: empty members have lost their data', () => {
+  test('is never recreated after a member has started it; empty members count as lost', () => {
     expect(plan(answers('none', 'none', 'active'))).toMatchObject({
       isNew: false,
       waiting: [],
@@ -115,24 +115,24 @@ describe('a channel', () => {
   });
 });
 
-describe('nothing is created', () => {
+describe('a channel is not created', () => {
   test('while a member is unresponsive, regardless of the other replies', () => {
     expect(() => plan(answers('none', null, 'none'))).toThrow(/no answer from orderer2/);
   });
 
-  test('where block 0 was saved and every member has lost the channel', () => {
+  test('if block 0 was saved but every member has lost the channel', () => {
     expect(() => plan(answers('none', 'none', 'none'), first)).toThrow(
       expect.objectContaining({ code: 'DATA_LOST' }),
     );
   });
 
-  test('where members or the saved block 0 disagree about the identity of the channel', () => {
+  test('if the members or the saved block 0 disagree about the identity of the channel', () => {
     const code = expect.objectContaining({ code: 'CHANNEL_EXISTS' });
     expect(() => plan(answers('active', ['active', second], 'none'))).toThrow(code);
     expect(() => plan(answers('active', 'active', 'active'), second)).toThrow(code);
   });
 
-  test('from an orderer whose block 0 does not match the id it reports', () => {
+  test('if an orderer reports a channel id that does not match its block 0', () => {
     const lying = new Map(answers('active', 'none', 'none'));
     lying.set('orderer1', { ...lying.get('orderer1')!, channelId: toHex(second.block.hash) });
     expect(() => plan(lying)).toThrow(expect.objectContaining({ code: 'BAD_REPLY' }));

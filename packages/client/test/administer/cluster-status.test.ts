@@ -93,7 +93,7 @@ describe('the status of a channel', () => {
     expect(isNeeded(channel, 'orderer3')).toBe(true);
     expect(hasVote(channel, 'orderer5')).toBe(false);
     expect(codesOf(channel.answers)).toContain('MEMBER_APART');
-    // If only one side says so, it may just be out of date.
+    // The member's report alone is not enough, because the member may be out of date.
     expect(statusOf([leader, ...others, answer('orderer5')]).up).toBe(4);
     const told = answer('orderer2', {
       members,
@@ -104,7 +104,7 @@ describe('the status of a channel', () => {
     expect(problems.map(({ code }) => code)).not.toContain('MEMBER_APART');
   });
 
-  test('does not count a voter with a full disk, or a lagging one that the leader cannot reach', () => {
+  test('counts a voter as down if its disk is full, or if it lags and is unreachable', () => {
     const problem = { code: 'DISK_FULL', message: 'No space.' };
     const full = answer('orderer3', { state: 'stopped', leader: null, problem });
     const members = answer('orderer2').info.members.map((member) => ({
@@ -130,7 +130,7 @@ describe('the status of a channel', () => {
     expect(members.find(({ state }) => state === 'leader')).toMatchObject({ height: 9, lag: 0 });
   });
 
-  test("includes the leader's reports of late signatures and of membership changes without a handover", () => {
+  test('includes late signatures and missing handovers that the leader reports', () => {
     const message = 'No majority of the voters has signed block 9 yet: orderer1 does not answer.';
     const uncertified = { forMs: 9_000, message };
     const unproved = [{ block: 7, voters: ['orderer6', 'orderer7', 'orderer8'] }];
@@ -177,7 +177,7 @@ describe('the status of a channel', () => {
     });
   });
 
-  test('has no leader if only other members remember an unresponsive one', () => {
+  test('has no leader if the leader does not reply, even if the others still name it', () => {
     const status = statusOf(['orderer1', 'orderer3', 'orderer4'].map((name) => answer(name)));
     expect(status.leader).toBeNull();
     expect(status.problems.map(({ code }) => code)).toEqual([
@@ -247,7 +247,7 @@ describe('a member whose data directory was replaced', () => {
   // It does not know yet that it is node 4.
   const behind = of('orderer1', 0, { height: 3, leader: null });
 
-  test('has no vote until it has caught up, and the others are needed', () => {
+  test('has no vote until it has caught up, so both other voters are needed for a quorum', () => {
     const answers = [behind, of('orderer2', 2), of('orderer3', 3)];
     const asked = { channel: 'mychannel', answers };
     expect(channelStatus(asked)).toMatchObject({ voters: 3, up: 2, quorum: 2 });
@@ -256,7 +256,7 @@ describe('a member whose data directory was replaced', () => {
     expect(NAMES.slice(0, 3).map((name) => isNeeded(asked, name))).toEqual([false, true, true]);
   });
 
-  test('followed by a second one: the quorum is lost, and the remedy is given', () => {
+  test('loses the quorum if a second member also lost its data, and the remedy is shown', () => {
     const alone = of('orderer3', 3, { leader: null });
     const asked = { channel: 'mychannel', answers: [behind, alone], without: ['orderer2'] };
     const { up, problems } = channelStatus(asked);
@@ -264,7 +264,7 @@ describe('a member whose data directory was replaced', () => {
     expect(problems.map(({ code }) => code)).toEqual(['MAJORITY_LOST', 'DATA_LOST', 'NO_VOTE']);
     expect(problems[0]?.message).toMatch(/\(orderer1, orderer2\).*cairn recover -c mychannel/);
     expect(isNeeded(asked, 'orderer3'), 'nothing is ordered anyway').toBe(false);
-    // One that is down may still have its data.
+    // A member that is merely down might still have its data.
     const down = channelStatus({ channel: 'mychannel', answers: [behind, alone] });
     expect(down.problems.map(({ code }) => code)).toContain('NO_QUORUM');
   });
@@ -305,7 +305,7 @@ describe('problems that orderers report about themselves', () => {
   });
 });
 
-describe('the time of a channel', () => {
+describe('the time check of a channel', () => {
   /** Three orderers with these clock offsets, as seen from a machine with a correct clock. */
   function seenWith(offsMs: readonly number[], newestTimestampMs = NOW_MS) {
     const answers = offsMs.map((offMs, at) => ({
@@ -318,11 +318,11 @@ describe('the time of a channel', () => {
     return problems.filter(isOfTime).map(({ message }) => message);
   }
 
-  test('is fine while clocks agree within seconds', () => {
+  test('reports nothing while the clocks agree within seconds', () => {
     expect(seenWith([100, -9_000, 0])).toEqual([]);
   });
 
-  test('is reported as ahead if a majority of the clocks is or was', () => {
+  test('reports future timestamps if a majority of the clocks is or was ahead', () => {
     const aheadMs = 400 * DAY_MS;
     const [ahead, ...clocks] = seenWith([0, aheadMs, aheadMs], NOW_MS + aheadMs);
     expect(ahead).toMatch(
@@ -335,7 +335,7 @@ describe('the time of a channel', () => {
     expect(seenWith([0, 0, 0], NOW_MS + aheadMs)).toEqual([ahead]);
   });
 
-  test('is not affected by one slow clock, which is reported', () => {
+  test('reports one slow clock, but no problem with the timestamps', () => {
     expect(seenWith([0, -3 * DAY_MS, 0])).toEqual(['The clock of orderer2 is 3 days behind.']);
   });
 });

@@ -123,7 +123,7 @@ describe('connect', () => {
       /^Cannot read client\.nk: no such file/,
     ],
     [
-      'the name of a user in the place of a file',
+      'a user name instead of a file',
       () => ({ credentials: 'billing' }),
       'CREDENTIALS_INVALID',
       /^There is no file billing\. To log in as a user .* use `user`\./,
@@ -140,7 +140,7 @@ describe('connect', () => {
       /chmod 600/,
     ],
     [
-      'a seed in the place of a path, which it does not repeat',
+      'a seed instead of a path, without echoing it,',
       () => ({ credentials: billing.seed }),
       'MALFORMED_REQUEST',
       /must be \{ nkeySeed \} for a seed itself/,
@@ -152,7 +152,7 @@ describe('connect', () => {
       /"http:\/\/127\.0\.0\.1:8081" is not the address of a NATS server/,
     ],
     [
-      'a port that cannot be',
+      'an invalid port',
       () => ({ servers: ['nats://127.0.0.1:99999'] }),
       'MALFORMED_REQUEST',
       /is not the address of a NATS server/,
@@ -185,7 +185,7 @@ test('waits for a server that starts within five seconds', async () => {
   await late.stop();
 });
 
-describe('the users of an older release', () => {
+describe('logins from an older release', () => {
   /**
    * The client permissions of the first release: no user tokens in subjects, and access to every
    * inbox.
@@ -206,7 +206,7 @@ describe('the users of an older release', () => {
     await work(server.url).finally(() => server.stop());
   }
 
-  test("the login of the cluster's client needs neither a user nor an inbox prefix", async () => {
+  test("the cluster's client login works without a user or an inbox prefix", async () => {
     await withLogin(clientPermissions('cairn', 'client'), async (servers) => {
       const client = await connect({ servers, ...login });
       await expect(client.info('mychannel', { timeoutMs: 500 })).rejects.toMatchObject({
@@ -216,7 +216,7 @@ describe('the users of an older release', () => {
     });
   });
 
-  test('permissions without user tokens get requests without them', async () => {
+  test('requests omit the user token if the permissions do not include one', async () => {
     await withLogin(older, async (servers) => {
       const client = await connect({ servers, ...login, user: 'client' });
       await expect(client.info('mychannel', { timeoutMs: 500 })).rejects.toMatchObject({
@@ -226,7 +226,7 @@ describe('the users of an older release', () => {
     });
   });
 
-  test('a login that is limited to some channels keeps its user', async () => {
+  test('requests keep the user token if the login is limited to some channels', async () => {
     const access = { maySubmit: false, channels: ['audit'] };
     await withLogin(clientPermissions('cairn', 'billing', access), async (servers) => {
       const client = await connect({ servers, ...login, user: 'billing' });
@@ -238,7 +238,7 @@ describe('the users of an older release', () => {
   });
 });
 
-test("other servers get the local cluster's login only if a user is specified", () => {
+test('a remote server gets a login from the local cluster only if a user is specified', () => {
   const names = { servers: 'servers', credentials: 'credentials', user: 'user' };
   const directory = join(project, '.cairn');
   const loginOf = (user?: string) =>

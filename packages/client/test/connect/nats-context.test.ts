@@ -82,10 +82,10 @@ describe('a NATS CLI context', () => {
   test.each([
     ['a variable', { creds: 'env://CREDS' }],
     ['the context itself', { creds: `data:;base64,${Buffer.from(creds).toString('base64')}` }],
-    ['an address of a file', { creds: 'file://HOME/a.creds' }],
+    ['a file URL', { creds: 'file://HOME/a.creds' }],
     ['a JWT and a seed', { user_jwt: 'eyJ.a.b', user_seed: seed }],
     ['a JWT and a seed file', { user_jwt: 'eyJ.a.b', nkey: '~/a.nk' }],
-  ])('has a login in %s', (_where, context) => {
+  ])('can specify its login in %s', (_where, context) => {
     const at = JSON.parse(JSON.stringify(context).replace('HOME', home));
     const found = targetIn({ url: 'nats://near', ...at }, { CREDS: creds });
     expect(found.credentials).toEqual(login);
@@ -107,7 +107,7 @@ describe('a NATS CLI context', () => {
   });
 });
 
-test('a directory in CAIRN_DIR without a cluster is an error, not the default address', () => {
+test('a CAIRN_DIR without a cluster is an error, with no fallback to the default address', () => {
   const find = (more: object) => () => findTarget({}, { CAIRN_DIR: tmpdir(), ...more }, names);
   expect(find({})).toThrow(/There is no cluster in \S+, the directory set in CAIRN_DIR/);
   expect(find({ CAIRN_NATS_URL: 'nats://near \r' })().servers).toEqual(['nats://near']);

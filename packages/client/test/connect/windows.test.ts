@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { createNkey } from '../../../../test/support/nkey.ts';
 import { loginInFile } from '../../src/connect/login.ts';
 
-test('a seed file names its user on Windows, too', () => {
+test("the user name is taken from the seed file's name on Windows too", () => {
   const directory = mkdtempSync(join(tmpdir(), 'cairn-login-'));
   // On other platforms, a file name may contain a backslash.
   const path = process.platform === 'win32' ? 'billing.nk' : 'keys\\billing.nk';

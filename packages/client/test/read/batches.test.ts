@@ -66,7 +66,7 @@ describe('a batched stream', () => {
     expect([end, blocks.length]).toEqual(['VERIFICATION_FAILED', 15]);
   });
 
-  test('does not report a lost connection to a slow application', async () => {
+  test('does not report a lost connection just because the application is slow', async () => {
     const { world, client } = open({
       batch: 2,
       fate: (number) => (number === 4 ? 'freeze' : 'send'),

@@ -15,7 +15,7 @@ const firstVoters = [
   [3, 0],
 ] as const;
 
-/** Two histories of one channel. A lying orderer serves the second. */
+/** Two histories of one channel. A lying orderer serves the second history. */
 function twoHistories(): [ModelChannel, ModelChannel] {
   const both = [0, 1].map(() => new ModelChannel(firstVoters, CHANNEL));
   for (const [at, channel] of both.entries()) {
@@ -26,7 +26,7 @@ function twoHistories(): [ModelChannel, ModelChannel] {
 }
 
 describe('a block', () => {
-  test('below the certified height must be the certified one', async () => {
+  test('below the certified height is rejected if it is not the certified block', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -65,7 +65,7 @@ describe('a block', () => {
     expect(codeOf(await settled(world, client.block(10)))).toBe('BLOCK_NOT_FOUND');
   });
 
-  test('above the certified height is returned immediately as uncertified, or waits for certification', async () => {
+  test('above the certified height is uncertified, unless the caller asks to wait', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -80,7 +80,7 @@ describe('a block', () => {
     expect(await settled(world, late)).toMatchObject({ certified: true });
   });
 
-  test('that is new does not wait for a hung orderer', async () => {
+  test('above the certified height is returned without waiting for a hung orderer', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -98,7 +98,7 @@ describe('a block', () => {
     expect(found).toEqual([false, false]);
   });
 
-  test('reveals a fork even with high latency', async () => {
+  test('from a forked history is detected even if replies are slow', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -110,7 +110,7 @@ describe('a block', () => {
     expect(codeOf(await settled(world, client.block(10)))).toBe('FORKED');
   });
 
-  test('is waited for no longer than the timeout', async () => {
+  test('that is not certified within the timeout fails with NOT_CERTIFIED', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });
@@ -170,7 +170,7 @@ describe('a stream', () => {
     expect(found).toEqual(channel.blocks.map((_, number) => [number, number < 9]));
   });
 
-  test('ends at a block that is not the certified one', async () => {
+  test('fails at a block that differs from the certified block', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     serveInfo(world, { ...channel, blocks: channel.blocks, channelId: channel.channelId } as never);
@@ -181,7 +181,7 @@ describe('a stream', () => {
     expect(found.map(([number]) => number)).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test('that was ahead of the checkpoints is compared with the next one', async () => {
+  test('checks the uncertified blocks that it yielded against the next checkpoint', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 5 };
@@ -237,12 +237,12 @@ describe('a stream', () => {
     return { numbers, end };
   }
 
-  test('ends at the next block if the honest orderers are slow to reply', async () => {
+  test('of forged blocks fails at the next block even if honest replies are slow', async () => {
     const [, forged] = twoHistories();
     expect(await followFromAfar(forged, {})).toMatchObject({ end: 'VERIFICATION_FAILED' });
   });
 
-  test('continues if a comparison gets no reply', async () => {
+  test('continues if the orderers do not answer its requests for verification', async () => {
     const [channel] = twoHistories();
     const { numbers, end } = await followFromAfar(channel, { hangs: true });
     expect(end).toBe(null);
@@ -296,7 +296,7 @@ describe('a submission', () => {
     expect(unproved.proof).toBeUndefined();
   });
 
-  test("with a receipt whose time differs from its block's is detected", async () => {
+  test('detects a receipt whose timestamp differs from that of its block', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });
@@ -313,7 +313,7 @@ describe('a submission', () => {
     expect(codeOf(await submit())).toBe('FALSE_RECEIPT');
   });
 
-  test('whose block is never certified is detected', async () => {
+  test('detects that its block is never certified', async () => {
     const [channel] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });
@@ -328,7 +328,7 @@ describe('a submission', () => {
     expect(codes.slice(0, -1).every((code) => code !== 'FALSE_RECEIPT')).toBe(true);
   });
 
-  test('with a false receipt is detected in the background', async () => {
+  test('detects a false receipt in the background', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     serve(world, { channel, certified: 9 });

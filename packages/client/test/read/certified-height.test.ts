@@ -26,6 +26,6 @@ test('the certified height is requested once a second, even after a failure', as
   expect(await secondsAsked(['NO_ANSWER'], 3)).toEqual([0, 1, 2]);
 });
 
-test('after PIN_NEEDED it pauses for 30 seconds, but only until a checkpoint is verified', async () => {
+test('after PIN_NEEDED, polling pauses for 30 s or until a checkpoint is verified', async () => {
   expect(await secondsAsked(['PIN_NEEDED'], 33)).toEqual([0, 30, 31, 32]);
 });

@@ -1,6 +1,6 @@
 /**
- * A copy of a channel, tested against a model cluster: certified as it grows, and verified from its
- * own data.
+ * Tests copies of a channel against a model cluster. A copy is certified as it grows, and can be
+ * verified without the cluster.
  */
 
 import { encodeBodyTransaction, toHex, transactionAt, utf8 } from '@cairn/ledger';
@@ -49,8 +49,8 @@ async function judge(channel: ModelChannel, { blocks, certificate, handovers }: 
 
 const whole = { bad: [], isCertified: true };
 
-describe('a copy', () => {
-  test('is proved at every size, whatever the voters have certified since', async () => {
+describe('a copy of a channel', () => {
+  test('verifies at any length, even if the voters have certified more blocks since', async () => {
     const channel = new ModelChannel();
     channel.grow(20);
     for (let size = 1; size <= channel.size; size++) {
@@ -58,7 +58,7 @@ describe('a copy', () => {
     }
   });
 
-  test('is proved from block 0 after the voters changed, even if it has only older blocks', async () => {
+  test('verifies from block 0 after voter changes, even if it ends before them', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     channel.exchange([
@@ -92,7 +92,7 @@ describe('a copy', () => {
     expect(audit.judge(1, head, [last])).toBe('its header has the wrong length');
   });
 
-  test('identifies the altered block, wherever the change is', () => {
+  test('fails verification at the altered block, whichever part was changed', () => {
     const channel = new ModelChannel();
     channel.grow(2);
     for (const [number, { bytes }] of channel.blocks.entries()) {
@@ -108,7 +108,7 @@ describe('a copy', () => {
     }
   });
 
-  test('is not certified without its newest blocks, or with those of another history', async () => {
+  test('is not certified if its newest blocks are missing or from another history', async () => {
     const [channel, other] = [new ModelChannel(), new ModelChannel()];
     channel.grow(5);
     other.grow(4);
@@ -138,7 +138,7 @@ describe('a copy', () => {
     expect(bad).toEqual(blocks.map((_, each) => each).slice(number));
   });
 
-  test('can be stored as rows of heads and their transactions', async () => {
+  test('can be stored as separate rows for block heads and for transactions', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     const audit = new CopyAudit({ genesis: channel.genesis, crypto });

@@ -43,7 +43,10 @@ const sourceOf = (channel: ModelChannel, serve: Serve = answersOf(channel)) => (
 const find = (channel: ModelChannel, before: string | null = null, serve?: Serve) =>
   findState(sourceOf(channel, serve), before);
 
-/** Block 0 and `blocks` more. A different `note` gives a different history of the same channel. */
+/**
+ * Returns block 0 plus `blocks` further blocks. A different `note` gives a different history of the
+ * same channel.
+ */
 function grown(blocks: number, approvers = administrators, note = ''): ModelChannel {
   const channel = new ModelChannel(firstVoters, 'mychannel', approvers);
   channel.grow(blocks, note);
@@ -77,13 +80,13 @@ describe('the state of a channel', () => {
     }
   });
 
-  test('reports that keys must be compared if there are no administrators', async () => {
+  test('is marked as unproved after a recovery if the channel has no administrators', async () => {
     const channel = grown(3, []);
     channel.recover(2);
     expect(await find(channel)).toMatchObject({ isProved: false, lost: null });
   });
 
-  test('continues one whose keys were compared', async () => {
+  test('can be derived from an earlier state whose keys were compared by hand', async () => {
     const channel = grown(3, []);
     channel.recover(2);
     const { state } = await find(channel);
@@ -151,7 +154,7 @@ describe('the state of a channel', () => {
   });
 });
 
-describe('a proof for a reader who has a state', () => {
+describe('a proof for a reader who has a trusted state', () => {
   const rootOf = (channel: ModelChannel, state: string) =>
     parseState(crypto, trustIn(crypto, channel.genesis), state);
 
@@ -167,7 +170,7 @@ describe('a proof for a reader who has a state', () => {
       new TreeSource(crypto, over(answersOf(channel))),
     );
 
-  test('is in the tree of the state, or includes the handovers since that state', async () => {
+  test("uses the state's own tree, or includes the handovers since that state", async () => {
     const channel = grown(300, []);
     const { state } = await find(channel);
     for (const voters of [
@@ -189,7 +192,7 @@ describe('a proof for a reader who has a state', () => {
     expect((await proveFor(channel, newest, 7)).length).toBeLessThan(recent.length);
   });
 
-  test('requires a new state after a recovery, unless all its blocks survived', async () => {
+  test('needs a new state after a recovery, except for blocks of an intact state', async () => {
     const [{ state: whole }, { state: cut }] = [await find(grown(5)), await find(grown(9))];
     const channel = grown(5);
     channel.recover(1);

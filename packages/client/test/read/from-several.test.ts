@@ -2,12 +2,27 @@ import { expect, test } from 'vitest';
 import { fromSeveral } from '../../src/read/from-several.ts';
 
 test.each<[string, readonly string[], string, number]>([
-  ['the first good answer counts', ['lags', 'good', 'lags'], 'good', 2],
-  ['the last bad answer is thrown', ['junk', 'lags', 'is old', 'good'], 'is old', 3],
-  ['junk does not hide what another orderer said', ['lags', 'junk', 'junk'], 'lags', 3],
-  ['junk is thrown where there is nothing else', ['junk', 'junk', 'junk'], 'junk', 3],
-  ['an error that is no bad answer ends the questions', ['lags', 'fork', 'good'], 'fork', 2],
-])('%s', async (_, answers, outcome, questions) => {
+  ['the first valid answer is returned', ['lags', 'good', 'lags'], 'good', 2],
+  [
+    'the last error is thrown if no answer is valid',
+    ['junk', 'lags', 'is old', 'good'],
+    'is old',
+    3,
+  ],
+  [
+    'a malformed reply does not hide the error from another orderer',
+    ['lags', 'junk', 'junk'],
+    'lags',
+    3,
+  ],
+  [
+    'a malformed reply is reported if there is no other answer',
+    ['junk', 'junk', 'junk'],
+    'junk',
+    3,
+  ],
+  ['a fatal error stops further requests', ['lags', 'fork', 'good'], 'fork', 2],
+])('querying several orderers: %s', async (_, answers, outcome, questions) => {
   let asked = 0;
   const ask = async (): Promise<string> => {
     const answer = answers[asked++]!;

@@ -42,7 +42,7 @@ describe('following the headers of a channel', () => {
     expect(read.map(({ number }) => number)).toEqual([7, 8, 9]);
   });
 
-  test("restarts instead of yielding anything but the channel's next block", async () => {
+  test("restarts the stream if it receives anything but the channel's next block", async () => {
     const { time, starts, read, send } = following(1);
     await time.pass(10);
     await send(1);

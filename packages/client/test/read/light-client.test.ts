@@ -131,7 +131,7 @@ describe('a light client', () => {
   });
 });
 
-describe('a false reply', () => {
+describe('a false reply to a light client', () => {
   const channel = new ModelChannel();
   channel.grow(20);
 
@@ -145,7 +145,7 @@ describe('a false reply', () => {
     expect((await lightClient(channel, serve).update()).height).toBe(21);
   });
 
-  test('fails the update if all replies are false, and the state is unchanged', async () => {
+  test('from every orderer fails the update and leaves the state unchanged', async () => {
     const client = lightClient(channel);
     await client.update();
     const { state } = client;
@@ -172,8 +172,8 @@ describe('a false reply', () => {
   });
 });
 
-describe('two histories', () => {
-  /** Both start with the same ten blocks. */
+describe('two conflicting histories', () => {
+  /** Both histories start with the same ten blocks. */
   function split(leftBlocks: number, rightBlocks: number) {
     const [left, right] = [new ModelChannel(), new ModelChannel()];
     for (const each of [left, right]) each.grow(9);
@@ -187,11 +187,11 @@ describe('two histories', () => {
     ['longer, where the proof omits the old root', 6, 9],
     ['of the same size', 5, 5],
     ['shorter', 9, 5],
-  ])('are detected if the second is %s, with evidence', async (_, first, second) => {
+  ])('are detected, with evidence, if the second history is %s', async (_, first, second) => {
     const [left, right] = split(first, second);
     const client = lightClient(left);
     await client.update();
-    // The tiles of a smaller second tree are compared with those of the first.
+    // If the second tree is smaller, the client compares its tiles with those of the first tree.
     const serve: Serve = (request) =>
       honest(request.startsWith('tile') && second < first ? left : right)(request);
     const error = await failureOf(lightClient(left, serve, { state: client.state }));
@@ -202,7 +202,7 @@ describe('two histories', () => {
     );
   });
 
-  test('are detected by overlapping updates', async () => {
+  test('are detected even by concurrent updates', async () => {
     const [left, right] = split(5, 9);
     let updates = 0;
     const serve: Serve = (request) => {
@@ -227,8 +227,8 @@ describe('two histories', () => {
   });
 });
 
-describe('without a majority', () => {
-  test('that signed recently, the newest checkpoint is stale', async () => {
+describe('without signatures from a majority', () => {
+  test('in the last five minutes, the newest checkpoint is reported as stale', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     const now = () => (channel.timeS + 301) * 1000;
@@ -237,7 +237,7 @@ describe('without a majority', () => {
     expect((await client.update({ maxAgeMs: 400_000 })).height).toBe(4);
   });
 
-  test('that signed a handover, a checkpoint must be supplied once', async () => {
+  test('on a handover, the application must supply a checkpoint, but only once', async () => {
     const channel = new ModelChannel();
     channel.exchange([
       [4, 0],

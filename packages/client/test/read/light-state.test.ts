@@ -69,7 +69,7 @@ test.each([
   ['it is damaged', '{}'],
   ['it is damaged', state.slice(0, 300)],
   ['a different channel', state.replace(channel.channelId, 'a'.repeat(64))],
-])('the state is blamed: %s', (why, text) => {
+])('the error blames the state and says "%s"', (why, text) => {
   expect(verdictWith(text)).toMatch(blamesState);
   expect(verdictWith(text)).toContain(why);
 });

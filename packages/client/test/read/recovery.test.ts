@@ -1,6 +1,6 @@
 /**
- * A program that keeps running across `cairn recover`: what it verified and cached before must not
- * contradict the chain.
+ * Tests an application that keeps running across `cairn recover`. Data that it verified and cached
+ * earlier must not contradict the recovered chain.
  */
 import { transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -57,7 +57,7 @@ const numberAndCertified = (block: unknown) => {
 };
 
 describe('after a recovery that administrators approved, an application', () => {
-  test('reads the blocks that have not changed, and the new ones, certified as before', async () => {
+  test('reads both the surviving blocks and the new blocks as certified', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -99,7 +99,7 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(await settled(world, read())).toEqual([...after.blocks.keys()]);
   });
 
-  test('that is following learns that a block it has read was lost', async () => {
+  test('that follows the channel learns that a block it has already read was lost', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -129,7 +129,7 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(((await settled(world, again)) as unknown as CairnError).message).toContain('from 6 on');
   });
 
-  test('gets its receipt with the reason why it has no proof', async () => {
+  test('still gets a receipt if no proof is available, together with the reason', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -151,10 +151,10 @@ describe('after a recovery that administrators approved, an application', () => 
   });
 });
 
-describe('a recovery is accepted by an application that has seen certified blocks', () => {
+describe('an application that has seen certified blocks accepts a recovery', () => {
   test.each([
-    ['never if nobody approved it, where the channel has administrators', administrators, []],
-    ['never if a stranger approved it', administrators, [signerOf(103)]],
+    ['unless the channel has administrators and none approved it', administrators, []],
+    ['unless only a non-administrator approved it', administrators, [signerOf(103)]],
   ])('%s', async (_, approvers, approving) => {
     const { before, after } = recovered(approvers, approving);
     const world = stage();
@@ -212,7 +212,7 @@ test('a verifier replaces only the configurations that a recovery lost', async (
   expect(verifier.recoveryUpTo(100)).toBe(4);
 });
 
-test("the height is never below one of the client's receipts", async () => {
+test("the reported height always includes the blocks of the client's own receipts", async () => {
   const world = stage();
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));
   let answers = 0;

@@ -61,7 +61,7 @@ describe('reading a range of blocks', () => {
     expect(log.unacknowledgedMax).toBeLessThanOrEqual(16);
   });
 
-  test('yields each number once and in order, despite lost, repeated or ended deliveries', async () => {
+  test('yields each block once, in order, despite lost, repeated or ended deliveries', async () => {
     const channel = channelOf(30);
     const fate = fc.oneof(
       { weight: 8, arbitrary: fc.constant<Fate>('send') },
@@ -160,7 +160,7 @@ describe('reading a range of blocks', () => {
   });
 });
 
-describe('following', () => {
+describe('following a channel', () => {
   test('starts with the next block and yields each one as it is created', async () => {
     const world = stage();
     const channel = channelOf(4);
@@ -192,7 +192,7 @@ describe('following', () => {
     expect(log.starts).toEqual([0, 0]);
   });
 
-  test('restarts at the next number after 4 s without a message', async () => {
+  test('restarts from the next block after 4 s without a message', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);
@@ -207,7 +207,7 @@ describe('following', () => {
     expect(log.starts).toEqual([0, 3]);
   });
 
-  test('immediately leaves an orderer whose process has exited, but not one that is only silent', async () => {
+  test('switches orderers immediately if one exits, but not if it is only silent', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);
@@ -230,7 +230,7 @@ describe('following', () => {
     expect(third.starts).toEqual([5]);
   });
 
-  test('reports the loss of the connection or the orderer, and the recovery', async () => {
+  test('reports when the connection or the orderer is lost, and when it is back', async () => {
     const world = stage();
     const channel = channelOf(3);
     serve(world, channel);
@@ -297,7 +297,7 @@ describe('following', () => {
     expect(seen.numbers).toEqual([0, 1, 2]);
   });
 
-  test('a slow application slows the sender and loses nothing', async () => {
+  test('slows the sender down for a slow application, and loses no block', async () => {
     const world = stage();
     const channel = channelOf(60);
     serve(world, channel);
@@ -328,7 +328,7 @@ describe('following', () => {
     expect((seen.error as Error | null)?.message).toBe('seen enough');
   });
 
-  test('throws the AbortError of a signal without a reason, as in earlier releases', async () => {
+  test('throws an AbortError if the signal has no reason, as earlier releases did', async () => {
     const world = stage();
     const channel = channelOf(3);
     serve(world, channel);

@@ -48,7 +48,7 @@ test('follow starts at a time in the past', async () => {
   await blocks.return?.();
 });
 
-test('a signal as until ends blocks normally', async () => {
+test('blocks() ends without an error when a signal passed as `until` is aborted', async () => {
   expect(await read({ until: AbortSignal.abort() })).toEqual([]);
 });
 
@@ -70,7 +70,7 @@ test('a range is complete only if no block can be added to it', async () => {
   }
 });
 
-describe('a search in 900 blocks, of which 512 are pruned,', () => {
+describe('a search by time in 900 blocks, of which 512 are pruned,', () => {
   /** The timestamp of each block is its number. */
   async function search(since: number, isLost: (number: number) => boolean, bounds = {}) {
     const reads: number[] = [];
@@ -93,7 +93,7 @@ describe('a search in 900 blocks, of which 512 are pruned,', () => {
     }
   });
 
-  test('reads no block outside from and to', async () => {
+  test('reads no block outside the range given by `from` and `to`', async () => {
     for (const since of [0, 300, 350, 400, 401, 800]) {
       const { first, reads } = await search(since, () => false, { from: 300, to: 400 });
       expect(first).toBe(Math.min(401, Math.max(300, since)));
@@ -101,7 +101,7 @@ describe('a search in 900 blocks, of which 512 are pruned,', () => {
     }
   });
 
-  test('fails only if the range may start in a lost archive file', async () => {
+  test('fails only if the start of the range could be in a lost archive file', async () => {
     const isLost = (number: number) => number >= 100 && number < 300;
     for (let since = 0; since < 520; since += 5) {
       const found = await search(since, isLost).catch(({ code }) => ({ first: code }));

@@ -64,7 +64,7 @@ describe('a fetched block', () => {
     expect(asked).toEqual(['4', '1']);
   });
 
-  test('block 0 can be supplied instead of fetched', async () => {
+  test('is verified against a supplied block 0, which is then not fetched', async () => {
     const world = stage();
     const channel = threeConfigs();
     const { asked } = serveFetch(world, channel);
@@ -73,7 +73,7 @@ describe('a fetched block', () => {
     expect(asked).toEqual(['1']);
   });
 
-  test('newest, oldest and config select blocks', async () => {
+  test('can be selected as "newest", "oldest" or "config"', async () => {
     const world = stage();
     const channel = threeConfigs();
     serveFetch(world, channel);
@@ -162,7 +162,7 @@ describe('a fetched block', () => {
     );
   });
 
-  test('without verification is only decoded and checked against its root', async () => {
+  test('is only decoded and checked against its root if verification is off', async () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addData(['forged'], signerOf(66));
@@ -172,7 +172,7 @@ describe('a fetched block', () => {
     expect(asked).toEqual(['1']);
   });
 
-  test('that does not exist is a refusal that names the channel', async () => {
+  test('that does not exist causes an error that names the channel', async () => {
     const world = stage();
     serveFetch(world, sampleChannel());
     expect(codeOf(await settled(world, world.client.channel(CHANNEL).block(9)))).toBe(
@@ -181,7 +181,7 @@ describe('a fetched block', () => {
   });
 });
 
-test('a failed configuration is not cached, because the next orderer may be honest', async () => {
+test('an invalid config block is not cached, as the next orderer could be honest', async () => {
   const world = stage();
   const channel = threeConfigs();
   let lies = true;

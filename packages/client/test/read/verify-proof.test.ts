@@ -73,8 +73,8 @@ describe('evidence', () => {
   const liar = { name: 'cairn/orderer1', verifier: crypto.createVerifier(keyOf(2)) };
 
   /**
-   * Two blocks with the same number, signed by the second orderer, which puts the first one's name
-   * next to its key.
+   * Returns two blocks with the same number. The second orderer signs both, but labels its key with
+   * the first orderer's name.
    */
   function twoBlocks(id: number): string {
     const { header } = channel.blocks[4]!;

@@ -14,8 +14,8 @@ const lines = (...values: object[]) =>
   message(values.map((value) => JSON.stringify(value)).join('\n'));
 const pinned = () => new ChannelPin('demo', CHANNEL_ID);
 
-describe('the answers to a frame', () => {
-  test('there is one for each transaction, in order, whatever the reply is', () => {
+describe('parsing the reply to a batch frame', () => {
+  test('every reply yields one answer per transaction, in order', () => {
     const line = fc.oneof(
       fc.constantFrom('a', 'b', 'c').map((id) => JSON.stringify(receiptOf(id))),
       fc.constant(JSON.stringify(refusalOf('NOT_LEADER'))),
@@ -56,7 +56,7 @@ describe('the answers to a frame', () => {
     ]);
   });
 
-  test('release 0.4 orderers send no timestamp', () => {
+  test('a reply from a release 0.4 orderer has no timestamp', () => {
     const { block, index, blockHash, duplicate } = receiptOf('a');
     const reply = rangesReply([{ count: 2, id: 'a', block, index, blockHash, duplicate }]);
     for (const answer of answersIn(pinned(), ['a', 'b'], reply)) {
@@ -65,10 +65,10 @@ describe('the answers to a frame', () => {
   });
 
   test.each([
-    ['too few', [{ count: 1 }]],
-    ['too many', [{ count: 3 }]],
-    ['more than one frame has', [{ count: 1e9 }]],
-    ['a count that is none', [{ count: -1 }, { count: 3 }]],
+    ['too few transactions', [{ count: 1 }]],
+    ['too many transactions', [{ count: 3 }]],
+    ['more transactions than a frame can hold', [{ count: 1e9 }]],
+    ['an invalid count', [{ count: -1 }, { count: 3 }]],
     ['nothing where a range should be', [null]],
     ['other transactions', [{ count: 2, id: 'x' }]],
   ])('ranges with %s are rejected', (_, given) => {
@@ -80,7 +80,7 @@ describe('the answers to a frame', () => {
     expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
-  test('ranges of another ledger with this name settle nothing', () => {
+  test('ranges from another ledger with the same name settle no transaction', () => {
     const { block, blockHash } = receiptOf('a');
     const range = { count: 1, id: 'a', block, index: 0, blockHash, duplicate: false };
     const [answer] = answersIn(pinned(), ['a'], rangesReply([range], '12'.repeat(32)));
@@ -90,7 +90,7 @@ describe('the answers to a frame', () => {
     });
   });
 
-  test('a trailing newline is not a line', () => {
+  test('a trailing newline does not count as an extra line', () => {
     const answers = answersIn(pinned(), ['a'], message(`${JSON.stringify(receiptOf('a'))}\n`));
     expect(answers).toEqual([{ kind: 'receipt', receipt: receiptOf('a') }]);
   });
@@ -107,12 +107,12 @@ describe('the answers to a frame', () => {
     expect(pin.channelId).toBe(null);
   });
 
-  test('a refusal of another transaction settles nothing', () => {
+  test('a refusal for a different id settles no transaction', () => {
     const other = { ...refusalOf('TRANSACTION_TOO_LARGE'), id: 'b' };
     expect(answersIn(pinned(), ['a'], lines(other))[0]!.kind).toBe('silence');
   });
 
-  test('a refusal that names no transaction says nothing about earlier requests', () => {
+  test('a refusal without an id does not rule out that an earlier request was ordered', () => {
     const refused = refusalOf('NOT_LEADER');
     const { status, error } = refused;
     for (const reply of [lines(refused), rangesReply([{ count: 1, status, error }])]) {
@@ -121,7 +121,7 @@ describe('the answers to a frame', () => {
     expect(answersIn(pinned(), ['a'], lines({ ...refused, id: 'a' }))[0]!.kind).toBe('refusal');
   });
 
-  test('a missing line puts all lines in doubt', () => {
+  test('a reply with a missing line counts as no reply for all its transactions', () => {
     const answers = answersIn(pinned(), ['a', 'b'], lines(receiptOf('a')));
     expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });

@@ -18,7 +18,7 @@ function play() {
   return { world, submitted, channel: world.client.channel(CHANNEL) };
 }
 
-describe('an array', () => {
+describe('an array passed to submitMany', () => {
   test('is submitted by `await` alone, which returns the outcomes as a list', async () => {
     const { world, submitted, channel } = play();
     const awaited = (async () => await channel.submitMany(numbered(9_000)))();
@@ -34,7 +34,7 @@ describe('an array', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('still works for programs that awaited the iterator', async () => {
+  test('can still be iterated by programs that await the iterator first', async () => {
     const { world, channel } = play();
     const open = async () => channel.submitMany(numbered(3));
     const opened = open();
@@ -54,7 +54,7 @@ describe('an array', () => {
   });
 });
 
-test('other inputs are only read by a loop, even after `await`', async () => {
+test('an input that is not an array is read only when iterated, even after `await`', async () => {
   const { world, submitted, channel } = play();
   async function* endless(): AsyncGenerator<Submission> {
     for (let i = 0; ; i++) yield { id: `e${i}`, payload: 'x' };
@@ -96,7 +96,7 @@ describe('unread outcomes', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('cause no warning once iteration has started or been abandoned', async () => {
+  test('cause no warning if iteration has already started or been abandoned', async () => {
     const { world, channel } = play();
     await channel.submitMany(numbered(2)).return?.();
     const read = channel.submitMany(numbered(2)).next();

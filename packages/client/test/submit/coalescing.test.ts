@@ -38,14 +38,14 @@ function lineOf(mood: Mood, id: string): object {
   }
 }
 
-/** What happens to a frame as a whole and, if it is answered, to each of its lines. */
+/** Describes what happens to a whole frame and, if the frame is answered, to each of its lines. */
 const frameFate = fc.oneof(
   { weight: 5, arbitrary: fc.array(fc.constantFrom(...moods), { minLength: 1, maxLength: 7 }) },
   { weight: 1, arbitrary: fc.constantFrom('silence', 'refuseAll', 'short' as const) },
 );
 
 describe('coalescing', () => {
-  test('every submission gets exactly one outcome, its own, whatever the replies are', async () => {
+  test('gives each submission exactly one outcome, its own, whatever the replies are', async () => {
     const bursts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 });
     const fates = fc.array(frameFate, { maxLength: 12 });
     await fc.assert(

@@ -39,7 +39,7 @@ function slow({ clientBus, time }: Stage, delayMs: () => number): Bus {
 
 const reply = fc.constantFrom('all', 'all', 'all', 'some', 'none', 'silence', 'late');
 
-test('a frame is written once and each transaction gets its own outcome, however slow or unresponsive the service is', async () => {
+test('a slow service causes no overwritten frames and no mixed-up outcomes', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(reply, { maxLength: 30 }),

@@ -24,7 +24,7 @@ test.each<[FrameEvent, Partial<Route>, number, PauseKind]>([
   [{ kind: 'newLeader', leader: 'two' }, { orderer: 'two' }, 2, 'none'],
   [{ kind: 'disconnected' }, { transactionsMax }, 2, 'jitter'],
   [{ kind: 'noResponders' }, { orderer: null, transactionsMax }, 2, 'leader'],
-])('%j changes the route by %o', (event, changed, timeouts, pause) => {
+])('the event %j changes the route by %o', (event, changed, timeouts, pause) => {
   const next = { route: { ...route, ...changed }, timeouts, pause };
   expect(nextAttempt(event, route, 2)).toEqual(next);
 });

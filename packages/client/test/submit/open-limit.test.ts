@@ -15,7 +15,10 @@ interface Orderers {
 
 class Load {
   #nowMs = 0;
-  /** The number open when a submission starts: a raised limit is only used afterwards. */
+  /**
+   * The number of open submissions when a new one starts. A raised limit takes effect only
+   * afterwards.
+   */
   #open = OPEN_TRANSACTIONS_MIN;
   readonly limit = new OpenLimit({
     monotonicMs: () => this.#nowMs,
@@ -34,7 +37,7 @@ class Load {
       this.#nowMs += Math.max(distanceMs, this.#open / transactionsPerMs) + pauseMs;
       this.#open = this.limit.max;
       settled(receiptOf('a'));
-      // It is answered immediately, so it says nothing about latency.
+      // This refusal arrives immediately, so it says nothing about latency.
       this.limit.measuring(() => {})(refusalOf('TRANSACTION_TOO_LARGE'));
       sum += this.limit.max;
     }
@@ -44,11 +47,11 @@ class Load {
 
 const near = { distanceMs: 5, transactionsPerMs: 100 };
 
-test('with low latency, few submissions are open however long the load lasts', () => {
+test('with low latency, the limit on open submissions stays low under sustained load', () => {
   expect(new Load().run(1_000, near)).toBeLessThan(1.3 * OPEN_TRANSACTIONS_MIN);
 });
 
-test('with high latency, the limit follows the bandwidth-delay product until a closer leader takes over', () => {
+test('the limit tracks the bandwidth-delay product, and drops with a closer leader', () => {
   const load = new Load();
   const mean = load.run(1_000, { distanceMs: 400, transactionsPerMs: 100 });
   expect(mean).toBeGreaterThan(400 * 100);
@@ -65,7 +68,7 @@ test('zero latency still gives a valid limit', () => {
   }
 });
 
-test('saturated orderers have a short queue, from the first probe on', () => {
+test('the limit stays low from the start if the orderers are saturated', () => {
   const load = new Load();
   const busy = { distanceMs: 5, transactionsPerMs: 50 };
   for (let i = 0; i < 200; i++) {
@@ -74,7 +77,7 @@ test('saturated orderers have a short queue, from the first probe on', () => {
   }
 });
 
-test('large transactions reach the limit by their size', () => {
+test('large transactions count toward the limit by their size', () => {
   const { limit } = new Load();
   expect(limit.hasRoom(OPEN_TRANSACTIONS_MIN - 1, 1024 * 1024)).toBe(true);
   expect(limit.hasRoom(OPEN_TRANSACTIONS_MIN, 0)).toBe(false);
@@ -87,7 +90,7 @@ test('the limit has a maximum', () => {
   expect(load.limit.max).toBe(OPEN_TRANSACTIONS_MAX);
 });
 
-test('one submission at a time is measured', () => {
+test('the latency of only one submission is measured at a time', () => {
   const { limit } = new Load();
   const settled = () => {};
   expect(limit.measuring(settled)).not.toBe(settled);

@@ -41,7 +41,7 @@ describe('the request', () => {
     expect(headers[headerNames.timeoutMs]).toBe('1');
   });
 
-  test('has no longer timeout than orderers accept', () => {
+  test('never has a longer timeout than orderers accept', () => {
     const limits = { bodyBytesMax: 1_000, timeoutMs: Number.MAX_VALUE, sentWithinMs: null };
     const { headers } = requestOf(context, [pending('a', utf8('x'))], limits, null);
     expect(headers[headerNames.timeoutMs]).toBe('600000');

@@ -1,4 +1,4 @@
-/** Which files can sign: only those whose key has no other purpose. */
+/** Tests which key files can sign: only those whose key has no other purpose. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ function folderWith(files: Readonly<Record<string, string>>) {
   return (name: string) => join(folder, name);
 }
 
-test('a login cannot sign transactions, and the error says what can', () => {
+test('a login key cannot sign transactions, and the error says which keys can', () => {
   const creds = `-----BEGIN NATS USER JWT-----\nabc\n------END NATS USER JWT------\n\n-----BEGIN USER NKEY SEED-----\n${seed(3)}\n------END USER NKEY SEED------\n`;
   const path = folderWith({
     'billing.nk': `${seed(1)}\n`,
@@ -44,7 +44,7 @@ test('a login cannot sign transactions, and the error says what can', () => {
   }
 });
 
-test('an author is specified as on the command line: a user of the local cluster', () => {
+test('an author can be given as a user of the local cluster, as on the command line', () => {
   const path = folderWith({ 'cluster.json': '{}' });
   const folder = path('');
   mkdirSync(path('keys'));

@@ -6,7 +6,7 @@ import { receiptOf, refusalOf, serveBatch, stage } from '../support/scripted-ord
 import { accept, submit } from '../support/submitting.ts';
 import { seededRandom } from '../support/virtual-time.ts';
 
-test('a frame has no more transactions than fit in a reply', async () => {
+test('a frame holds only as many transactions as one reply can acknowledge', async () => {
   const world = stage(128 * 1024);
   const heard = serveBatch(world, accept);
   for (let i = 0; i < 500; i++) submit(world, { id: `t${i}` });
@@ -43,7 +43,7 @@ test('frames are split if the server restarts with a smaller max_payload', async
   expect(never.error?.code).toBe('TRANSACTION_TOO_LARGE');
 });
 
-test('a transaction over max_payload is refused, and frames are smaller', async () => {
+test('a transaction over max_payload is refused, and frames stay below that limit', async () => {
   const world = stage(64 * 1024);
   const heard = serveBatch(world, accept);
   const tooLarge = submit(world, {}, 'x'.repeat(62 * 1024));

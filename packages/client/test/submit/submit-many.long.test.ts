@@ -38,7 +38,7 @@ function channelOf({ client }: Stage) {
   return client.channel(CHANNEL);
 }
 
-describe('submitting many', () => {
+describe('submitMany', () => {
   test('with an author reads a single-reader stream and closes it at the end', async () => {
     const world = stage();
     serveInfo(world);
@@ -60,7 +60,7 @@ describe('submitting many', () => {
     expect(isClosed).toBe(true);
   });
 
-  test('outcomes come in the order of the input, whichever frame is answered first', async () => {
+  test('yields outcomes in input order, whichever frame is answered first', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 0, max: 1_500 }),
@@ -84,7 +84,7 @@ describe('submitting many', () => {
     );
   });
 
-  test('a refusal is yielded in order and does not block the others', async () => {
+  test('yields a refusal in order, without blocking the other submissions', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) =>
       ids.map((id) => (id === 't1' ? refusalOf('ID_CONFLICT') : receiptOf(id))),
@@ -96,7 +96,7 @@ describe('submitting many', () => {
     expect(codes).toEqual([200, 'ID_CONFLICT', 'BAD_ID', 'EMPTY_TRANSACTION']);
   });
 
-  test('with `untilCommitted` only receipts and permanent refusals are yielded, however long it takes', async () => {
+  test('with `untilCommitted` retries until it gets a receipt or a permanent refusal', async () => {
     const world = stage();
     const up = { isUp: false };
     serveBatch(world, ({ ids }) =>
@@ -143,7 +143,7 @@ describe('submitting many', () => {
     expect(read).toBe(100);
   });
 
-  test('a slow consumer of outcomes pauses reading the input', async () => {
+  test('pauses reading the input while the consumer of outcomes is slow', async () => {
     const world = stage();
     let read = 0;
     function* input() {
@@ -158,7 +158,7 @@ describe('submitting many', () => {
     await outcomes.return?.();
   });
 
-  test('a slow input does not hold back outcomes', async () => {
+  test('does not hold back outcomes while the input is slow', async () => {
     const world = stage();
     async function* input() {
       yield { id: 'first', payload: 'x' };
@@ -174,7 +174,7 @@ describe('submitting many', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('an input error is thrown after the outcomes of the items already read', async () => {
+  test('throws an input error after yielding the outcomes of the items already read', async () => {
     const world = stage();
     function* input() {
       yield { id: 'read', payload: 'x' };
@@ -187,7 +187,7 @@ describe('submitting many', () => {
     expect(seen.error).toEqual(new Error('the file ended badly'));
   });
 
-  test('stopping early closes the input', async () => {
+  test('closes the input if the consumer stops early', async () => {
     const world = stage();
     let closed = false;
     function* input() {
@@ -206,7 +206,7 @@ describe('submitting many', () => {
     expect(closed).toBe(true);
   });
 
-  test('an input that yields one item per tick is submitted as it arrives', async () => {
+  test('submits items as they arrive if the input yields one per tick', async () => {
     const world = stage();
     async function* input() {
       for (const submission of numbered(50)) {
@@ -220,7 +220,7 @@ describe('submitting many', () => {
     expect(seen.items).toHaveLength(50);
   });
 
-  test('mixed outcomes in one frame stay in order, including retried ones', async () => {
+  test('keeps mixed outcomes from one frame in order, including retried ones', async () => {
     const world = stage();
     const heard = serveBatch(world, ({ ids }, index) =>
       ids.map((id) => {
@@ -238,7 +238,7 @@ describe('submitting many', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('an expired deadline is yielded like any other outcome', async () => {
+  test('yields an expired deadline like any other outcome', async () => {
     const world = stage();
     async function* input() {
       yield { id: 'early', payload: 'x' };
@@ -255,7 +255,7 @@ describe('submitting many', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('closing the client settles all open submissions and fails the rest of the input', async () => {
+  test('settles open submissions and fails the remaining input if the client closes', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const seen = collect(channelOf(world).submitMany(numbered(30), { concurrency: 10 }));
@@ -269,7 +269,7 @@ describe('submitting many', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('a consumer that is slow after taking an outcome does not stop the reading', async () => {
+  test('keeps reading the input while the consumer is busy with an outcome', async () => {
     const world = stage();
     const heard = serveBatch(world, accept);
     const outcomes = channelOf(world).submitMany(numbered(3), { concurrency: 1 });
@@ -279,7 +279,7 @@ describe('submitting many', () => {
     expect(heard.map(({ ids }) => ids)).toEqual([['t0'], ['t1']]);
   });
 
-  test('an invalid item is thrown like an input error', async () => {
+  test('throws for an invalid item as it does for an input error', async () => {
     const world = stage();
     serveBatch(world, accept);
     const input = [...numbered(2), { id: 'none' } as unknown as Submission, ...numbered(1)];
@@ -292,7 +292,7 @@ describe('submitting many', () => {
   test.each([
     ['a string', 'pay 1 to bob'],
     ['bytes', new TextEncoder().encode('pay 1 to bob')],
-  ])('a bare payload is rejected, naming its type: %s', async (kind, payload) => {
+  ])('rejects a bare payload and names its type: %s', async (kind, payload) => {
     const input = [payload] as unknown as Submission[];
     const seen = collect(channelOf(stage()).submitMany(input));
     await expect
@@ -302,29 +302,32 @@ describe('submitting many', () => {
       });
   });
 
-  test.each(['at once', 'in time'])('and closes an input that delivers %s', async (how) => {
-    const world = stage();
-    serveBatch(world, accept);
-    let closed = false;
-    function* atOnce() {
-      try {
-        yield* [{ id: 't0', payload: 'good' }, 17 as unknown as Submission];
-      } finally {
-        closed = true;
+  test.each(['at once', 'in time'])(
+    'closes the input after an invalid item if the input delivers %s',
+    async (how) => {
+      const world = stage();
+      serveBatch(world, accept);
+      let closed = false;
+      function* atOnce() {
+        try {
+          yield* [{ id: 't0', payload: 'good' }, 17 as unknown as Submission];
+        } finally {
+          closed = true;
+        }
       }
-    }
-    async function* inTime() {
-      yield* atOnce();
-    }
-    const input = how === 'at once' ? atOnce() : inTime();
-    const seen = collect(channelOf(world).submitMany(input));
-    await world.time.pass(100);
-    expect([seen.items.length, seen.done, closed]).toEqual([1, true, true]);
-    expect(seen.error).toBeInstanceOf(Error);
-  });
+      async function* inTime() {
+        yield* atOnce();
+      }
+      const input = how === 'at once' ? atOnce() : inTime();
+      const seen = collect(channelOf(world).submitMany(input));
+      await world.time.pass(100);
+      expect([seen.items.length, seen.done, closed]).toEqual([1, true, true]);
+      expect(seen.error).toBeInstanceOf(Error);
+    },
+  );
 });
 
-describe('the iterator itself', () => {
+describe('the iterator that submitMany returns', () => {
   test('resolves concurrent calls in order, and then always reports the end', async () => {
     const world = stage();
     serveBatch(world, accept);

@@ -67,7 +67,7 @@ describe('submitting', () => {
     expect(outcome.receipt).toEqual(receiptOf('large'));
   });
 
-  test("frames are written only to the client's own memory, even after a payload of exactly that size", async () => {
+  test("a caller's payload is never reused as a frame buffer, even if sizes match", async () => {
     const world = stage();
     const channel = world.client.channel(CHANNEL);
     const payload = new Uint8Array(512 * 1024).fill(7);
@@ -89,7 +89,7 @@ describe('submitting', () => {
     expect(payload.every((byte) => byte === 7)).toBe(true);
   });
 
-  test('what the service would certainly refuse is not sent', async () => {
+  test('a transaction that the service would certainly refuse is not sent', async () => {
     const world = stage();
     const heard = serveBatch(world, accept);
     const outcomes = [
@@ -202,7 +202,7 @@ describe('retrying', () => {
     expect(outcome.receipt).toEqual(receiptOf('paused', { duplicate: true }));
   });
 
-  test('after a timeout, this frame and later ones go to the leader by name', async () => {
+  test('after a timeout, this frame and later ones are sent directly to the leader', async () => {
     const world = stage();
     const group = serveBatch(world, () => 'silence');
     const named = serveBatch(world, accept, subjectsOf().batchTo(CHANNEL, 'orderer2'));
@@ -242,7 +242,7 @@ describe('retrying', () => {
     expect([heard.length, next.length]).toEqual([1, 1]);
   });
 
-  test('an orderer that keeps naming a new leader does not cause a reply to be lost', async () => {
+  test('a reply is not lost if an orderer keeps reporting a new leader', async () => {
     const world = stage();
     const { time, ordererBus } = world;
     serveInfo(
@@ -280,7 +280,7 @@ describe('retrying', () => {
     await world.time.pass(5_000);
     asked = 0;
     await world.time.pass(10_000);
-    // Five a second, and one with each attempt to submit.
+    // Five polls per second, plus one for each attempt to submit.
     expect(asked).toBeLessThan(100);
   });
 
@@ -306,7 +306,7 @@ describe('retrying', () => {
     expect(asked).toBeLessThan(10);
   });
 
-  test('a hung leader is abandoned as soon as an orderer knows the next one', async () => {
+  test('a hung leader is abandoned as soon as an orderer reports its successor', async () => {
     const world = stage();
     const { time } = world;
     const begunAtMs = time.monotonicMs();
@@ -347,7 +347,7 @@ describe('retrying', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('if the leader also times out when addressed by name, it is looked up again and the new one gets a second', async () => {
+  test('if a direct attempt also times out, the client looks up the new leader', async () => {
     const world = stage();
     let leader = 'orderer2';
     serveBatch(world, () => 'silence');
@@ -449,8 +449,8 @@ describe('retrying', () => {
   });
 });
 
-describe('no responders on batch', () => {
-  test('nor on info: there is no such channel', async () => {
+describe('when the batch subject has no responders', () => {
+  test('and neither does the info subject, the channel is reported as not found', async () => {
     const world = stage();
     serveOthers(world);
     const outcome = submit(world);
@@ -459,7 +459,7 @@ describe('no responders on batch', () => {
     expect(outcome.error?.status).toBe(404);
   });
 
-  test('because no orderer has started yet: the submission waits for them', async () => {
+  test('because no orderer has started yet, the submission waits for one', async () => {
     const world = stage();
     const outcome = submit(world);
     await world.time.pass(3_000);
@@ -469,7 +469,7 @@ describe('no responders on batch', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('although the channel was served before: it waits, as after a NATS server restart', async () => {
+  test('on a channel that was served before, the submission waits', async () => {
     const world = stage();
     const service = serveBatch(world, accept);
     const before = submit(world, { id: 'before' });
@@ -484,7 +484,7 @@ describe('no responders on batch', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('but info replies: there is no leader yet, and the transaction succeeds once there is one', async () => {
+  test('but the info subject does, the submission waits for a leader and succeeds', async () => {
     const world = stage();
     serveInfo(world);
     const outcome = submit(world);
@@ -495,7 +495,7 @@ describe('no responders on batch', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('until the deadline: NO_LEADER, which says that it was never ordered', async () => {
+  test('until the deadline, NO_LEADER reports that the transaction was never ordered', async () => {
     const world = stage();
     serveInfo(world);
     const outcome = submit(world, { timeoutMs: 2_000 });
@@ -504,8 +504,8 @@ describe('no responders on batch', () => {
   });
 });
 
-describe('the deadline', () => {
-  test('after an unanswered attempt the outcome is unknown', async () => {
+describe('at the deadline', () => {
+  test('the outcome is unknown if an attempt went unanswered', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const outcome = submit(world, { id: 'lost', timeoutMs: 300 });
@@ -526,7 +526,7 @@ describe('the deadline', () => {
     expect(outcome.error?.code).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('doubt persists through later refusals', async () => {
+  test('the outcome stays unknown even if later attempts were refused', async () => {
     const world = stage();
     serveBatch(world, ({ ids }, index) =>
       index === 0 ? 'silence' : ids.map(() => refusalOf('NOT_LEADER', 100)),
@@ -536,7 +536,7 @@ describe('the deadline', () => {
     expect(outcome.error?.code).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('without doubt it is the last refusal', async () => {
+  test('the error is the last refusal if no attempt can have been ordered', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) => ids.map(() => refusalOf('OVERLOADED', 100)));
     const outcome = submit(world, { timeoutMs: 1_000 });
@@ -544,7 +544,7 @@ describe('the deadline', () => {
     expect(outcome.error?.code).toBe('OVERLOADED');
   });
 
-  test('without a connection it is DISCONNECTED', async () => {
+  test('the error is DISCONNECTED if there is no connection', async () => {
     const world = stage();
     world.clientBus.disconnect();
     const outcome = submit(world, { timeoutMs: 1_000 });
@@ -552,7 +552,7 @@ describe('the deadline', () => {
     expect(outcome.error?.code).toBe('DISCONNECTED');
   });
 
-  test('a short deadline does not affect other submissions', async () => {
+  test('of one submission, other submissions are not affected', async () => {
     const world = stage();
     serveBatch(world, ({ ids, atMs }) =>
       atMs < 3_000 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -565,7 +565,7 @@ describe('the deadline', () => {
     expect(long.receipt).toEqual(receiptOf('long'));
   });
 
-  test("receipts that arrive after one submission's deadline settle only the others", async () => {
+  test('a submission fails, and late receipts settle only the other submissions', async () => {
     const world = stage();
     const { ordererBus, time } = world;
     serveBatch(world, ({ ids, message }) => {
@@ -587,7 +587,7 @@ describe('the deadline', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('no timer is left when nothing is open', async () => {
+  test('no timer is left running if no submission is open', async () => {
     const world = stage();
     serveBatch(world, accept);
     submit(world);
@@ -596,26 +596,26 @@ describe('the deadline', () => {
   });
 });
 
-describe('an id that the application chose may have been submitted before', () => {
+describe('an id chosen by the application, which could have been submitted before,', () => {
   const unknownBecauseOf = (cause: string) => ({ code: 'OUTCOME_UNKNOWN', cause });
 
   test.each([
     ['there is no leader', 'NO_LEADER', (world: Stage) => serveInfo(world)],
     ['there is no connection', 'DISCONNECTED', (world: Stage) => world.clientBus.disconnect()],
     [
-      'an orderer refuses the frame without a look at its ids',
+      'an orderer refuses the frame without checking its ids',
       'OVERLOADED',
       (world: Stage) => serveBatch(world, () => ({ all: refusalOf('OVERLOADED', 100) })),
     ],
     [
-      'an orderer cannot say it either',
+      'the orderer does not know the outcome either',
       'NOT_LEADER',
       (world: Stage) =>
         serveBatch(world, ({ ids }) =>
           ids.map((id) => ({ ...refusal('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' }), id })),
         ),
     ],
-  ] as const)('%s: its outcome is unknown, that of a new id is not', async (_, cause, begin) => {
+  ] as const)('has an unknown outcome, unlike a generated id: %s', async (_, cause, begin) => {
     const world = stage();
     begin(world);
     const [chosen, fresh] = [
@@ -627,14 +627,14 @@ describe('an id that the application chose may have been submitted before', () =
     expect(fresh.error?.code).toBe(cause);
   });
 
-  test('no orderer replies: the channel may still exist', async () => {
+  test('has an unknown outcome if no orderer replies, as the channel might exist', async () => {
     const world = stage();
     const outcome = submit(world, { id: 'a', timeoutMs: 1_000 });
     await world.time.pass(1_001);
     expect(outcome.error?.refusal.error).toMatchObject(unknownBecauseOf('NO_ANSWER'));
   });
 
-  test('other orderers reply: the channel does not exist now, which is reported immediately', async () => {
+  test('has an unknown outcome, reported immediately, if the channel is not found', async () => {
     const world = stage();
     serveOthers(world);
     const [chosen, fresh] = [submit(world, { id: 'a' }), submit(world)];
@@ -644,7 +644,7 @@ describe('an id that the application chose may have been submitted before', () =
     expect(fresh.error?.code).toBe('CHANNEL_NOT_FOUND');
   });
 
-  test('the client does not itself refuse a submission whose outcome was once unknown', async () => {
+  test('keeps an earlier unknown outcome when it is resubmitted to a closed client', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const before = submit(world, { id: 'a', timeoutMs: 300 });
@@ -659,7 +659,7 @@ describe('an id that the application chose may have been submitted before', () =
   });
 });
 
-test('a retry says how long ago the first attempt was sent, so that it is not reported as a duplicate', async () => {
+test("a retry carries the first attempt's age, so it is not reported as a duplicate", async () => {
   const world = stage();
   const heard = serveBatch(world, ({ ids }, index) =>
     index === 0 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -672,9 +672,10 @@ test('a retry says how long ago the first attempt was sent, so that it is not re
   expect(Number(sentWithinMs[1])).toBeGreaterThanOrEqual(elapsedMs);
 });
 
-test('a transaction that already had a receipt is a duplicate, even if a reply was lost since', async () => {
+test('a resubmission after a receipt is a duplicate, even if its reply is lost', async () => {
   const world = stage();
-  // The leader cannot tell: the first attempt may have ordered it.
+  // The leader cannot tell that it is a duplicate, because the unanswered attempt could have
+  // ordered it.
   serveBatch(world, ({ ids }, index) =>
     index === 1 ? 'silence' : ids.map((id) => receiptOf(id, { duplicate: false })),
   );
@@ -686,8 +687,8 @@ test('a transaction that already had a receipt is a duplicate, even if a reply w
   expect(again.receipt).toMatchObject({ duplicate: true });
 });
 
-describe('the window', () => {
-  test('at most 16 MiB are in flight', async () => {
+describe('the send window', () => {
+  test('allows at most 16 MiB in flight', async () => {
     const world = stage();
     const heard = serveBatch(world, () => 'silence');
     for (let i = 0; i < 80; i++) submit(world, { id: `t${i}` }, 'x'.repeat(250 * 1024));
@@ -697,7 +698,7 @@ describe('the window', () => {
     expect(bytes).toBeLessThan(16.5 * 1024 * 1024);
   });
 
-  test('timeouts shrink the window, and replies grow it again', async () => {
+  test('shrinks after timeouts, and grows again with replies', async () => {
     const world = stage();
     let silent = true;
     const heard = serveBatch(world, ({ ids }) =>
@@ -727,7 +728,7 @@ describe('the window', () => {
     expect(heard.length - answered).toBeGreaterThan(2);
   });
 
-  test('a client that never waits is eventually refused', async () => {
+  test('eventually refuses a client that submits without waiting for receipts', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const outcomes = Array.from({ length: 400 }, (_, i) =>
@@ -738,7 +739,7 @@ describe('the window', () => {
     expect(outcomes[0]!.error).toBeUndefined();
   });
 
-  test('a client that retries immediately does not starve other receipts', async () => {
+  test('lets receipts through even if refused callers retry immediately', async () => {
     const world = stage();
     serveBatch(world, accept);
     const channel = world.client.channel(CHANNEL);

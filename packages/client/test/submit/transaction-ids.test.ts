@@ -35,7 +35,7 @@ describe('generated ids', () => {
     );
   });
 
-  test('borrow from the next millisecond when one is exhausted, and then return to the clock', () => {
+  test('use the next millisecond when the counter overflows, until the clock catches up', () => {
     const nowMs = 1_790_000_000_000;
     const times = Array.from({ length: 10_001 }, (_, at) => (at < 10_000 ? nowMs : nowMs + 50));
     const ids = idsAt(times.values(), () => 0);
@@ -47,12 +47,12 @@ describe('generated ids', () => {
   });
 });
 
-describe('the id of a text', () => {
+describe('the id derived from a text', () => {
   test('is the text itself if that is a valid id', () => {
     expect(transactionIdOf('order-17')).toBe('order-17');
   });
 
-  test('is its hash otherwise, which other programs can compute', () => {
+  test("is otherwise the text's hash, which other programs can compute", () => {
     const id = 'sha256-nULtKOzCycwOg9G5e4bWakh3QnfprINebf_Hz4tVpHU';
     expect(transactionIdOf('Rechnung 17/2026 für Zoë')).toBe(id);
   });

@@ -6,7 +6,7 @@ import { receiptOf } from '../support/scripted-orderer.ts';
 const refused = (code: Parameters<typeof refusal>[0], details = {}) =>
   answerOfRefusal(refusal(code, details));
 
-describe('what an answer means', () => {
+describe('interpreting an answer', () => {
   test('a receipt settles the submission, even a duplicate', () => {
     const receipt = receiptOf('a', { duplicate: true });
     expect(verdictOf({ kind: 'receipt', receipt }, true)).toEqual({
@@ -15,19 +15,19 @@ describe('what an answer means', () => {
     });
   });
 
-  test('a permanent refusal settles it if no attempt can have been ordered', () => {
+  test('a permanent refusal settles the submission if no attempt can have been ordered', () => {
     expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), false)).toMatchObject({ kind: 'settled' });
   });
 
-  test('the same refusal leaves the outcome unknown after an attempt that may have been ordered', () => {
+  test('a permanent refusal leaves the outcome unknown after an uncertain attempt', () => {
     expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), true)).toMatchObject({ kind: 'unknown' });
   });
 
-  test('an id conflict settles it even then, because no attempt can be in a block', () => {
+  test('an id conflict always settles the submission, because no attempt can be in a block', () => {
     expect(verdictOf(refused('ID_CONFLICT'), true)).toMatchObject({ kind: 'settled' });
   });
 
-  test('a retryable refusal is retried and adds no doubt', () => {
+  test('a retryable refusal causes a retry, and does not make the outcome uncertain', () => {
     for (const code of [
       'NOT_LEADER',
       'NO_LEADER',
@@ -39,22 +39,22 @@ describe('what an answer means', () => {
     }
   });
 
-  test('doubt persists through refusals', () => {
+  test('an uncertain outcome stays uncertain after later refusals', () => {
     expect(verdictOf(refused('NOT_LEADER'), true)).toMatchObject({ kind: 'again', inDoubt: true });
   });
 
-  test('504 adds doubt unless the leader says it was never proposed', () => {
+  test('a 504 makes the outcome uncertain, unless the transaction was never proposed', () => {
     expect(verdictOf(refused('OUTCOME_UNKNOWN'), false)).toMatchObject({ inDoubt: true });
     expect(verdictOf(refused('DEADLINE_PASSED'), false)).toMatchObject({ inDoubt: false });
   });
 
-  test('a refusal with a cause adds no doubt, and proves nothing about earlier submissions', () => {
+  test('a refusal with a cause rules out this attempt, but not earlier submissions', () => {
     const answer = refused('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' });
     expect(verdictOf(answer, false)).toMatchObject({ inDoubt: false, isOfId: false });
     expect(verdictOf(refused('OVERLOADED'), false)).toMatchObject({ isOfId: true });
   });
 
-  test('no reply adds doubt', () => {
+  test('a missing reply makes the outcome uncertain', () => {
     const answer = { kind: 'silence', refusal: refusal('NO_ANSWER') } as const;
     expect(verdictOf(answer, false)).toMatchObject({ kind: 'again', inDoubt: true });
   });

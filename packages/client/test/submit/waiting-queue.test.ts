@@ -8,7 +8,7 @@ const pending = (id: string, payload: Uint8Array): Pending =>
   pendingOf({ id: parseTxId(id), payload }, 0, () => {});
 
 describe('the waiting queue', () => {
-  test('returns everything once, in order, in frames within the limits', () => {
+  test('returns each submission once and in order, in frames that respect the limits', () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 1_200 });
     fc.assert(
       fc.property(sizes, fc.integer({ min: 100, max: 5_000 }), (lengths, bytesMax) => {

@@ -10,7 +10,7 @@ function roomOf(window: Window): number {
   return frames;
 }
 
-test('timeouts of attempts that started together halve it once', () => {
+test('the window is halved only once if attempts that started together time out', () => {
   const window = new Window();
   const { shrunk } = window;
   for (let i = 0; i < 8; i++) window.timedOut(shrunk);
@@ -26,7 +26,7 @@ test('a full window of replies makes room for about one more frame', () => {
   expect(roomOf(window)).toBe(17);
 });
 
-test('always admits at least one frame and never more than the maximum', () => {
+test('the window always admits at least one frame and never more than the maximum', () => {
   const events = fc.array(fc.constantFrom('answered', 'timedOut' as const), { maxLength: 200 });
   fc.assert(
     fc.property(events, (all) => {
@@ -42,7 +42,7 @@ test('always admits at least one frame and never more than the maximum', () => {
   );
 });
 
-test('is closed while too many bytes are in flight', () => {
+test('the window is closed while too many bytes are in flight', () => {
   const window = new Window();
   window.enter(BYTES_IN_FLIGHT_MAX);
   expect(window.isOpen).toBe(false);

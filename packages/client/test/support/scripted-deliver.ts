@@ -34,7 +34,10 @@ export interface DeliverScript {
   /** What happens to block `number` in the given stream. Streams are counted from 0. */
   readonly fate?: (number: number, stream: number) => Fate;
   readonly tamper?: (block: Block) => Uint8Array;
-  /** Blocks per message. The default is 1, as in release 0.5. `fate` applies to the first one. */
+  /**
+   * Blocks per message. The default is 1, as in release 0.5. `fate` applies to the first block of
+   * each message.
+   */
   readonly batch?: number;
 }
 

@@ -21,7 +21,7 @@ export interface Script {
   channel: ModelChannel;
   served?: ModelChannel;
   certified: number;
-  /** False: orderers serve blocks and tiles, but no checkpoints. */
+  /** If false, orderers serve blocks and tiles, but no checkpoints. */
   signs?: boolean;
   /** This many proof requests reach an orderer that does not have the block yet. */
   behind?: number;
