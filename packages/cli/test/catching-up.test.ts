@@ -55,7 +55,7 @@ describe('a member that is catching up', () => {
     return withoutColor(statusView(statuses.at(-1)!, catchingUp));
   };
 
-  test('has a progress bar with rate and ETA, within 80 columns', () => {
+  test('is shown with a progress bar, rate and ETA, within 80 columns', () => {
     const view = viewAfter([
       [0, 1_200_000, 400_000],
       [2_000, 1_200_200, 404_200],
@@ -98,7 +98,7 @@ describe('a member that is catching up', () => {
     expect(view).toContain('0 %  waiting for blocks');
   });
 
-  test('has no bar when only the blocks in flight are missing', () => {
+  test('has no progress bar if it lacks only the blocks in flight', () => {
     expect(viewAfter([[0, 10_000, 9_990]])).not.toContain('catches up');
   });
 });
@@ -114,7 +114,7 @@ describe('disk space', () => {
     return withoutColor(statusView({ ...statusWith(5, 5), orderers }));
   };
 
-  test('is one line, for the disk that fills up first', () => {
+  test('is shown in one line, for the disk that will fill up first', () => {
     expect(viewWith(140, 90, null)).toContain('\nDisk space will last 90 days at 1.5 GiB a day.\n');
     expect(viewWith(900)).toContain('\nDisk space will last over a year at 1.5 GiB a day.\n');
     expect(viewWith(90, 13)).toContain(

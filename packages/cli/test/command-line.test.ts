@@ -120,7 +120,7 @@ describe('the command line', () => {
     expect((await cairn(['help', 'completion'])).out).toContain('complete -o default');
   });
 
-  test("uses the last value of other repeated options, so that a script's defaults can be overridden", async () => {
+  test('uses the last value of a repeated option, so defaults can be overridden', async () => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     const words = 'fetch 3 -c other --dir there --json --json --dir here -c one'.split(' ');
@@ -289,7 +289,7 @@ test('a lone "-" is a value', async () => {
   expect((await cairn(['explain', '-'])).notes).toContain('Unknown error code -.');
 });
 
-test('"help" is a payload after submit, and a command before another command', async () => {
+test('"help" is a payload in "submit help", and a command in "help submit"', async () => {
   const submitted = await cairn(['submit', 'help']);
   expect([submitted.exitCode, submitted.notes]).toEqual([
     2,

@@ -48,7 +48,7 @@ describe('the options of a command', () => {
     });
   });
 
-  test('name the flag in the error message', () => {
+  test('are identified by their flag in error messages', () => {
     expect(() => command.execute({ queueBytesMax: 0 }, session)).toThrow(
       '<thing> is missing; --queue-bytes-max must be at least 1. See "cairn sample --help".',
     );

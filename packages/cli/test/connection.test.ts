@@ -30,7 +30,7 @@ function target(input: Partial<ConnectionInput>, environment: Record<string, str
   return targetOf({ ...defaults, ...input }, { terminal, signal });
 }
 
-describe('the server a command connects to', () => {
+describe('the server that a command connects to', () => {
   test('defaults to the local cluster, with its client login', () => {
     expect(target({ dir: home() })).toMatchObject({
       servers: ['nats://127.0.0.1:4333'],
@@ -40,7 +40,7 @@ describe('the server a command connects to', () => {
     });
   });
 
-  test('is the given one, which does not get the local credentials', () => {
+  test("is the specified server, which is not sent the local cluster's credentials", () => {
     expect(target({ dir: home(), server: 'nats://a:1, nats://b:2' })).toMatchObject({
       servers: ['nats://a:1', 'nats://b:2'],
       credentials: { kind: 'none' },
@@ -77,7 +77,7 @@ describe('the server a command connects to', () => {
     expect(found.inboxPrefix).toBeUndefined();
   });
 
-  test('is reported with the source of its address if it is unreachable', async () => {
+  test('is reported as unreachable together with the source of its address', async () => {
     const closed = '127.0.0.1:1';
     const words = ['status', '--dir', temporaryFolder(), '--timeout-ms', '1'];
     const fromVariable = await cairn(words, { NATS_URL: closed });
@@ -89,7 +89,7 @@ describe('the server a command connects to', () => {
     expect(fromFlag.notes).toMatch(/The address is from --server\.$/);
   });
 
-  test('never falls back to another one if a directory was given', () => {
+  test('never falls back to a default if a directory was specified', () => {
     expect(() => target({})).toThrow(/^There is no cluster in /);
   });
 });

@@ -24,7 +24,7 @@ test.each(['packages/cli/bin/cairn.js', 'deploy/local/start.js', 'deploy/local/b
   },
 );
 
-test('so does the library', () => {
+test('the library reports the required Node.js version', () => {
   const { status, stderr } = runAs18('packages/client/dist/index.js');
   expect(status).toBe(1);
   expect(stderr).toContain(`Error: @cairn/client ${sentence}`);

@@ -63,12 +63,12 @@ const readers: Readonly<Record<string, (url: string) => Promise<string>>> = {
 
 describe.each(Object.entries(readers))('%s', (_, read) => {
   test.each([
-    ['a page to sign in', /answers with a web page/, 200, PAGE, 0],
+    ['a sign-in page', /answers with a web page/, 200, PAGE, 0],
     ['no content', /\(status 204\)/, 204, '', 0],
     ['a refusal', /does not allow it \(status 403\)/, 403, PAGE, 0],
     ['the error of a proxy', /answers with an error \(status 502\)/, 502, PAGE, 0],
     [
-      'half an answer',
+      'a truncated response',
       /: the (server closed the connection|connection was closed)/,
       200,
       'old',
@@ -83,7 +83,7 @@ describe.each(Object.entries(readers))('%s', (_, read) => {
   });
 });
 
-test('a server may serve all its files as text/html', async () => {
+test('files are read even if the server sends all of them as text/html', async () => {
   const source = httpSource(await serverOf(200, 'the file'), new AbortController().signal);
   expect(String(await readSmallFile(source, 'checkpoint'))).toBe('the file');
 });

@@ -217,7 +217,7 @@ describe.each(samples)('$file', ({ file, kind, text, read }) => {
   let meaning = '';
   beforeAll(() => expect(text.trim()).not.toBe(''));
 
-  test.each(savedAgain(text, kind))('means the same $name', async ({ bytes }) => {
+  test.each(savedAgain(text, kind))('has the same meaning when saved $name', async ({ bytes }) => {
     meaning ||= await understood(text);
     expect(await understood(bytes)).toBe(meaning);
   });

@@ -14,7 +14,7 @@ describe('a time', () => {
     expect(Math.abs(Date.now() - agoMs - ms)).toBeLessThan(60_000);
   });
 
-  test('may be absolute', () => {
+  test('can be absolute', () => {
     expect(parseMs('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
   });
 

@@ -15,7 +15,7 @@ function folderWith(link: string, target: string): string {
 
 const cliPackage = join(cairnExecutable, '..', '..');
 
-test('a suggested command starts in a form that the user can run', () => {
+test('a suggested command invokes cairn in a way that works for this user', () => {
   const elsewhere = realpathSync(temporaryFolder());
   const withCommand = folderWith('cairn', cairnExecutable);
   const withAnother = folderWith('cairn', process.execPath);
@@ -46,7 +46,7 @@ test('only quoted commands are rewritten in a message', () => {
   expect(typedCommand(terminal, 'cairn status')).toBe(`${start} status`);
 });
 
-test('after --dir, the next command names the same cluster', () => {
+test('suggested commands include --dir if the user specified it', () => {
   const reader = { environment: {}, directory: '/tmp/my cluster' };
   const typed = (command: string): string => typedCommand(reader, command);
   const dir = "--dir '/tmp/my cluster'";

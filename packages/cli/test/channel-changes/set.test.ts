@@ -32,7 +32,7 @@ test('changes only the given settings', () => {
   });
 });
 
-test('sets a setting that the channel does not have yet', () => {
+test('adds a setting that the channel does not have yet', () => {
   const settings = channelSettings();
   const batch = { ...settings.batch };
   Reflect.deleteProperty(batch, 'timeoutMs');

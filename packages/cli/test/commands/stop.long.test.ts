@@ -41,13 +41,16 @@ test('stop waits for the other command, and then stops the orderer', async () =>
   expect(await stopping).toMatchObject({ exitCode: 0, out: 'orderer1: stopped' });
 });
 
-test.each(['stop orderer1 --force', 'kill orderer1', 'down'])('%s does not wait', async (line) => {
-  const clusterDir = await homeWithOrderer();
-  await withProcessLock(clusterDir, async () => {
-    expect((await cairn([...line.split(' '), '--dir', clusterDir.directory])).exitCode).toBe(0);
-    expect(runningProcess(clusterDir, 'orderer1')).toBeNull();
-  });
-});
+test.each(['stop orderer1 --force', 'kill orderer1', 'down'])(
+  '%s does not wait for the other command',
+  async (line) => {
+    const clusterDir = await homeWithOrderer();
+    await withProcessLock(clusterDir, async () => {
+      expect((await cairn([...line.split(' '), '--dir', clusterDir.directory])).exitCode).toBe(0);
+      expect(runningProcess(clusterDir, 'orderer1')).toBeNull();
+    });
+  },
+);
 
 test.each(['remove orderer1', 'replace orderer1 orderer2'])(
   'member %s waits for the other command, which may stop an orderer',

@@ -20,17 +20,20 @@ test.each([
   [403, 'notAllowed'],
   [404, 'missing'],
   [500, 'failed'],
-] as const)('both report the cause if an archive responds with %i', async (status, cause) => {
-  const config = {
-    name: 'orderer1',
-    archive: [await archiveThatAnswers(status)],
-    keep: undefined,
-  };
-  const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
-  expect(ofStatus?.message).toContain(`${config.archive[0]} cannot be read: ${clauseOf(cause)}`);
-  expect(others).toEqual([]);
-  expect((await probeArchives(config)).findings).toEqual([ofStatus]);
-});
+] as const)(
+  'status and doctor report the cause if an archive responds with %i',
+  async (status, cause) => {
+    const config = {
+      name: 'orderer1',
+      archive: [await archiveThatAnswers(status)],
+      keep: undefined,
+    };
+    const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
+    expect(ofStatus?.message).toContain(`${config.archive[0]} cannot be read: ${clauseOf(cause)}`);
+    expect(others).toEqual([]);
+    expect((await probeArchives(config)).findings).toEqual([ofStatus]);
+  },
+);
 
 test('a pruning orderer reports why it cannot read an archive', async () => {
   const config = { name: 'orderer1', archive: [await archiveThatAnswers(403)], keep: '30d' };
@@ -43,7 +46,7 @@ test('orderers without an archive report nothing', async () => {
   ).toEqual([]);
 });
 
-test('both warn about an archive certificate that expires soon, also with pruning', async () => {
+test('status and doctor warn of an expiring archive certificate, even with pruning', async () => {
   const files = makeAuthority(temporaryFolder()).certify('archive', 'IP:127.0.0.1', 5);
   const [cert, key] = [files.certFile, files.keyFile].map((path) => readFileSync(path));
   const server = createSecureServer({ cert, key }, (_, response) => void response.end());

@@ -108,7 +108,7 @@ describe('cairn doctor', () => {
     expect(out).toContain('1 problem, 0 warnings.');
   });
 
-  test('before the first start, accepts files, directories and ports, and reports that NATS is down', async () => {
+  test('before the first start, finds the setup valid and reports NATS as down', async () => {
     const diagnosis = await diagnose();
     expect(diagnosis).toMatchObject({ exitCode: 1, ok: false });
     const problems = diagnosis.findings.filter(({ state }) => state !== 'ok');
@@ -179,15 +179,15 @@ test("checks a systemd orderer with its unit's environment variables", async () 
   expect(found(await check('orderer2'), 'data')[0]?.message).toContain(clusterDir.data('orderer2'));
 });
 
-describe("an orderer's files", () => {
-  test('a key that others can read is a problem, reported once', async () => {
+describe("checking an orderer's files", () => {
+  test('a key that other users can read is reported as a problem, only once', async () => {
     chmodSync(clusterDir.signingSeed('orderer1'), 0o644);
     const [finding] = found(await one(), 'keys');
     expect(finding).toMatchObject({ state: 'problem' });
     expect(finding?.message).toContain('chmod 600');
   });
 
-  test("another orderer's key is a problem that shows both keys", async () => {
+  test('the key of another orderer is reported as a problem, with both keys shown', async () => {
     pinGenesis();
     copyFileSync(clusterDir.signingSeed('orderer2'), clusterDir.signingSeed('orderer1'));
     const [finding] = found(await one(), 'genesis');
@@ -197,19 +197,19 @@ describe("an orderer's files", () => {
     );
   });
 
-  test('one key used for two purposes is a warning', async () => {
+  test('one key used for two purposes causes a warning', async () => {
     copyFileSync(clusterDir.signingSeed('orderer1'), clusterDir.loginSeed('orderer1'));
     expect(found(await one(), 'keys')).toMatchObject([{ state: 'warning' }]);
   });
 
-  test('a genesis file that is invalid or for another channel is a problem', async () => {
+  test('a genesis file that is invalid or for another channel fails the check', async () => {
     pinGenesis();
     writeFileSync(clusterDir.genesis('mychannel'), 'nonsense');
     expect(found(await one(), 'genesis')).toMatchObject([{ state: 'problem' }]);
     expect(found(await one(), 'genesis')[0]?.message).toContain('is not a valid genesis block');
   });
 
-  test('an unparsable configuration is one problem', async () => {
+  test('an unparsable configuration is reported as a single problem', async () => {
     writeFileSync(clusterDir.ordererFile('orderer1'), 'nam: orderer1\n');
     const diagnosis = await one();
     expect(found(diagnosis, 'configuration')).toMatchObject([{ state: 'problem' }]);
@@ -239,7 +239,7 @@ describe('the data directory', () => {
     }
   }
 
-  test('may be in use, because its orderer is running', async () => {
+  test('passes the check while its running orderer is using it', async () => {
     const [finding] = await withStore(async () => found(await one(), 'data'));
     expect(finding).toMatchObject({ state: 'ok' });
     expect(finding?.message).toContain('in use by a running orderer');
@@ -251,7 +251,7 @@ describe('the data directory', () => {
     expect(finding?.message).toMatch(/holds mychannel; no orderer is using it/);
   });
 
-  test('with a damaged file is a problem', async () => {
+  test('is reported as a problem if it has a damaged file', async () => {
     await withStore(async () => {});
     writeFileSync(join(place(), 'data.mdb'), Buffer.alloc(64 * 1024, 0x5a));
     expect(found(await one(), 'data')).toMatchObject([{ state: 'problem' }]);
@@ -273,7 +273,7 @@ describe('the data directory', () => {
     ]);
   });
 
-  test('that is empty is waiting for a channel to be created', async () => {
+  test('is reported as waiting for a channel if it is empty', async () => {
     mkdirSync(place(), { recursive: true });
     const [finding] = found(await one(), 'data');
     expect(finding?.message).toContain('holds no channel. Create one with "cairn channel create"');
@@ -292,7 +292,7 @@ test('a port that is in use is reported as a problem', async () => {
   expect(operations).toMatchObject({ state: 'ok' });
 });
 
-test('a prefix that differs from the others only in case is a warning', async () => {
+test('a prefix that differs from the others only in case causes a warning', async () => {
   const path = clusterDir.ordererFile('orderer1');
   writeFileSync(path, readFileSync(path, 'utf8').replace('prefix: cairn', 'prefix: CAIRN'));
   expect(found(await one(), 'configuration')).toMatchObject([
@@ -300,8 +300,8 @@ test('a prefix that differs from the others only in case is a warning', async ()
   ]);
 });
 
-describe('NATS', () => {
-  test('passes as init configures it, and the channel is reported as not served', async () => {
+describe('the NATS check', () => {
+  test('passes with the configuration from init, and reports the unserved channel', async () => {
     await startNats();
     const diagnosis = await one();
     for (const check of ['nats', 'login', 'permissions']) {
@@ -312,7 +312,7 @@ describe('NATS', () => {
     ]);
   });
 
-  test('that rejects the login is reported once', async () => {
+  test('reports a rejected login only once', async () => {
     await startNats();
     copyFileSync(
       join(clusterDir.directory, 'keys', 'client.signing.nk'),
@@ -326,21 +326,21 @@ describe('NATS', () => {
     expect(more).toEqual([]);
   });
 
-  test('that denies subjects an orderer needs is a problem that lists them', async () => {
+  test('reports a problem that lists the denied subjects that an orderer needs', async () => {
     await startNats((text) => text.replaceAll('"cairn.*.raft.orderer1.*", ', ''));
     const [finding] = found(await one(), 'permissions');
     expect(finding).toMatchObject({ state: 'problem' });
     expect(finding?.message).toContain('subscription to cairn.mychannel.raft.orderer1.*');
   });
 
-  test('that lets an orderer impersonate another is a warning', async () => {
+  test('warns if one orderer can impersonate another', async () => {
     await startNats((text) => text.replace('"cairn.heartbeat.*.orderer1"', '"cairn.heartbeat.>"'));
     expect(found(await one(), 'permissions')).toMatchObject([
       { state: 'warning', message: expect.stringContaining('under the names of other orderers') },
     ]);
   });
 
-  test('is not confused with another service on its port', async () => {
+  test('does not mistake another service on the port for NATS', async () => {
     const text = readFileSync(clusterDir.ordererFile('orderer1'), 'utf8');
     const port = Number(/nats:\/\/127\.0\.0\.1:(\d+)/.exec(text)?.[1]);
     const other = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));

@@ -17,7 +17,7 @@ test.each([
   ],
   [30, ['ok', 'It expires on 2026-02-09, in 30 days.']],
   [Number.POSITIVE_INFINITY, undefined],
-])('something that expires in %s days', (days, expected) => {
+])('the expiry check rates a credential that expires in %s days', (days, expected) => {
   const nowMs = Date.UTC(2026, 0, 10);
   const given = {
     subject: 'nats',

@@ -69,7 +69,7 @@ describe('a NATS server', () => {
     });
   });
 
-  test('is a problem if max_payload is smaller than a block, and a warning if it is old', () => {
+  test('is reported as a problem if max_payload is below a block, and as a warning if old', () => {
     expect(judged({ max_payload: 655_360 })).toMatchObject({ state: 'problem' });
     expect(judged({ max_payload: 65_536 }).message).toContain('up to 64.0 KiB');
     expect(judged({ headers: false })).toMatchObject({ state: 'problem' });
@@ -94,7 +94,7 @@ describe('free disk space', () => {
   });
 });
 
-describe('the time until a disk is full', () => {
+describe('the check of the time until a disk is full', () => {
   const GIBIBYTE = 1024 ** 3;
   const lasting = (name: string, daysLeft: number | null) => {
     const bytesPerDay = daysLeft === null ? null : GIBIBYTE;
@@ -105,13 +105,13 @@ describe('the time until a disk is full', () => {
     };
   };
 
-  test('is a warning below two weeks, naming the disk that fills up first', () => {
+  test('warns if less than two weeks remain, and names the disk that will fill up first', () => {
     const found = checkDisks([lasting('a', 30), lasting('b', 13), lasting('c', null)]);
     expect(found).toMatchObject({ check: 'disk', subject: 'b', state: 'warning' });
     expect(found.message).toBe('The disk of b will be full in 13 days at 1.0 GiB a day.');
   });
 
-  test('is fine above that, or if it is unknown', () => {
+  test('passes if two weeks or more remain, or if there is no estimate', () => {
     expect(checkDisks([lasting('a', 14)])).toMatchObject({ subject: 'a', state: 'ok' });
     expect(checkDisks([lasting('a', null)])).toMatchObject({ state: 'ok' });
     expect(checkDisks([{ name: 'a', up: true, disk: null }])).toMatchObject({ state: 'ok' });
@@ -130,7 +130,7 @@ describe('clocks', () => {
     expect(found.state).toBe('ok');
   });
 
-  test('further apart are a warning, and a problem above ten seconds, naming the orderers', () => {
+  test('that differ more cause a warning, or a problem if over ten seconds apart', () => {
     const warned = checkClocks([reading('orderer1', -3_000), reading('orderer2', 0)]);
     expect(warned.state).toBe('warning');
     expect(warned.message).toBe('The clock of orderer2 is 3.0 s ahead of that of orderer1.');
@@ -141,7 +141,7 @@ describe('clocks', () => {
     expect(slow.message).toContain('a is 3 days behind that of b');
   });
 
-  test('are not blamed for a slow reply', () => {
+  test('are not reported as wrong just because a reply was slow', () => {
     expect(checkClocks([reading('a', 0, 700), reading('b', 1_900, 700)]).state).toBe('ok');
   });
 });
@@ -166,7 +166,7 @@ describe('a channel', () => {
     ]);
   });
 
-  test('that has stopped ordering is a problem, and one at risk of stopping is a warning', () => {
+  test('is reported as a problem if it has stopped ordering, and as a warning if at risk', () => {
     const problems = (['NO_LEADER', 'NO_QUORUM', 'NO_SPARE', 'MEMBER_DOWN'] as const).map(
       (code) => ({ code, message: `${code} it is.` }),
     );
@@ -210,7 +210,7 @@ describe('old blocks', () => {
       ({ message }) => message,
     );
 
-  test('that are in only one archive are a warning, however many URLs point to it', () => {
+  test('cause a warning if they are in only one archive, however many URLs point to it', () => {
     const members = [member('orderer1', 512), member('orderer2', 256)];
     const alone = [look('orderer1', true, 'here'), look('orderer2', true, 'here')];
     expect(judged(members, alone)).toEqual([expect.stringContaining('before 256')]);
@@ -218,7 +218,7 @@ describe('old blocks', () => {
     expect(judged([...members, member('orderer3')], alone)).toEqual([]);
   });
 
-  test('in a mirror with the same id as its source are not reported as having one copy', () => {
+  test('in two archives with the same id cause a warning that these might be one archive', () => {
     const channel = { channel: 'mychannel', members: [member('orderer1', 512)], height: 2_000 };
     expect(checkOldBlocks(channel, [look('orderer1', true, 'here', 'here')])).toMatchObject([
       {
@@ -228,7 +228,7 @@ describe('old blocks', () => {
     ]);
   });
 
-  test('that are in no archive are a warning once there are many', () => {
+  test('cause a warning if many of them are in no archive', () => {
     const members = [member('orderer1')];
     const archived = { channel: 'mychannel', members, archivedHeight: 0 };
     const looks = [look('orderer1', true, 'here')];
@@ -238,7 +238,7 @@ describe('old blocks', () => {
     ]);
   });
 
-  test('that an orderer lacks and cannot fetch are a warning that advises against wiping it', () => {
+  test('cause a warning if an orderer lacks them and has no archive to fetch them from', () => {
     const members = [member('orderer1', 512), member('orderer2')];
     const blind = { ...look('orderer1', false), canRead: false };
     const [found] = checkOldBlocks({ channel: 'mychannel', members, height: 2_000 }, [blind]);
@@ -249,7 +249,7 @@ describe('old blocks', () => {
     });
   });
 
-  test('that an orderer lacks although it is configured to keep all are a warning', () => {
+  test('cause a warning if an orderer lacks them but is configured to keep all blocks', () => {
     const members = [member('orderer1', 512), member('orderer2')];
     const looks = [look('orderer1', false, 'here'), look('orderer2', false, 'here')];
     expect(judged(members, looks)).toEqual([

@@ -6,7 +6,7 @@ import { LogFile } from '../../src/logs/log-file.ts';
 import { merged, prettyLine } from '../../src/logs/log-line.ts';
 import { withoutColor } from '../../src/terminal.ts';
 
-test('tailing reaches into the previous file, and following continues across a rotation', () => {
+test('tail also reads the previous log file, and follow continues across a rotation', () => {
   const path = join(temporaryFolder(), 'orderer1.log');
   const log = new LogFile(path);
   expect(log.last(10)).toEqual([]);

@@ -14,24 +14,24 @@ const utf16be = (text: string): Buffer => Buffer.from(text, 'utf16le').swap16();
 
 const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
   'with a byte order mark': (text) => Buffer.from(`\ufeff${text}`),
-  'in UTF-16 of Windows': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
-  'in UTF-16 without a mark': (text) => Buffer.from(text, 'utf16le'),
-  'in UTF-16, the other way round': (text) => utf16be(`\ufeff${text}`),
+  'in Windows UTF-16': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+  'in UTF-16 without a byte order mark': (text) => Buffer.from(text, 'utf16le'),
+  'in big-endian UTF-16': (text) => utf16be(`\ufeff${text}`),
 };
 
 const everywhere: Readonly<Record<string, Change>> = {
-  'with the line ends of Windows': (text) => text.replaceAll('\n', '\r\n'),
-  'with the line ends of old Macs': (text) => text.replaceAll('\n', '\r'),
-  'with two kinds of line end': (text) => text.replace('\n', '\r\n'),
-  'without the last line end': (text) => text.trimEnd(),
+  'with Windows line endings': (text) => text.replaceAll('\n', '\r\n'),
+  'with classic Mac line endings': (text) => text.replaceAll('\n', '\r'),
+  'with mixed line endings': (text) => text.replace('\n', '\r\n'),
+  'without a final newline': (text) => text.trimEnd(),
   'with blank lines at the end': (text) => `${text}\n\n`,
   'with a line of spaces at the end': (text) => `${text}   \n`,
-  'joined by DOS': (text) => `${text}\u001a`,
+  'with a DOS end-of-file character': (text) => `${text}\u001a`,
 };
 
 /** As pasted from a web page, a chat or a README. */
 const fenced = (language: string): Readonly<Record<string, Change>> => ({
-  'with the marks of a block of code': (text) => `\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\n`,
+  'in a Markdown code fence': (text) => `\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\n`,
 });
 
 const ofJson: Readonly<Record<string, Change>> = {
@@ -39,24 +39,23 @@ const ofJson: Readonly<Record<string, Change>> = {
   'in one line': (text) => JSON.stringify(JSON.parse(text)),
   'with a comment above': (text) => `// checked on Monday\n${text}`,
   'with comments of other kinds': (text) => `# checked\n/* twice,\n by "two" */ ${text}`,
-  'with a comma behind the last item': (text) => text.replace(/\s*[\]}]\s*$/, ',$&'),
-  'with spaces of a web page': (text) =>
+  'with a trailing comma': (text) => text.replace(/\s*[\]}]\s*$/, ',$&'),
+  'with non-breaking spaces': (text) =>
     JSON.stringify(JSON.parse(text), null, 2).replace(/^ +/gm, (spaces) =>
       '\u00a0'.repeat(spaces.length),
     ),
-  'with the quotes of a word processor': (text) =>
-    text.includes('\\') ? text : text.replace(/"([^"]*)"/g, '“$1”'),
+  'with curly quotes': (text) => (text.includes('\\') ? text : text.replace(/"([^"]*)"/g, '“$1”')),
 };
 
 const ofSettings: Readonly<Record<string, Change>> = {
-  'with its numbers as texts': (text) => text.replace(/(?<=":\s*)\d+(?=\s*[,}\n])/g, '"$&"'),
+  'with its numbers as strings': (text) => text.replace(/(?<=":\s*)\d+(?=\s*[,}\n])/g, '"$&"'),
 };
 
 const ofYaml: Readonly<Record<string, Change>> = {
   'with a comment above': (text) => `# проверено\n${text}`,
-  'with a mark of the document': (text) => `---\n${text}`,
-  'with spaces behind lines': (text) => text.replace(/$/gm, '  ').trimEnd(),
-  'with a space of a web page behind a key': (text) => text.replace(/: /, ':\u00a0'),
+  'with a document start marker': (text) => `---\n${text}`,
+  'with trailing spaces': (text) => text.replace(/$/gm, '  ').trimEnd(),
+  'with a non-breaking space after a key': (text) => text.replace(/: /, ':\u00a0'),
   'with a tab before a key': (text) => text.replace(/^ {2}(?=\w)/m, '\t'),
   'with tabs before all keys': (text) =>
     text.replace(/^(?: {2})+/gm, (in_) => '\t'.repeat(in_.length / 2)),
@@ -72,7 +71,7 @@ const changes = {
   yaml: { ...fenced('yaml'), ...ofYaml },
 };
 
-/** The text itself, and every form that differs from it. */
+/** Returns the text itself, and every re-saved form that differs from it. */
 export function savedAgain(text: string, kind: keyof typeof changes): SavedForm[] {
   const forms = Object.entries({ ...everywhere, ...changes[kind] }).map(([name, change]) => ({
     name,

@@ -28,7 +28,7 @@ test('a git history yields one transaction per commit, oldest first, with the ha
   expect(text).toMatch(/^first\n\nwith a body\n\nAuthor: A\nDate: \d{4}-/);
 });
 
-test('a subfolder of a repository, or a repository without commits, has no history', () => {
+test("no git history is found in a repository's subfolder, or where there are no commits", () => {
   const folder = repository();
   mkdirSync(join(folder, 'inner'));
   expect(gitHistory(join(folder, 'inner'))).toBeNull();

@@ -72,7 +72,7 @@ async function audited(change: (stored: ChannelStore) => Promise<void>) {
   };
 }
 
-/** Prunes. Block 0, the membership change and the block before each keep their bytes. */
+/** Prunes the store. Block 0, the membership change and the block that precedes it are kept. */
 const cut = (stored: ChannelStore): Promise<void> => new Promise((done) => stored.cut(done));
 
 test('a tree that matches the blocks passes', async () => {
@@ -86,7 +86,7 @@ test('pruned blocks are verified by their hashes', async () => {
   expect(await audited(cut)).toEqual({ counts: [600, elsewhere], findings: [] });
 });
 
-test('a wrong hash of a pruned block contradicts the root or the next block', async () => {
+test('a wrong hash of a pruned block is detected through the root or the next block', async () => {
   const wrongAt = (number: number) =>
     audited(async (stored) => {
       await cut(stored);

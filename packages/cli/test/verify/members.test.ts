@@ -67,8 +67,8 @@ function damaged(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-describe('the copies of one block', () => {
-  test('let the audit continue if they are identical and valid', () => {
+describe("comparing the members' copies of a block", () => {
+  test('continues the audit if the copies are identical and valid', () => {
     const { bytes } = blockOne('x');
     const compared = compareCopies(
       afterGenesis(),
@@ -77,7 +77,7 @@ describe('the copies of one block', () => {
     expect(compared).toMatchObject({ state: { number: 1 } });
   });
 
-  test('are reported for the member whose copy is corrupt', () => {
+  test('reports the member whose copy is corrupt', () => {
     const { bytes } = blockOne('x');
     const copies = row({ orderer1: bytes, orderer2: bytes, orderer3: damaged(bytes) });
     expect(compareCopies(afterGenesis(), copies)).toMatchObject({
@@ -86,7 +86,7 @@ describe('the copies of one block', () => {
     });
   });
 
-  test('are also reported if the first member has the corrupt copy', () => {
+  test('reports a corrupt copy even if it belongs to the first member', () => {
     const { bytes } = blockOne('x');
     const copies = row({ orderer1: damaged(bytes), orderer2: bytes });
     expect(compareCopies(afterGenesis(), copies)).toMatchObject({
@@ -95,7 +95,7 @@ describe('the copies of one block', () => {
     });
   });
 
-  test('are reported as a fork if they differ and both are validly signed', () => {
+  test('reports a fork if the copies differ and both are validly signed', () => {
     const copies = row({ orderer1: blockOne('x').bytes, orderer2: blockOne('y').bytes });
     expect(compareCopies(afterGenesis(), copies)).toMatchObject({
       findings: [{ member: 'orderer2', number: 1, message: expect.stringContaining('fork') }],
@@ -103,20 +103,20 @@ describe('the copies of one block', () => {
     });
   });
 
-  test("let the audit continue with the majority's copy", () => {
+  test("continues the audit with the majority's copy", () => {
     const [own, other] = [blockOne('x').bytes, blockOne('y').bytes];
     const copies = row({ orderer1: own, orderer2: other, orderer3: other });
     expect(compareCopies(afterGenesis(), copies).forked).toEqual(['orderer1']);
   });
 
-  test('are reported if no member has one', () => {
+  test('reports a block that no member has', () => {
     expect(compareCopies(afterGenesis(), row({}))).toMatchObject({
       findings: [{ member: 'every member', message: 'no member has it' }],
     });
   });
 });
 
-test('old blocks are read once if all members pruned them, and compared where they are on disk', async () => {
+test('blocks that all members pruned are read once, and blocks on disk are compared', async () => {
   const chain = [genesis.bytes, blockOne('x').bytes];
   const askedFor = async (...kept: readonly number[]): Promise<string[]> => {
     const asked: string[] = [];

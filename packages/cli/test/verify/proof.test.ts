@@ -92,7 +92,7 @@ test('after a recovery, --state supplies the voters that cannot be derived from 
   expect(notes).toContain(`${genesisFile} is a genesis block. Pass it as --genesis.`);
 });
 
-test('the output shows what was proved, when, and on whose keys it rests', async () => {
+test('the output shows what was proved, when, and which keys signed it', async () => {
   const channel = new ModelChannel();
   channel.append(
     part('deed', 'one\ntwo'),
@@ -120,7 +120,7 @@ test('the output shows what was proved, when, and on whose keys it rests', async
   expect(await shown(2)).toContain('(5,000 bytes; use --json for the full payload)');
 });
 
-test('a refusal that only the state causes names the command that renews the proof', async () => {
+test('if only the trusted state rejects a proof, the error says how to get a new one', async () => {
   const { channel, folder, proof } = provenTransaction();
   channel.exchange([
     [4, 0],

@@ -16,7 +16,7 @@ const withFalseSignature = (number: number) =>
     chain[number]!.map((byte, at) => (at === HEADER_BYTES + 3 ? ~byte : byte)),
   );
 
-test('only a signature that the threads rejected is verified again, and it fails', async () => {
+test('the main thread rechecks only the signature that the worker threads rejected', async () => {
   const { createVerifier } = nodeCrypto;
   let inline = 0;
   const spy = vi.spyOn(nodeCrypto, 'createVerifier').mockImplementation((publicKey) => ({
