@@ -13,8 +13,8 @@ function arriving() {
   return { arrivals, frame, open };
 }
 
-describe("a process's frames", () => {
-  test('are accepted only after it has answered the challenge', () => {
+describe('frames from a peer process', () => {
+  test('are accepted only after that process has answered the challenge', () => {
     const { arrivals, frame, open } = arriving();
     expect([frame(7, 100, 0, 7), arrivals.isOpen]).toEqual(['unproven', false]);
     expect([open(7, 101), arrivals.isOpen]).toEqual(['opened', true]);
@@ -35,7 +35,7 @@ describe("a process's frames", () => {
     expect(frame(7, 9_000 - 1_023)).toBe('repeated');
   });
 
-  test('are no longer accepted after the next process starts, whose response cannot be replayed', () => {
+  test('are rejected after the peer restarts, even with a replayed challenge response', () => {
     const { arrivals, frame, open } = arriving();
     open(7, 50);
     const { question } = arrivals.greeting;
@@ -48,7 +48,7 @@ describe("a process's frames", () => {
 });
 
 describe('a process that was already running is recognized', () => {
-  test('by a response in its first frame', () => {
+  test('by a challenge response in its first frame', () => {
     expect(arriving().open(7, 101)).toBe('answered');
   });
 

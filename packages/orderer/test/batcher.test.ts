@@ -31,10 +31,10 @@ describe('when a block is cut', () => {
   });
 });
 
-describe('how much goes into a block', () => {
+describe('a block', () => {
   const cut = (sizes: number[]) => countToCut(sizes, batch);
 
-  test('as much as fits, but at least one transaction', () => {
+  test('holds as many transactions as fit, but at least one', () => {
     expect(cut([1, 1, 1])).toBe(3);
     expect(cut([50, 50, 1])).toBe(2);
     expect(cut([50, 51])).toBe(1);
@@ -43,7 +43,7 @@ describe('how much goes into a block', () => {
     expect(cut([1, 1, 1, 1, 1, 1])).toBe(5);
   });
 
-  test('the longest prefix within both limits', () => {
+  test('holds the longest prefix of the queue that is within both limits', () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 150 }), { minLength: 1, maxLength: 12 });
     fc.assert(
       fc.property(sizes, (list) => {

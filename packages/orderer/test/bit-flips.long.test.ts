@@ -89,13 +89,13 @@ async function run(scenario: Scenario, trialsIn: (regions: Region[]) => Trial[])
 const threeVoters = () => createScenario({ seed: 1, orderers: 3, batch }, 8);
 
 test(
-  'a member returns to full strength after a flip in any kind of record, key or page header',
+  'a member fully recovers from a bit flip in any kind of record, key or page header',
   () => run(threeVoters(), (regions) => eachBit(regions, /./, 1)),
   TIMEOUT_MS,
 );
 
 test(
-  'a member returns to full strength after 1, 10 or 100 random flips',
+  'a member fully recovers from 1, 10 or 100 random bit flips',
   () =>
     run(threeVoters(), (regions) =>
       [1, 10, 100].flatMap((count) => randomBits(regions, count, isFull ? 100 : 5)),
@@ -113,7 +113,7 @@ test(
 );
 
 test(
-  'a member that has pruned blocks returns to full strength',
+  'a member that has pruned blocks fully recovers',
   () => {
     const archives = ['http://archive.example'];
     const pruning = { keepMs: 1_000, durableAfterMs: 1_000 };

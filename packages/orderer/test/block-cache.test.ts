@@ -52,7 +52,7 @@ test('memory is reserved before a request is sent, and the unused part is releas
   expect(cache.take(STEP)).toBe(true);
 });
 
-test('blocks are kept until they are read, unless their reader is idle while others wait', () => {
+test('unread blocks are evicted early only if their reader is idle and memory is short', () => {
   const [first, second, ...others] = fill();
   expect(cache.take(STEP)).toBe(false);
   second!.isSpare = true;

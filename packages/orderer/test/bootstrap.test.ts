@@ -41,7 +41,7 @@ describe('creating a channel', () => {
     expect(join('orderer1', prepare)).toMatchObject({ state: 'active' });
   });
 
-  test('never begins on an unprepared orderer, even after a restart', () => {
+  test('does not start the channel on an unprepared orderer, or merely on a restart', () => {
     const { cluster, join, prepare, begin } = unfounded(82);
     expect(join('orderer1', begin)).toMatchObject({ state: 'none' });
     join('orderer1', prepare);
@@ -52,7 +52,7 @@ describe('creating a channel', () => {
     expect(join('orderer1', begin)).toMatchObject({ state: 'active' });
   });
 
-  test('is completed by the first message from a member that has begun', () => {
+  test('is completed by the first message from a member that has started the channel', () => {
     const { cluster, join, prepare, begin } = unfounded(83);
     for (const name of NAMES) join(name, prepare);
     join('orderer2', begin);
@@ -61,7 +61,7 @@ describe('creating a channel', () => {
     for (const name of NAMES) expect(cluster.channelOf(name).leaderName).not.toBeNull();
   });
 
-  test('is rejected for a different block 0 with the same name, unless it replaces the first', () => {
+  test('is rejected if another block 0 is prepared under that name, unless it is replaced', () => {
     const { cluster, join, prepare, begin } = unfounded(84);
     const wider = { ...new MemoryCluster({ seed: 84, orderers: 3, batch: { timeoutMs: 7 } }) };
     const other = wider.genesis.get('mychannel')!;
@@ -141,7 +141,7 @@ function invited(
   return { bootstrap, invite, begun, named, idOf };
 }
 
-test('one orderer can invite to only a few channels that do not list this data directory', () => {
+test('an orderer can invite a data directory to only a few channels that do not list it', () => {
   const names = Array.from({ length: INVITED_MAX + 4 }, (_, at) => `channel-${at}`);
   const { invite, begun, named } = invited(names, ['orderer1', 'orderer2']);
   for (const name of names) invite('orderer1', name);
@@ -154,20 +154,20 @@ test('one orderer can invite to only a few channels that do not list this data d
 });
 
 describe('a channel that only one orderer has', () => {
-  test("is not adopted by another orderer on that orderer's invitation alone", () => {
+  test('is not joined by a second orderer on the basis of an invitation alone', () => {
     const { invite, begun } = invited(['mychannel'], ['orderer1']);
     invite('orderer1', 'mychannel');
     expect(begun).toEqual([]);
   });
 
-  test('does not reach a non-member, even if a second orderer has the channel', () => {
+  test('is not joined by a non-member, even if a second orderer has the channel', () => {
     const fetchable = ['orderer1', 'orderer2'];
     const { invite, begun } = invited(['mychannel'], fetchable, { ordererName: 'orderer9' });
     invite('orderer1', 'mychannel');
     expect(begun).toEqual([]);
   });
 
-  test('reaches an orderer to which an administrator has announced it', () => {
+  test('is joined by an orderer that an administrator has told to expect it', () => {
     const { bootstrap, invite, begun, idOf } = invited(['mychannel', 'another'], ['orderer1']);
     bootstrap.expect('mychannel', toHex(idOf('mychannel')), () => {});
     invite('orderer1', 'another');
@@ -178,7 +178,7 @@ describe('a channel that only one orderer has', () => {
   test.each([
     ['a new data directory, which may have lost it', { created: true }],
     ['a directory that held it before', { hasLeft: true }],
-  ])('reaches %s, unless another orderer may have sent the invitation', (_, directory) => {
+  ])('is joined by %s, unless the invitation could be forged', (_, directory) => {
     const { invite, begun } = invited(['mychannel'], ['orderer1'], directory);
     invite('orderer1', 'mychannel');
     expect(begun).toEqual(['mychannel']);
@@ -188,7 +188,7 @@ describe('a channel that only one orderer has', () => {
   });
 });
 
-test('an orderer without the channel reports that when addressed by name, and joins no shared endpoint', () => {
+test('an orderer that lacks the channel reports this only when addressed by name', () => {
   const { cluster } = unfounded(87);
   const answer = cluster.ask(subjects.infoFrom('mychannel', 'orderer2'), '');
   expect(answer.json).toMatchObject({

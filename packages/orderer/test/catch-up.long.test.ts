@@ -1,6 +1,6 @@
 /**
- * Orderers without a data directory must catch up, whatever happens to their messages. They do not
- * know their node id until they receive the block that adds their node.
+ * Orderers that have lost their data directory must catch up, whatever happens to their messages.
+ * They do not know their node id until they receive the block that adds their node.
  */
 import { expect, test } from 'vitest';
 import { catchUpBytesOf } from '../src/peers/channel-link.ts';
@@ -9,8 +9,8 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 const CHANNEL = 'mychannel';
 const MEBIBYTE = 1024 * 1024;
 /**
- * Enough blocks for several appends, so that one append is not enough to catch up. Until then, the
- * channel has both the orderer's lost node and its new one.
+ * These blocks need several appends. Until the orderer has caught up, the channel lists both its
+ * lost node and its new one.
  */
 const CHAIN = 32;
 const LARGE = 'x'.repeat(60_000);
@@ -38,24 +38,27 @@ function wipeAndCutOff(cluster: MemoryCluster, name: string): void {
 test.each([
   [3, 1],
   [5, 2],
-])('of %i orderers, %i without data catch up after their messages were lost', (orderers, count) => {
-  const cluster = new MemoryCluster({ seed: 71, orderers });
-  cluster.start();
-  const leader = cluster.awaitLeader();
-  submit(cluster, CHAIN, LARGE);
-  const followers = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
-  const names = followers.slice(0, count);
-  for (const name of names) wipeAndCutOff(cluster, name);
-  submit(cluster, APPENDS);
-  cluster.isCut = () => false;
-  const { height } = cluster.channelOf(leader);
-  const hasCaughtUp = (name: string) => {
-    const channel = cluster.channelOf(name);
-    return channel.height >= height && !channel.membership.lacksVote;
-  };
-  expect(cluster.world.runUntil(() => names.every(hasCaughtUp), 20_000)).toBe(true);
-  expect(cluster.leader()?.name).toBe(leader);
-});
+])(
+  'in a cluster of %i, %i orderers without data catch up despite lost messages',
+  (orderers, count) => {
+    const cluster = new MemoryCluster({ seed: 71, orderers });
+    cluster.start();
+    const leader = cluster.awaitLeader();
+    submit(cluster, CHAIN, LARGE);
+    const followers = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
+    const names = followers.slice(0, count);
+    for (const name of names) wipeAndCutOff(cluster, name);
+    submit(cluster, APPENDS);
+    cluster.isCut = () => false;
+    const { height } = cluster.channelOf(leader);
+    const hasCaughtUp = (name: string) => {
+      const channel = cluster.channelOf(name);
+      return channel.height >= height && !channel.membership.lacksVote;
+    };
+    expect(cluster.world.runUntil(() => names.every(hasCaughtUp), 20_000)).toBe(true);
+    expect(cluster.leader()?.name).toBe(leader);
+  },
+);
 
 test('little data is in flight to an orderer that hangs while catching up', () => {
   const cluster = new MemoryCluster({ seed: 72, orderers: 3 });
@@ -80,7 +83,7 @@ test("an orderer's channels share its catch-up budget", () => {
   expect(1_000 * catchUpBytesOf(1_000)).toBeLessThanOrEqual(16 * MEBIBYTE);
 });
 
-test('a block that the others have is never reported as missing by any orderer', () => {
+test('no orderer reports a block as missing if the other orderers have it', () => {
   const cluster = new MemoryCluster({ seed: 73, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();

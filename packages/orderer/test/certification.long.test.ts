@@ -151,7 +151,7 @@ describe("a channel's checkpoint", () => {
     }
   });
 
-  test('of an idle channel is signed again each minute, with no other cost', () => {
+  test('is signed again each minute on an idle channel, at no other cost', () => {
     const world = cluster();
     submit(world, 'a');
     world.world.runFor(5_000);
@@ -175,7 +175,7 @@ describe("a channel's checkpoint", () => {
 });
 
 describe('a reader', () => {
-  test('links two checkpoints, and proves a block and a transaction against one', () => {
+  test('can link two checkpoints, and prove a block and a transaction against a checkpoint', () => {
     const world = cluster();
     submit(world, 'a');
     world.world.runFor(300);

@@ -4,11 +4,14 @@ import { describe, expect, test } from 'vitest';
 import type { Certification } from '../src/certify/certification.ts';
 import { Certifier } from '../src/certify/certifier.ts';
 
-/** A channel that permanently lacks one handover, as during a change whose voters are down. */
+/**
+ * A channel that permanently lacks one handover, as when voters are down during a membership
+ * change.
+ */
 const lacking = (name: string, number: number) =>
   channelWith(name, false, { missing: [number], notFound() {}, giveUp() {}, accept: () => false });
 
-/** A channel in which a node waits for its vote. */
+/** A channel in which a node is waiting to become a voter. */
 const waiting = (name: string) =>
   channelWith(name, true, { missing: [], newest: 3, isToBeAsked: () => true, confirm() {} });
 
@@ -47,7 +50,7 @@ test("a handover that no member has does not block other channels' requests", ()
   expect(asked).toEqual(['first handover 5', 'second handover 7']);
 });
 
-test('a node that is down does not delay the votes of nodes in other channels', () => {
+test('a node that is down does not delay the promotion of nodes in other channels', () => {
   const asked: string[] = [];
   const channels = [waiting('first'), waiting('second')];
   const certifier = new Certifier({
@@ -111,7 +114,7 @@ describe('a missing handover', () => {
     },
   );
 
-  test('is requested from all members, even if another one was found meanwhile', () => {
+  test('is requested from all members, even if another handover was found in the meantime', () => {
     const asked: string[] = [];
     const missing = [5];
     const handovers = { missing, accept: () => false, notFound() {}, giveUp() {} };
@@ -123,7 +126,7 @@ describe('a missing handover', () => {
       monotonicMs: () => 0,
       fetch: (orderer, _channel, request, done) => {
         asked.push(`${orderer} ${request}`);
-        // The orderer has now created this handover itself, and lacks another one.
+        // The orderer has now created this handover itself, and lacks a different handover.
         if (asked.length === 2) missing[0] = 7;
         done(utf8(JSON.stringify(none)));
       },

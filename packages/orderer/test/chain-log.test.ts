@@ -1,6 +1,6 @@
 /**
- * An invalid block that a valid proposer has signed stops the channel. Input without an authorized
- * signature is only dropped.
+ * An invalid block that an authorized proposer has signed stops the channel. Input without an
+ * authorized signature is dropped, and the channel continues.
  */
 import {
   type Block,
@@ -120,7 +120,7 @@ const configWish = (next: typeof config, after = start): Wish => ({
 });
 
 describe('a block signed by an authorized proposer', () => {
-  test('is accepted if it is valid, block after block', () => {
+  test('is accepted if it is valid, and so are the valid blocks after it', () => {
     const first = blockFor({});
     const noop = entry(new Uint8Array(0), 'noop', 3);
     const verdict = judge(entry(first.bytes), noop);
@@ -136,10 +136,13 @@ describe('a block signed by an authorized proposer', () => {
     ['CONFIG_NUMBER', { header: { configNumber: parseBlockNumber(1) } }],
     ['TERM', { header: { term: 3 } }],
     ['TERM', { header: { term: 1 } }],
-  ])('%s is dropped, because the block may be meant for another position (%#)', (reason, wish) => {
-    const { bytes, header } = blockFor(wish);
-    expect(judge(entry(bytes, header.kind))).toEqual({ kind: 'drop', reason });
-  });
+  ])(
+    'is dropped with the error %s, because it could belong at another position (%#)',
+    (reason, wish) => {
+      const { bytes, header } = blockFor(wish);
+      expect(judge(entry(bytes, header.kind))).toEqual({ kind: 'drop', reason });
+    },
+  );
 
   test.each<[string, Wish]>([
     ['TIME', { header: { timestampMs: 999 } }],
@@ -150,14 +153,14 @@ describe('a block signed by an authorized proposer', () => {
     ['RESERVED_ID', { parts: [encoded('config-7', 'x')] }],
     ['CONFIG_CHANGE', configWish(config)],
     ['CONFIG_SHAPE', { header: { kind: 'config' }, parts: [encoded('config-1', '{}')] }],
-  ])('%s stops the channel (%#)', (reason, wish) => {
+  ])('stops the channel with the error %s (%#)', (reason, wish) => {
     const { bytes, header } = blockFor(wish);
     const verdict = judge(entry(bytes, header.kind));
     expect(verdict).toMatchObject({ kind: 'violation', reason });
     expect(verdict.kind === 'violation' && verdict.evidence).toBe(bytes);
   });
 
-  test('AUTHOR stops a channel with a writer policy, because the leader must check it first', () => {
+  test('stops the channel if it breaks the writer policy, which the leader must enforce', () => {
     const writers = { keys: [encodeKey(stranger.publicKey)] };
     const log = newLog();
     const closing = blockFor(configWish(changeSettings(config, { policies: { writers } })));
@@ -168,20 +171,20 @@ describe('a block signed by an authorized proposer', () => {
     expect(log.checkAppend(message, view)).toMatchObject({ kind: 'violation', reason: 'AUTHOR' });
   });
 
-  test('ROOT after a changed body byte is dropped, because no signature covers the body itself', () => {
+  test('is dropped on a ROOT error, because no signature covers the body itself', () => {
     const bytes = Uint8Array.from(blockFor({}).bytes);
     bytes[bytes.length - 1]! ^= 1;
     expect(judge(entry(bytes))).toEqual({ kind: 'drop', reason: 'ROOT' });
   });
 
-  test('an unreadable body is dropped', () => {
+  test('is dropped if its body is unreadable', () => {
     const { bytes } = blockFor({});
     for (const broken of [bytes.subarray(0, bytes.length - 1), Buffer.concat([bytes, one[0]!])]) {
       expect(judge(entry(broken))).toEqual({ kind: 'drop', reason: 'MALFORMED' });
     }
   });
 
-  test('a block in an entry of the wrong kind is dropped, because its signer did not write the kind', () => {
+  test('is dropped if its entry has the wrong kind, which the signature does not cover', () => {
     const next = changeSettings(config, { batch: { ...config.batch, timeoutMs: 20 } });
     const changed = blockFor(configWish(next));
     const dropped = { kind: 'drop', reason: 'KIND' };
@@ -189,7 +192,7 @@ describe('a block signed by an authorized proposer', () => {
     expect(judge(entry(blockFor({}).bytes, 'config'))).toEqual(dropped);
   });
 
-  test('a valid block before the invalid one makes no difference', () => {
+  test('is also checked if it follows a valid block in the same append', () => {
     const good = blockFor({});
     const bad = blockFor({ header: { number: parseBlockNumber(2) } });
     expect(judge(entry(good.bytes), entry(bad.bytes, 'data', 3))).toMatchObject({
@@ -216,7 +219,7 @@ describe('input from an unauthorized sender', () => {
     expect(judge(entry(Uint8Array.of(1), 'noop'))).toEqual(dropped);
   });
 
-  test('any changed byte in the header or signature is dropped, and is never evidence', () => {
+  test('a block with a changed header or signature byte is dropped, and is never evidence', () => {
     const { bytes } = blockFor({});
     for (let at = 0; at < 206; at++) {
       const forged = Uint8Array.from(bytes);
@@ -233,18 +236,18 @@ describe('input that is not validated', () => {
     ['an older term', { term: 1 as Term }],
     ['a previous entry that is not here', { prevIndex: 5 as Index }],
     ['no entries', { entries: [] }],
-  ])('%s is left to Raft', (_, change) => {
+  ])('an append with %s is left to Raft', (_, change) => {
     const message = { ...append(forged), ...change };
     expect(newLog().checkAppend(message, raft)).toEqual({ kind: 'pass', fresh: [] });
   });
 
-  test('entries that the log already holds', () => {
+  test('entries that the log already holds are left to Raft', () => {
     const view = { ...raft, lastIndex: 2 as Index, termAt: (at: Index) => at as unknown as Term };
     expect(newLog().checkAppend(append(forged), view)).toEqual({ kind: 'pass', fresh: [] });
   });
 });
 
-describe('a leader that contradicts committed entries', () => {
+describe('a conflict with committed entries is detected if the leader sends', () => {
   const own = blockFor({});
   const other = blockFor({ header: { timestampMs: own.header.timestampMs + 1 } });
 
@@ -262,17 +265,17 @@ describe('a leader that contradicts committed entries', () => {
     return log.checkAppend({ ...append(), ...change }, view);
   };
 
-  test('with a different previous term', () => {
+  test('a different previous term', () => {
     const conflict = { index: 1, block: null };
     expect(judged({ prevTerm: 2 as Term })).toEqual({ kind: 'conflict', conflict });
   });
 
-  test('with an entry of another term', () => {
+  test('an entry of another term', () => {
     const conflict = { index: 2, block: other.bytes };
     expect(judged({ entries: [entry(other.bytes)] })).toEqual({ kind: 'conflict', conflict });
   });
 
-  test('with a different block of the same term', () => {
+  test('a different block of the same term', () => {
     const [same, changed] = [own, other].map(({ bytes }) => ({
       ...entry(bytes),
       term: 1 as Term,
@@ -282,7 +285,7 @@ describe('a leader that contradicts committed entries', () => {
     expect(judged({ entries: [same!] })).toEqual({ kind: 'pass', fresh: [] });
   });
 
-  test('with a block that does not follow the latest committed one', () => {
+  test('a block that does not follow the latest committed block', () => {
     const { bytes } = blockFor({ header: { previousHash: ZERO_HASH } });
     const conflict = { index: 1, block: bytes };
     expect(judge(entry(bytes))).toEqual({ kind: 'conflict', conflict });
@@ -303,7 +306,7 @@ describe('the configuration used for validation', () => {
     return { log, joined };
   }
 
-  test('is that of the previous entry, and is reverted by a truncation', () => {
+  test('comes from the previous entry, and is reverted by a truncation', () => {
     const { log, joined } = aboutToVote();
     const later = blockFor({
       after: joined.state,
@@ -324,7 +327,7 @@ describe('the configuration used for validation', () => {
     });
   });
 
-  test('is distinguished from another one by the recipient of the request', () => {
+  test('has a `known` value that changes whenever the configurations in the log change', () => {
     const { log, joined } = aboutToVote();
     const later = blockFor({ after: joined.state });
     const before = log.known;
@@ -341,7 +344,7 @@ describe('the configuration used for validation', () => {
     expect(new Set([before, proposed, cut, again, log.known]).size).toBe(5);
   });
 
-  test("identifies a frame's sender by name and directory, or as a future node", () => {
+  test("identifies a frame's sender by name and directory, or as a node not yet added", () => {
     const log = newLog();
     const sender = { name: 'orderer2', node: 2, directory: 2 };
     expect(log.senderOf(sender)).toBe(2);

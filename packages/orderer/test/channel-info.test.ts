@@ -5,8 +5,8 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 const ofAll = (cluster: MemoryCluster) =>
   cluster.alive.map(({ name }) => cluster.ask(subjects.infoFrom('mychannel', name), '').json);
 
-describe("an orderer's channel info", () => {
-  test('reports its own role, with one leader and the others as followers', () => {
+describe('channel info', () => {
+  test("reports each orderer's own role: one is the leader, and the others are followers", () => {
     const cluster = new MemoryCluster({ seed: 11, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();

@@ -47,7 +47,7 @@ describe('a removed channel', () => {
     expect(cluster.ask(subjects.info('mychannel'), '').json).toMatchObject({ removed: true });
   });
 
-  test("ends its readers' streams with a specific code when it is deleted", () => {
+  test("ends its readers' streams with a dedicated error code when it is deleted", () => {
     const cluster = started(503);
     removeChannel(cluster);
     const statuses: (string | undefined)[] = [];
@@ -60,7 +60,7 @@ describe('a removed channel', () => {
     expect(statuses.filter((status) => status !== '100')).toEqual(['410']);
   });
 
-  test('is deleted by each orderer on request without affecting other channels, which frees its name', () => {
+  test('is deleted on request, which frees its name and does not affect other channels', () => {
     const cluster = started(502);
     expect(leave(cluster, 'orderer1')).toMatchObject({ error: { code: 'STILL_A_MEMBER' } });
     removeChannel(cluster);
@@ -93,7 +93,7 @@ describe('a removed channel', () => {
     expect(cluster.ask(submit, 'newer').json).toMatchObject({ block: 2 });
   });
 
-  test('returns with an older copy, and can be deleted by its ledger id', () => {
+  test('reappears when an older copy is restored, and can then be deleted by channel id', () => {
     const cluster = started(507);
     const copy = new Map(cluster.node('orderer1').content);
     const { channelId } = cluster.channelOf('orderer1').identity;
@@ -117,7 +117,7 @@ describe('a removed channel', () => {
     expect(leaveEnded(channelId)).toMatchObject({ state: 'none', left: [channelId] });
   });
 
-  test('is not sent again to orderers that have left, even while others keep it', () => {
+  test('is not sent again to orderers that have deleted it, even while others keep it', () => {
     const cluster = started(503);
     removeChannel(cluster);
     leave(cluster, followerIn(cluster));
@@ -127,7 +127,7 @@ describe('a removed channel', () => {
   });
 
   test.each(Array.from({ length: 12 }, (_, at) => at))(
-    'is gone after a kill at any point and a repeated request (%i)',
+    'is deleted by a repeated request if a kill interrupts the first request (%i)',
     (at) => {
       const cluster = started(510 + at);
       removeChannel(cluster);
@@ -155,7 +155,7 @@ describe('a removed channel', () => {
   });
 });
 
-test('an orderer may delete a channel only after it was removed from it', () => {
+test('an orderer can delete a channel only after the orderer was removed from it', () => {
   const cluster = started(504);
   const name = followerIn(cluster);
   expect(leave(cluster, name)).toMatchObject({ status: 409, error: { code: 'STILL_A_MEMBER' } });
@@ -165,7 +165,7 @@ test('an orderer may delete a channel only after it was removed from it', () => 
   expect(cluster.ask(submit, 'x').status).toBe(200);
 });
 
-describe('an orderer that missed its removal may also delete the channel', () => {
+describe('an orderer can delete a channel after missing its own removal', () => {
   const left = (cluster: MemoryCluster, name: string) =>
     cluster.world.runUntil(() => leave(cluster, name).state === 'none', 10_000);
 
@@ -177,7 +177,7 @@ describe('an orderer that missed its removal may also delete the channel', () =>
   });
 
   test.each([0, 2, 4, 6, 8, 12, 20])(
-    'because messages were lost from %i ms after the change',
+    'because it was partitioned %i ms after the change was proposed',
     (afterMs) => {
       const cluster = started(506);
       const name = followerIn(cluster);

@@ -33,7 +33,7 @@ describe('the block timestamp', () => {
   });
 
   test.each(['orderer1', 'orderer2', 'orderer3'])(
-    'is correct from the first block, although the clock of %s never was',
+    'is correct from the first block, although the clock of %s was always wrong',
     (name) => {
       for (const ms of [DAY_MS, -DAY_MS]) {
         expect(Math.abs(offAfter(started(3, { [name]: ms })))).toBeLessThan(1_000);
@@ -54,7 +54,7 @@ describe('the block timestamp', () => {
     }
   });
 
-  test('stays constant after a majority was ahead, and ordering continues', () => {
+  test('stalls after a majority of clocks ran ahead, while ordering continues', () => {
     const cluster = started(3);
     for (const name of ['orderer1', 'orderer2']) cluster.clockAheadMs.set(name, 60_000);
     cluster.world.runFor(4_000);

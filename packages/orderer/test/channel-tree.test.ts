@@ -53,7 +53,7 @@ class Bench {
     this.#store = Store.open(disk, { directory: () => 5 });
   }
 
-  /** Loses the hashes that were not on disk. */
+  /** Discards the hashes that were not on disk. */
   restart(): void {
     this.#open();
     this.channel = this.#store.channel(hashOf(0));
@@ -72,7 +72,7 @@ class Bench {
     while (this.#writes.length > 0) this.#writes.shift()!();
   }
 
-  /** Writes and applies blocks. A release without a tree writes no hashes. */
+  /** Writes and applies blocks. Releases that predate the tree write no hashes. */
   order(count: number, isHashed = true): void {
     const entries = Array.from({ length: count }, (_, at) => {
       const number = this.height + at;
@@ -119,7 +119,7 @@ describe("a channel's tree", () => {
     expect(bench.blocksRead).toBe(0);
   });
 
-  test('proves every block, at every size', () => {
+  test('proves the inclusion of every block at every tree size', () => {
     const bench = new Bench();
     bench.tree.complete(never);
     bench.order(700);
@@ -138,7 +138,7 @@ describe("a channel's tree", () => {
     }
   });
 
-  test('is built from the blocks of a release without a tree, despite a kill at any point', () => {
+  test('is built from blocks that predate the tree, even if the orderer is killed midway', () => {
     const bench = new Bench();
     bench.order(3_000, false);
     bench.restart();
@@ -157,7 +157,7 @@ describe("a channel's tree", () => {
     expect(bench.blocksRead).toBe(0);
   });
 
-  test('is completed while blocks are ordered', () => {
+  test('can be built while new blocks are ordered', () => {
     const bench = new Bench();
     bench.order(1_500, false);
     bench.restart();
@@ -175,7 +175,7 @@ describe("a channel's tree", () => {
     expect([bench.tree.root(), bench.blocksRead]).toEqual([rootOf(1_701), 0]);
   });
 
-  test('that is distrusted is recomputed from the blocks, and stored', () => {
+  test('is recomputed from the blocks and stored again if it is no longer trusted', () => {
     const bench = new Bench();
     bench.tree.complete(never);
     bench.order(600);

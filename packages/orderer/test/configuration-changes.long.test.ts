@@ -40,7 +40,7 @@ describe('a change of batch settings', () => {
 });
 
 describe('a membership change', () => {
-  test('is finished once a transfer is aborted, and nothing is signed before that', () => {
+  test('is not signed during a leadership transfer, and completes when that is aborted', () => {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -61,7 +61,7 @@ describe('a membership change', () => {
     expect(problems(cluster)).toEqual([null, null, null]);
   });
 
-  test('a removed leader completes the change and steps down, and the others continue', () => {
+  test('is completed by a removed leader, which then steps down while the others continue', () => {
     const cluster = new MemoryCluster({ seed: 5, orderers: 5 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -75,7 +75,7 @@ describe('a membership change', () => {
     expect(problems(cluster)).toEqual([null, null, null, null, null]);
   });
 
-  test('a voter becomes a learner, keeps up, and becomes a voter again', () => {
+  test('can demote a voter to a learner, which keeps up and can be promoted again', () => {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -97,13 +97,13 @@ describe('a membership change', () => {
     expect(problems(cluster)).toEqual([null, null, null]);
   });
 
-  test('leaving members may restart while the change still needs their votes', () => {
+  test('survives a restart of leaving members whose votes it still needs', () => {
     const cluster = new MemoryCluster({ seed: 7, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
     const leaving = cluster.nodes.map(({ name }) => name).filter((name) => name !== leader);
-    // The second step cannot commit, because the two leaving members are cut off and are an
-    // outgoing majority.
+    // The second step cannot commit, because the two leaving members are partitioned and form a
+    // majority of the outgoing voters.
     const entered = () => cluster.channelOf(leader).config.outgoing.length > 0;
     changeMembers(cluster, without(...leaving));
     expect(cluster.world.runUntil(entered, 1_000)).toBe(true);
@@ -115,7 +115,7 @@ describe('a membership change', () => {
   });
 });
 
-describe('joining members', () => {
+describe('rejoining a channel', () => {
   test('an orderer with a lost data directory automatically becomes a voter again, under a new id', () => {
     const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
     cluster.start();

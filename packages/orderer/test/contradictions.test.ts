@@ -76,7 +76,7 @@ test('a leader that sends two followers different blocks is reported by both', (
   expect(cluster.channelOf(followers[1]!).counters.evidence).toBeGreaterThan(0);
 });
 
-test('a wrong local record accuses no member: the tree is recomputed from the blocks', () => {
+test('a wrong local hash does not implicate a member, and the tree is recomputed', () => {
   const { cluster, kept, followers } = running(22);
   const [name] = followers;
   const { certification } = cluster.channelOf(name!);

@@ -19,7 +19,7 @@ let channelId: string;
 let blocks: Uint8Array[];
 /** The errors that `orderer1` has logged. */
 let errors: string[];
-/** Its log lines about pruning. */
+/** The log lines of `orderer1` about pruning. */
 let told: string[];
 
 const fileOf = (index: number, width = TILE_WIDTH): string =>
@@ -87,7 +87,7 @@ function start(durableAfterMs: number): void {
   order(800);
 }
 
-test("an archive's progress and availability are known within a minute", () => {
+test("an orderer learns an archive's progress and availability within a minute", () => {
   start(3_600_000);
   archive(FIRST, SECOND);
   wait(65_000);
@@ -191,7 +191,7 @@ describe('old blocks', () => {
     expect(staying()).toBeUndefined();
   });
 
-  test('are kept, and not reported as lost, while files are forbidden or only a cache serves them', () => {
+  test('are kept, and not reported as lost, while the archive denies access or is cached', () => {
     archive(FIRST, SECOND);
     const { refused } = cluster.archive;
     const file = `${SECOND}/${fileOf(0)}`;
@@ -225,7 +225,7 @@ describe('old blocks', () => {
     expect(names.map(staying).join()).toContain('can only be restored from a copy');
   });
 
-  test('that a reader finds missing from an archive are reported before the next check', () => {
+  test('are reported before the next check if a reader finds them missing from an archive', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
@@ -240,7 +240,7 @@ describe('old blocks', () => {
     expect(staying()).toContain(`${fileOf(1)} is missing block 300`);
   });
 
-  test('damaged hashes of pruned blocks do not stop the channel', () => {
+  test('do not stop the channel if their hashes are damaged after pruning', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
@@ -255,7 +255,7 @@ describe('old blocks', () => {
     expect(cluster.channelOf('orderer1')).toBe(channel);
   });
 
-  test('are kept once a pruned block is lost, even after a restart', () => {
+  test('are no longer pruned after a pruned block is lost, even across a restart', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);

@@ -58,7 +58,7 @@ function expectToGoOn(cluster: MemoryCluster, name: string): void {
 }
 
 describe('a damaged block', () => {
-  test('returns DATA_DAMAGED if the request is addressed to the orderer that has it', () => {
+  test('causes DATA_DAMAGED if the request is addressed to the orderer that has it', () => {
     const { cluster, name } = damaged();
     const subject = subjects.fetchFrom('mychannel', name);
     expect(cluster.ask(subject, '2').json.error).toMatchObject({
@@ -70,7 +70,7 @@ describe('a damaged block', () => {
     expectToGoOn(cluster, name);
   });
 
-  test('is served by another member if no orderer is addressed', () => {
+  test('is served by another member if the request addresses no specific orderer', () => {
     const { cluster, name } = damaged();
     for (let turn = 0; turn < 12; turn++) {
       expect(cluster.ask(subjects.fetch('mychannel'), '2').json.block.number).toBe(2);
@@ -104,7 +104,7 @@ describe('a damaged block', () => {
     expect(error.code, 'no member has it').toBe('DATA_DAMAGED');
   });
 
-  test('is in the streams of all members', () => {
+  test('is delivered intact in the block stream of every member', () => {
     const { cluster } = damaged();
     const streams = Array.from({ length: 12 }, () => streamOf(cluster));
     cluster.world.runFor(1_000);
@@ -122,7 +122,7 @@ describe('a damaged block', () => {
     expectToGoOn(cluster, name);
   });
 
-  test('that holds the configuration stops no channel when an unknown sender appears without a leader', () => {
+  test('with the configuration is harmless when a stranger contacts a leaderless node', () => {
     const { cluster, name } = damaged();
     damageBlock(cluster, name, 0);
     for (const other of cluster.alive) if (other.name !== name) other.bus!.disconnect();
@@ -135,7 +135,7 @@ describe('a damaged block', () => {
   });
 });
 
-test('leadership reaches the only member whose id index is intact', () => {
+test('leadership moves to the only member whose id index is intact', () => {
   const cluster = new MemoryCluster({ seed: 41, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();

@@ -45,7 +45,7 @@ function clusterOf(blocks: number, options: Partial<ClusterOptions> = {}): Memor
 const range = (from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
 
-describe('batches', () => {
+describe('batches of blocks', () => {
   const bytesOf = (cluster: MemoryCluster, from: number, end: number) =>
     concatBytes(
       ...cluster
@@ -138,7 +138,7 @@ describe('a stream of blocks', () => {
     expect(free.numbers).toEqual([0]);
   });
 
-  test('leaves few messages unacknowledged when its user has hundreds of streams', () => {
+  test('limits unacknowledged messages per user, even if the user has hundreds of streams', () => {
     const cluster = clusterOf(20, { deliverStreamsMax: 1_000 });
     const readers = Array.from({ length: 900 }, () => deliver(cluster, { start: 'oldest' }, false));
     cluster.world.runFor(10_000);

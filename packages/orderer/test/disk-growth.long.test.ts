@@ -76,7 +76,7 @@ describe('the data growth rate', () => {
     expect(growth.bytesPerDay).toBe(36_000);
   });
 
-  test('counts only what pruning leaves behind, once pruning keeps up', () => {
+  test('counts only the data that remains after pruning, if pruning keeps up', () => {
     const { growth, pass, leave, nowMs, kept } = measured({ overhead: 1.2 });
     pass(400, 1_000);
     // The first pruning removes a long backlog.
@@ -154,7 +154,7 @@ test('an orderer reports in info how long its disk will last, even after a resta
   expect(Number(headers()[1])).toBeCloseTo(Number(bytesPerDay), -4);
 });
 
-test('a settings block that is dated like block 0 does not make the growth known', () => {
+test('a config block with the timestamp of block 0 does not start the growth estimate', () => {
   const cluster = new MemoryCluster({ seed: 3, orderers: 1 });
   cluster.freeBytes.set('orderer1', 1_064 * MEBIBYTE);
   cluster.start();

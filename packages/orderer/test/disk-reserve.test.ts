@@ -46,7 +46,8 @@ describe('the disk reserve', () => {
       ...['', 'low', 'low', 'low spent', 'low spent', 'low', 'low', ''],
     ]);
     expect(told).toEqual(['low 99', 'spent 49', 'low 63', 'free 125']);
-    // Pages freed by pruning count as free, but a quarter must be free on the disk itself.
+    // Pages freed by pruning count as free space, but a quarter of the reserve must be free on the
+    // disk itself.
     reusableBytes = 1_000;
     expect([50, 25, 24, 31, 32].map(stateWith)).toEqual(['', '', 'low spent', 'low spent', '']);
   });
@@ -63,28 +64,31 @@ describe('a disk that fills up', () => {
     expect(submit().status).toBe(200);
   });
 
-  test('transfers leadership to an orderer with free space, and ordering continues', () => {
+  test('causes a leadership transfer to an orderer with free space, and ordering continues', () => {
     const { cluster, leader, submit, leave } = running();
     leave(50, leader);
     expect(cluster.awaitLeader()).not.toBe(leader);
     expect(submit().status).toBe(200);
   });
 
-  test.each([1, 3])('is not written once half of the reserve is used, on %i of 3', (count) => {
-    const { cluster, leader, submit, leave } = running();
-    const followers = names.filter((name) => name !== leader);
-    const full = count === 3 ? names : followers.slice(0, 1);
-    leave(0, ...full);
-    const heights = () => full.map((name) => cluster.channelOf(name).height);
-    const before = heights();
-    expect(submit().status).toBe(count === 3 ? 507 : 200);
-    cluster.world.runFor(20_000);
-    expect(heights()).toEqual(before);
-    leave(1_000, ...full);
-    cluster.awaitLeader();
-    expect(submit().status).toBe(200);
-    cluster.awaitHeight(3);
-  });
+  test.each([1, 3])(
+    'receives no more writes after half of the reserve is used (%i of 3 orderers)',
+    (count) => {
+      const { cluster, leader, submit, leave } = running();
+      const followers = names.filter((name) => name !== leader);
+      const full = count === 3 ? names : followers.slice(0, 1);
+      leave(0, ...full);
+      const heights = () => full.map((name) => cluster.channelOf(name).height);
+      const before = heights();
+      expect(submit().status).toBe(count === 3 ? 507 : 200);
+      cluster.world.runFor(20_000);
+      expect(heights()).toEqual(before);
+      leave(1_000, ...full);
+      cluster.awaitLeader();
+      expect(submit().status).toBe(200);
+      cluster.awaitHeight(3);
+    },
+  );
 
   test('does not prevent an orderer from starting and serving its blocks', () => {
     const { cluster, leave } = running();

@@ -29,14 +29,14 @@ function recordingCluster() {
   return { cluster, lines, said };
 }
 
-describe('an election in the log', () => {
+describe('the election log', () => {
   test("uses the wording of etcd's Raft, at level info and with the term", () => {
     const { cluster, said } = recordingCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
     expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
     const id = Number(leader.slice(-1));
-    // Another node may campaign at the same time, so there may be rejections.
+    // Another node may campaign at the same time, so the log can contain rejections.
     const expected = [
       new RegExp(`^${id} is starting a new election at term 1$`),
       new RegExp(`^${id} became pre-candidate at term 1$`),
@@ -61,7 +61,7 @@ describe('an election in the log', () => {
     }
   });
 
-  test('of a returning follower is rejected because of the lease, and logged', () => {
+  test("shows that a returning follower's pre-vote is ignored because of the lease", () => {
     const { cluster, said } = recordingCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -80,7 +80,7 @@ describe('an election in the log', () => {
     expect(cluster.channelOf(leader).term).toBe(term);
   });
 
-  test('by a returning leader is rejected, and the term does not change', () => {
+  test("shows that a returning leader's pre-vote is refused without a term change", () => {
     const { cluster, lines, said } = recordingCluster();
     cluster.start();
     const first = cluster.awaitLeader();

@@ -34,7 +34,7 @@ describe('a failed channel', () => {
     expect(cluster.ask(subject, '1').json.block.number).toBe(1);
   });
 
-  test('does not lead, even if it did when it failed', () => {
+  test('does not lead, even if it was the leader when it failed', () => {
     const { cluster, leader } = clusterWithBlock();
     cluster.channelOf(leader).fail(problem);
     expect(cluster.channelOf(leader).isLeader).toBe(false);

@@ -48,7 +48,7 @@ function startWith(key: string, at: number): boolean {
   value[at]! ^= 1 << (at % 8);
   cluster.kill(name);
   const node = cluster.node(name);
-  // Keep the record that counts starts, or this would look like an older copy.
+  // Do not damage the start counter, or the data would look like an older copy.
   if (!isCountDamaged) counted = node.content.get(STORE)!;
   isCountDamaged = key === STORE;
   node.content = new Map(sound).set(STORE, counted).set(key, value);

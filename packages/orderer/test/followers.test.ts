@@ -1,6 +1,6 @@
 /**
- * Followers have no block rules of their own. Only the ledger package validates blocks from other
- * releases.
+ * Followers have no validation rules of their own. Blocks from other releases are validated by the
+ * ledger package alone.
  */
 import {
   authorsOf,

@@ -16,8 +16,8 @@ interface Fork {
 }
 
 /**
- * L leads. A is stopped and backed up, B is stopped, and L and A commit a block. L then goes down,
- * A is restored from the backup, and A and B continue.
+ * L is the leader. A is stopped and backed up, and then B is stopped while L and A commit a block.
+ * L then goes down, A is restored from the backup, and A and B continue.
  */
 function forked(seed: number): Fork {
   const cluster = new MemoryCluster({ seed, orderers: 3 });
@@ -96,7 +96,7 @@ describe('a fork', () => {
     expectStopped(fork);
   });
 
-  test('keeps its blocks, and is detected again, if the record of it is damaged', () => {
+  test('is detected again if its record is damaged, and the diverging blocks are kept', () => {
     const fork = forked(5);
     const { cluster, alone } = fork;
     cluster.start(alone);
@@ -110,14 +110,14 @@ describe('a fork', () => {
     expectStopped(fork);
   });
 
-  test('that was committed first is detected as soon as the leader sends a message', () => {
+  test("is detected at the leader's first message, even if the other history is far ahead", () => {
     const fork = forked(6);
     for (let more = 0; more < 70; more++) fork.cluster.ask(subjects.submit(CHANNEL), 'more');
     fork.cluster.start(fork.alone);
     expectStopped(fork);
   });
 
-  test('that one member claims does not stop the others', () => {
+  test('does not stop the other members if only one member claims it', () => {
     const cluster = new MemoryCluster({ seed: 7, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();

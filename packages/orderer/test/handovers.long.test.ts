@@ -81,7 +81,7 @@ function textOf(cluster: MemoryCluster, request: string, from?: string): string 
 }
 
 describe('a handover', () => {
-  test('leads from block 0 to the current voters after all keys were replaced twice', () => {
+  test('links block 0 to the current voters after all keys were replaced twice', () => {
     const cluster = started(11);
     for (const name of [...NAMES, ...NAMES]) rotate(cluster, name);
     awaitHandovers(cluster);
@@ -134,7 +134,7 @@ describe('a handover', () => {
     }
   });
 
-  test('is guaranteed before a membership change starts, and until then the members can be changed again', () => {
+  test('must be possible before the voters change; until then, members can be edited', () => {
     const cluster = started(13);
     const leader = cluster.leader()!.name;
     let isLost = true;
@@ -210,7 +210,7 @@ describe('a handover', () => {
     expect(orThrow(prove())).toMatchObject({ id: 'first', block: 1 });
   });
 
-  test('survives the loss of the disk of the leader right after the membership change', () => {
+  test("survives the loss of the leader's disk right after the membership change", () => {
     const cluster = started(17, 5);
     const lost = cluster.leader()!.name;
     const others = FIVE.filter((name) => name !== lost);

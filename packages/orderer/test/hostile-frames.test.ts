@@ -7,7 +7,7 @@ import { encodeMemberNotice, type Frame } from '../src/frames/index.ts';
 import { attacked } from './support/hostile-frames.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
-describe('with the NATS login of an orderer, frames of every kind', () => {
+describe("frames of every kind that are sent with an orderer's NATS login", () => {
   test.each(Object.keys(attacks))('%s have no effect, and are counted', (name) => {
     const { expectNothing, expectOrdering } = attacked();
     expectNothing(attacks[name]!, 10);
@@ -15,7 +15,7 @@ describe('with the NATS login of an orderer, frames of every kind', () => {
   });
 });
 
-test('an invitation does not create a channel that its sender invented', () => {
+test('a forged invitation does not create a channel that its sender made up', () => {
   const cluster = new MemoryCluster({ seed: 46, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();
@@ -51,7 +51,7 @@ describe('a broker between the orderers', () => {
     return { cluster, submit, height: () => cluster.channelOf('orderer1').visible.height };
   }
 
-  test('may duplicate everything, because each frame is accepted once', () => {
+  test('can duplicate every frame harmlessly, because each frame is accepted only once', () => {
     const { cluster, submit } = proxied((payload) => [payload, payload, payload]);
     for (let count = 0; count < 5; count++) submit();
     cluster.awaitHeight(6);
@@ -59,7 +59,7 @@ describe('a broker between the orderers', () => {
     expect(dropped.get('repeated')).toBeGreaterThan(10);
   });
 
-  test('that modifies block bodies, which no MAC covers, gets none of them written', () => {
+  test('cannot get a modified block body written, although no MAC covers it', () => {
     let isHonest = false;
     const { cluster, submit, height } = proxied((payload) => {
       const frame = frameIn(payload) as Frame;

@@ -118,11 +118,11 @@ describe('an orderer that claims future node ids', () => {
     cluster.kill(leader);
     cluster.isCut = () => true;
     cluster.world.runFor(3_000);
-    // It may be the only one that knows the current voters.
+    // The claimant could be the only orderer that knows the current voters.
     expect(cluster.channelOf(victim).membership.senderOf(newer(hostile, 1_000))).toBe(1_000);
   });
 
-  test('uses bounded memory and time, however many ids it claims', () => {
+  test('costs the receiver bounded memory and time, however many ids it claims', () => {
     const { cluster, victim } = withHostileMember();
     const { peers } = cluster.channelOf(victim);
     for (let node = 1_000; node < 201_000; node++) {
@@ -134,7 +134,7 @@ describe('an orderer that claims future node ids', () => {
 });
 
 describe('a notice of removal', () => {
-  test('counts only without a leader, and from an orderer with a newer configuration', () => {
+  test('is believed only if there is no leader and the sender has a newer configuration', () => {
     const { cluster, hostile, victim, leader } = withHostileMember();
     const channel = cluster.channelOf(victim);
     channel.receiveRemoval(hostile, 9);
@@ -171,7 +171,7 @@ describe('a member that claims that another has lost its data', () => {
     expect(submit('after')).toBe(200);
   });
 
-  test('has no effect with a genuine acknowledgement that still holds, or one from another channel', () => {
+  test('has no effect with an acknowledgement that still holds or is from another channel', () => {
     const { cluster, victim, tell, dropped } = withHostileMember();
     const { directory, signer } = cluster.node(victim);
     const { hash: channelId } = cluster.genesis.get('mychannel')!;
@@ -220,7 +220,7 @@ describe('a group that an older version allowed to reach the highest terms', () 
     expect(cluster.ask(subjects.submit('mychannel'), 'with two').status).toBe(200);
   });
 
-  test('is not followed on the claim of a single member', () => {
+  test('does not draw another member into its term on the claim of a single member', () => {
     const cluster = drivenUp();
     cluster.start('orderer1', 'orderer3');
     cluster.world.runFor(10_000);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeTo } from './support/settings.ts';
 
-test("an idle channel's settings change between two heartbeats, next to a busy channel", () => {
+test("an idle channel's settings can change between heartbeats while another is busy", () => {
   const cluster = new MemoryCluster({ seed: 77, orderers: 3, channels: ['mychannel', 'idle'] });
   cluster.start();
   const leader = cluster.awaitLeader('idle');

@@ -177,7 +177,7 @@ function astray() {
 }
 
 describe('repeated heartbeats', () => {
-  /** Sends the leader's heartbeat to a follower, with a number that the response echoes. */
+  /** Sends the leader's heartbeat to a follower, with a number that the response must echo. */
   function beating() {
     const { cluster } = running();
     const leader = cluster.awaitLeader();
@@ -238,7 +238,7 @@ describe('a frame for several members', () => {
     expect(cluster.channelOf('orderer1').term).toBe(term);
   });
 
-  test("whose fragments interleave with another frame's is accepted only by the members that it lists", () => {
+  test('is accepted only by the listed members, even if its fragments are interleaved', () => {
     const { cluster, originOf } = running();
     const { term } = cluster.channelOf('orderer1');
     const origin = originOf('orderer2');
@@ -304,7 +304,7 @@ describe('frames have no effect if they are', () => {
     expect(cluster.channelOf('orderer1').term).toBe(term);
   });
 
-  test('noise of any length', () => {
+  test('random bytes of any length', () => {
     const { cluster, say, originOf } = running();
     const { term } = cluster.channelOf('orderer1');
     const bytes = wholeFrame(originOf('orderer2'), vote);
@@ -370,7 +370,7 @@ describe('a frame that the server delivers to the wrong orderer', () => {
     expect(heard).toEqual(['heartbeat of 2']);
   });
 
-  test('is passed to its channel once per head if it carries heads', () => {
+  test('is passed to the matching channel once for each head that it carries', () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const [root, signature] = [new Uint8Array(32), new Uint8Array(64)];
     const head = { channelId: own.channelId, size: 7, root, time: 1_790_000_000, signature };
@@ -381,14 +381,14 @@ describe('a frame that the server delivers to the wrong orderer', () => {
     expect([...traffic.dropped]).toEqual([['unknownChannel', 1]]);
   });
 
-  test('claims to come from the receiver itself', () => {
+  test('is dropped if it claims to come from the receiver itself', () => {
     const { say, elsewhere, traffic, heard, frame } = astray();
     say(elsewhere.raft({ channel, to: 'orderer1', from: 'orderer1' }), frame);
     expect(heard).toEqual([]);
     expect([...traffic.dropped]).toEqual([['ownName', 1]]);
   });
 
-  test('is a multicast that lists no receivers', () => {
+  test('is dropped if it is a multicast that lists no receivers', () => {
     const { say, elsewhere, traffic, heard, channel: own, frame } = astray();
     say(elsewhere.raftToMembers(channel, 'orderer2'), frame);
     expect(heard).toEqual([]);
@@ -408,7 +408,7 @@ describe('a frame that the server delivers to the wrong orderer', () => {
 });
 
 describe('a voter with an older copy of its directory', () => {
-  test('learns from the leader that it had acknowledged more, logs the reason and stops voting', () => {
+  test('learns from the leader that it lost acknowledged data, logs this and stops voting', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
     cluster.ask(subjects.submit('mychannel'), 'one');
@@ -425,7 +425,7 @@ describe('a voter with an older copy of its directory', () => {
     expect(cluster.ask(subjects.submit('mychannel'), 'four').status).toBe(200);
   });
 
-  test('is not suspected if it was only offline', () => {
+  test('is not suspected of data loss if it was only offline', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
     cluster.ask(subjects.submit('mychannel'), 'one');
@@ -460,7 +460,7 @@ describe('a voter with an empty directory', () => {
 });
 
 describe('a single-member channel', () => {
-  test('elects itself, orders, restarts with all its data, and stops immediately', () => {
+  test('elects its leader, orders, restarts with all its data, and stops immediately', () => {
     const cluster = new MemoryCluster({ seed: 32, orderers: 1 });
     cluster.start();
     cluster.awaitLeader();

@@ -35,7 +35,7 @@ function indexedIds({ sources }: IndexBatch): string[] {
 }
 
 describe('the index backlog', () => {
-  test('is due by transaction count, size or age, but not while a batch is being written', () => {
+  test('is due for indexing by count, size or age, but not while a batch is being written', () => {
     expect(backlogOf().isDue(1e9)).toBe(false);
     expect(backlogOf(...blocks(1, 9)).isDue(999)).toBe(false);
     expect(backlogOf(...blocks(1, 9)).isDue(1_000)).toBe(true);
@@ -47,7 +47,7 @@ describe('the index backlog', () => {
     expect(() => staged.stage(nodeCrypto)).toThrow(/one index batch/);
   });
 
-  test('rejects a gap', () => {
+  test('rejects a gap in the block numbers', () => {
     const backlog = backlogOf(...blocks(1, 1));
     expect(() => backlog.add(blocks(3, 1)[0]!, 0)).toThrow(/without gaps/);
   });
@@ -68,7 +68,7 @@ describe('the index backlog', () => {
     expect(backlog.blocks).toBe(0);
   });
 
-  test('returns the bytes of its blocks and the positions in them', () => {
+  test('returns the bytes of its blocks and the positions of their ids', () => {
     const block = blockOf(
       ['b', 'a', 'c'].map((id) => encoded(id, id)),
       4,
@@ -81,7 +81,7 @@ describe('the index backlog', () => {
     expect(block.body.ids).toBeUndefined();
   });
 
-  test('never leaves a full batch of bytes behind, however much arrives in a burst', () => {
+  test('holds less than a full batch of bytes after a batch is staged, even after a burst', () => {
     const backlog = backlogOf(...blocks(1, 40, 10, 60));
     backlog.stage(nodeCrypto);
     backlog.staged(0);

@@ -1,5 +1,6 @@
 /**
- * Data directories request nodes in a channel. The leader must keep running, whatever they request.
+ * An orderer asks the leader to add a node for its data directory. No such request may stop the
+ * leader.
  */
 import {
   type BlockNumber,

@@ -50,7 +50,7 @@ describe('leaders', () => {
     expect(leadersOf(cluster, channels)).toEqual(before);
   });
 
-  test('of a single channel stay in place, and never move to a member that is drained or out of space', () => {
+  test('do not move with only one channel, and never move to a drained or full member', () => {
     const cluster = started(602, 3, ['mychannel']);
     const leader = cluster.awaitLeader();
     cluster.world.runFor(60_000);
@@ -89,7 +89,7 @@ describe('a drained orderer', () => {
     expect(countsOf(cluster, channels)).toEqual([3, 0, 3]);
   });
 
-  test('leads where no other voter can, even if all of them are drained', () => {
+  test('still leads if no other voter can, as when all voters are drained', () => {
     const cluster = started(605, 3, ['mychannel']);
     for (const { name } of cluster.nodes) ask(cluster, name, 'drain');
     cluster.world.runFor(2_000);

@@ -37,7 +37,7 @@ function candidate(): { cluster: MemoryCluster; channel: Channel } {
 }
 
 describe('in the turn that wins an election', () => {
-  test('a submission that arrives with the deciding vote is queued behind the no-op', () => {
+  test('a submission that arrives with the deciding vote is queued after the no-op', () => {
     const { cluster, channel } = candidate();
     const bytes = encodeBodyTransaction({ id: parseTxId('first'), payload: utf8('x') });
     channel.receive(grant(2, false));
@@ -91,12 +91,12 @@ describe('the best successor', () => {
     expect(successorAmong([1, 2, 4], silent(2, 7), heard(4, 8))).toBe(4);
   });
 
-  test('is not drained, if another one can lead', () => {
+  test('is not a drained member, if another member can lead', () => {
     expect(successorAmong([1, 2, 5], heard(2, 7), heard(5, 8))).toBe(2);
     expect(successorAmong([1, 4, 5], heard(4, 8), heard(5, 7))).toBe(5);
   });
 
-  test('leads fewer channels than others with the same log', () => {
+  test('leads fewer channels than the other voters with the same log', () => {
     expect(successorAmong([1, 6, 7], heard(6, 8), heard(7, 8))).toBe(7);
   });
 

@@ -78,7 +78,7 @@ describe('on a running orderer', () => {
     },
   );
 
-  test('no replacement is accepted unless the chain proves it', () => {
+  test('a replacement block is accepted only if the hash chain proves it', () => {
     const { cluster, name } = running(52);
     const other = cluster.nodes.find((node) => node.name !== name)!;
     const { repair, damage: found } = cluster.channelOf(name);
@@ -108,7 +108,7 @@ describe('a starting orderer', () => {
     },
   );
 
-  test('with an older copy of its directory never votes with it, and becomes a voter again automatically', () => {
+  test('with an older copy of its directory does not vote until it has rejoined as a voter', () => {
     const { cluster, name } = running(54);
     cluster.kill(name);
     const copy = new Map(cluster.node(name).content);
@@ -131,7 +131,7 @@ describe('a starting orderer', () => {
   });
 
   test.each([0, 2])(
-    'with an older copy is detected by the leader although its vote requests are lost, %i blocks later',
+    'with an older copy is detected by the leader without a vote request (%i blocks later)',
     (later) => {
       const { cluster, name } = running(56);
       const leader = cluster.leader()!.name;
@@ -157,7 +157,7 @@ describe('a starting orderer', () => {
     },
   );
 
-  test('with damaged data leaves it unchanged while the majority is lost', () => {
+  test('leaves its damaged data unchanged while the channel has no majority', () => {
     const { cluster, name } = running(55);
     for (const node of cluster.nodes) cluster.kill(node.name);
     damage(cluster, name, tables.state);
@@ -184,7 +184,7 @@ describe('a damaged copy of a channel', () => {
     expect(hasLeft(cluster, name)).toBe(false);
   });
 
-  test('is kept until a quorum without it holds all committed blocks', () => {
+  test('is kept until a quorum of the other members holds all committed blocks', () => {
     const { cluster, name } = running(58);
     const leader = cluster.awaitLeader();
     const lagging = cluster.nodes.find((node) => ![name, leader].includes(node.name))!.name;

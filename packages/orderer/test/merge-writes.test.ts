@@ -84,7 +84,7 @@ describe('merged writes', () => {
     );
   });
 
-  test('reject two index batches', () => {
+  test('cannot contain two index batches', () => {
     const [write] = writesOf([{ cut: 0, add: 1, hard: false, index: true }], 0);
     expect(() => mergeWrites(write!, write!)).toThrow(/one index batch/);
   });

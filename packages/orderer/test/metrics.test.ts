@@ -35,7 +35,7 @@ const PROMISED = [
   ...['cairn_channel_status', 'cairn_channel_relation', 'cairn_build_info'],
 ];
 
-test('names have base units, and only counters end in _total', () => {
+test('metric names use base units, and only counters end in _total', () => {
   for (const name of metricNames) {
     expect(name).toMatch(/^cairn(_[a-z]+)+$/);
     expect(name).not.toMatch(/_(ms|millis|milliseconds|minutes|hours|kb|mb|percent)(_|$)/);
@@ -114,7 +114,7 @@ describe('a scrape', () => {
     expect(value('cairn_store_disk_free_bytes', {})).toBe(1e9);
   });
 
-  test('before anything runs is well-formed and has the process metrics', async () => {
+  test('is well-formed and has the process metrics before any channel runs', async () => {
     const samples = parsePrometheus(await new Metrics().text());
     expect(samples.some(({ name }) => name === 'process_cpu_seconds_total')).toBe(true);
     expect(samples.some(({ name }) => name === 'nodejs_eventloop_lag_seconds')).toBe(true);
@@ -193,7 +193,7 @@ describe('a scrape', () => {
     expect(readingOf(back, 'cairn_raft_active_nodes', 'mychannel')).toBe(0);
   });
 
-  test('without a leader counts the members that can reach each other', async () => {
+  test('counts the members that can reach each other while there is no leader', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -209,7 +209,7 @@ describe('a scrape', () => {
     }
   });
 
-  test('does not report that a member lacks every block because it was down during the election', async () => {
+  test('does not show a member as lacking all blocks after it missed the election', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const down = cluster.awaitLeader();
@@ -235,7 +235,7 @@ describe('a scrape', () => {
     );
   });
 
-  test('has one lag value for an orderer whose new directory catches up next to its old node', async () => {
+  test('has one lag value for an orderer that has both an old node and a new one', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -275,7 +275,7 @@ describe('a scrape', () => {
     }
   });
 
-  test('counts no drops on an orderer outside a busy channel', async () => {
+  test('counts no dropped frames on a non-member of a busy channel', async () => {
     const cluster = started(77);
     const outside = followerIn(cluster);
     remove(cluster, outside);
@@ -299,7 +299,7 @@ describe('a scrape', () => {
     expect(dropped(), 'it has deleted them').toEqual(before);
   });
 
-  test('never counts fewer active members right after a quorum check', async () => {
+  test('does not show a dip in active members right after a quorum check', async () => {
     const { cluster, sum } = watchedCluster();
     cluster.start();
     cluster.awaitLeader();
@@ -339,7 +339,7 @@ describe('a scrape', () => {
     expect(readingOf(samples, 'cairn_ledger_clock_skewed_total', 'mychannel')).toBe(0);
   });
 
-  test('of a failed channel reports that it does not lead', async () => {
+  test('reports that a failed channel does not lead', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();

@@ -84,7 +84,7 @@ test('a rolling upgrade and downgrade lose nothing, and each orderer gets frames
   }
 });
 
-test('an older orderer is offered the newer version every ten seconds, and sent the older one', () => {
+test('an older orderer gets old-format frames, and an offer of the new format every 10 s', () => {
   const { versionsIn, submit, exchange } = running();
   exchange('orderer1', nextRelease);
   exchange('orderer2', nextRelease);
@@ -112,7 +112,7 @@ test('an orderer whose frames cannot be read is reported with its version', () =
   expect(unreadBy('orderer1')).toEqual([]);
 });
 
-test('a new configuration field waits until all members understand it', () => {
+test('a new configuration field cannot be used until all members understand it', () => {
   const { cluster, exchange } = running();
   /** Sends the change to the leader, which knows the field. */
   const change = (settings: object) => {

@@ -36,7 +36,7 @@ function replaceKey(cluster: MemoryCluster, name: string): void {
   awaitVoters(cluster, 5);
 }
 
-test('an orderer that was down while all others rotated their keys learns them, with or without its data', () => {
+test('an orderer learns keys that were rotated while it was down, even without its data', () => {
   const cluster = new MemoryCluster({ seed: 51, orderers: 5 });
   cluster.start();
   cluster.awaitLeader();
@@ -60,7 +60,7 @@ test('an orderer that was down while all others rotated their keys learns them, 
   expect(submit(cluster, 'after')).toMatchObject({ status: 200 });
 });
 
-test('a channel that gives an orderer another key does not allow impersonation in other channels', () => {
+test('a key that one channel assigns to an orderer cannot impersonate it in other channels', () => {
   const cluster = new MemoryCluster({ seed: 53, orderers: 3, channels: ['mychannel', 'another'] });
   const stranger = nodeCrypto.createSigner(new Uint8Array(32).fill(0x51));
   cluster.start();

@@ -126,7 +126,8 @@ describe('a block that all orderers have pruned', () => {
     const { code, message, retryable } = cluster.ask(fetch, '100').json.error;
     expect({ code, retryable }).toEqual({ code: 'ARCHIVE_DAMAGED', retryable: false });
     expect(message).toContain('restore it from a copy of the archive');
-    // Orderers of 0.4 use this request, and only this code stops them from deleting their own copy.
+    // Orderers of release 0.4 send this request, and only this error code stops them from deleting
+    // their own copy.
     const named = cluster.ask(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
     expect(named.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', cause: 'ARCHIVE_DAMAGED' });
     cluster.archive.refused.set(SECOND, networkFailure('notAllowed', ' (status 403)'));
@@ -140,7 +141,7 @@ describe('a block that all orderers have pruned', () => {
     expect(read(101)).toEqual(blocks[101]);
   });
 
-  test('is fetched about once for each of many streams at different positions', () => {
+  test('is fetched about once per stream when many streams read at different positions', () => {
     cut();
     const { name } = cluster.leader()!;
     const { fetcher } = cluster.channelOf(name);
@@ -165,7 +166,7 @@ describe('a block that all orderers have pruned', () => {
     expect(fetched).toBeLessThan(1.5 * needed);
   });
 
-  test('gives a resubmitted transaction its original receipt, without an archive', () => {
+  test('still yields the original receipt for a resubmission, even without an archive', () => {
     const first = cluster.ask(submit, '100', { 'Nats-Msg-Id': 'id-100' }).json;
     silence();
     cut();

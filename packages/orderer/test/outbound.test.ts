@@ -80,7 +80,7 @@ test('the same append for several members is one frame', () => {
   expect(subjectsOf([append, { ...append, to: third }])).toEqual([toMembers]);
 });
 
-test('a duplicate append for one node is sent once, in its own frame', () => {
+test('an append that is repeated for one node is sent once, directly to that node', () => {
   const { subjectsOf } = sending();
   expect(subjectsOf([append, append])).toEqual([to('orderer2')]);
 });

@@ -19,7 +19,7 @@ test('an orderer does not start if its key does not match the data directory', (
   );
 });
 
-test('an orderer that is not in block 0 begins the channel, and waits until it is a member', () => {
+test('an orderer that block 0 does not list starts the channel and waits to be added', () => {
   const cluster = new MemoryCluster({ seed: 75, orderers: 4 });
   const three = new MemoryCluster({ seed: 75, orderers: 3 });
   (cluster.genesis as Map<string, unknown>).set('mychannel', three.genesis.get('mychannel'));

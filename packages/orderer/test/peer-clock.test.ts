@@ -20,7 +20,7 @@ describe("a peer's clock", () => {
     expect(clock.wallMs).toBe(WALL_MS + DAY_MS);
   });
 
-  test.each([DAY_MS, -DAY_MS])('is followed within seconds after it was set by %d ms', (ms) => {
+  test.each([DAY_MS, -DAY_MS])('is tracked again within seconds after it jumps by %d ms', (ms) => {
     const { time, clock } = started();
     clock.received(WALL_MS);
     for (let sinceMs = 200; sinceMs <= 2_200; sinceMs += 200) {
@@ -31,7 +31,7 @@ describe("a peer's clock", () => {
     expect(clock.wallMs).toBe(WALL_MS + ms + 2_200);
   });
 
-  test('is not changed by isolated outliers', () => {
+  test('is not affected by isolated outliers', () => {
     const { time, clock } = started();
     clock.received(WALL_MS);
     for (let sinceMs = 200; sinceMs <= 10_000; sinceMs += 200) {
@@ -42,7 +42,7 @@ describe("a peer's clock", () => {
     }
   });
 
-  test('is not taken from frames that have waited in a queue', () => {
+  test('is not estimated from frames that have waited in a queue', () => {
     const { time, clock } = started();
     clock.received(WALL_MS);
     time.ms += 60_000;

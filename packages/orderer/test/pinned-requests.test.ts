@@ -1,5 +1,5 @@
 /**
- * Tests requests that are pinned to one ledger, on orderers that have another ledger with the same
+ * Tests requests that specify a channel id, on orderers that have a different channel with the same
  * name.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -19,10 +19,10 @@ beforeEach(() => {
 
 const channelId = () => cluster.channelOf('orderer1').identity.channelId;
 
-/** One transaction `x` with the id `a`. */
+/** A single transaction with the payload `x` and the id `a`. */
 const frame = Uint8Array.of(1, 0, 0, 0, 1, 0, 0, 0, 6, 0, 1, 0, 1, 97, 120, 0);
 
-describe('a request for another ledger', () => {
+describe('a request with the wrong channel id', () => {
   test.each([
     ['submit', 'hello'],
     ['batch', frame],
@@ -44,18 +44,18 @@ describe('a request for another ledger', () => {
     expect(cluster.channelOf('orderer1').height).toBe(1);
   });
 
-  test('includes one whose header is not a channel id', () => {
+  test('is rejected as a bad header if the value is not a channel id at all', () => {
     const { json } = cluster.ask(subjects.submit(CHANNEL), 'hello', { [header]: 'mychannel' });
     expect(json).toMatchObject({ error: { code: 'BAD_HEADER' } });
   });
 });
 
-test('a request for this ledger is answered', () => {
+test('a request with the right channel id is answered', () => {
   const { json } = cluster.ask(subjects.submit(CHANNEL), 'hello', { [header]: channelId() });
   expect(json).toMatchObject({ status: 200, block: 1 });
 });
 
-describe('a header that an orderer does not apply', () => {
+describe('a header that an orderer does not support', () => {
   const conditions = [
     ['submit', 'hello', 'Cairn-After'],
     ['submit', 'hello', 'after'],
@@ -82,7 +82,7 @@ describe('a header that an orderer does not apply', () => {
     expect(cluster.channelOf('orderer1').height).toBe(1);
   });
 
-  test('is ignored otherwise', () => {
+  test('is ignored if it is not a condition or filter', () => {
     const names = [
       'Nats-Msg-Id',
       'Idempotency-Key',

@@ -6,7 +6,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeTo } from './support/settings.ts';
 
 describe("a channel that is listed in an orderer's configuration", () => {
-  test('is only a warning after its removal, even if a new channel has its name', () => {
+  test('causes only a warning after it is removed, even if a new channel has its name', () => {
     const cluster = new MemoryCluster({ seed: 701, orderers: 1 });
     cluster.start();
     const name = cluster.awaitLeader();
@@ -28,7 +28,7 @@ describe("a channel that is listed in an orderer's configuration", () => {
     expect(sentences()).toEqual(warning);
   });
 
-  test('is only a warning after the key was replaced and the data was lost', () => {
+  test("causes only a warning if the orderer's key was replaced and its data was lost", () => {
     const cluster = new MemoryCluster({ seed: 702, orderers: 1 });
     const [founder, { bytes: genesis }] = [cluster.nodes[0]!, cluster.genesis.get('mychannel')!];
     const other = new MemoryCluster({ seed: 703, orderers: 1, channels: ['other'] });

@@ -103,7 +103,7 @@ describe('probes', () => {
     return { probes, bus, sent, ended, tick };
   }
 
-  test('are sent once per tick to each leading orderer, after a second of connection', () => {
+  test('are sent to each leading orderer once per tick, starting a second after connecting', () => {
     const { sent, tick } = watched(['timeout', 'timeout']);
     tick(10);
     expect(sent).toEqual([]);
@@ -113,7 +113,7 @@ describe('probes', () => {
     expect(sent).toHaveLength(2);
   });
 
-  test('are sent at every fourth tick by an idle orderer, and when another voter misses the leader', () => {
+  test('are sent every fourth tick while idle, and when another voter suspects the leader', () => {
     const { probes, sent, ended, tick } = watched(['timeout', 'timeout', 'timeout'], true);
     probes.suspectLeader();
     tick(16);
@@ -127,7 +127,7 @@ describe('probes', () => {
     expect(ended).toEqual(['orderer2']);
   });
 
-  test('report an exit once, after two consecutive answers', () => {
+  test('report an exit once, after two consecutive "no responders" replies', () => {
     const { ended, tick } = watched(['noResponders', 'timeout', 'noResponders']);
     tick(11);
     expect(ended).toEqual([]);
@@ -137,7 +137,7 @@ describe('probes', () => {
     expect(ended).toEqual(['orderer2']);
   });
 
-  test('restart with each connection', () => {
+  test('start over after each reconnection', () => {
     const { bus, sent, ended, tick } = watched([]);
     tick(10);
     bus.connected = false;

@@ -27,7 +27,7 @@ describe('the change between two configurations', () => {
         ['addLearner', 6],
       ],
     ],
-  ])('%s: never a joint configuration', (_, from, to, operations) => {
+  ])('%s: does not use a joint configuration', (_, from, to, operations) => {
     const change = confChangeBetween(from, to);
     expect(change.transition).toBe('simple');
     expect(change.operations.map(({ kind, id }) => [kind, id])).toEqual(operations);
@@ -77,7 +77,7 @@ describe('the change between two configurations', () => {
     expect(change.operations.map(({ kind, id }) => [kind, id])).toEqual(operations);
   });
 
-  test('the end of a change leaves the joint configuration', () => {
+  test('leaves the joint configuration at the end of a membership change', () => {
     expect(confChangeBetween(conf([1, 2, 4], old), conf([1, 2, 4]))).toEqual({
       transition: 'joint',
       operations: [],

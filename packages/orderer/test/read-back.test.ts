@@ -5,7 +5,7 @@ import { readBack } from '../src/archive/pruning/read-back.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 
-/** Returns the pauses in a read in which each block takes this long. */
+/** Returns the pauses that a read-back makes if each block takes the given time. */
 function pausesFor(blockMs: number): readonly number[] {
   let nowMs = 0;
   const pauses: number[] = [];

@@ -34,7 +34,7 @@ const readinessWith = (changes: Partial<ReadinessFacts>, channel?: Partial<Chann
   readinessOf(facts(changes, channel));
 
 describe('readiness', () => {
-  test('needs only an open channel that has a leader and is caught up', () => {
+  test('requires only an open channel that has a leader and is caught up', () => {
     expect(readinessWith({})).toEqual({
       ready: true,
       channels: [{ channel: 'mychannel', problem: null }],
@@ -63,7 +63,7 @@ describe('readiness', () => {
     ['NO_LEADER', {}, { leaderName: null }],
     ['CATCHING_UP', {}, { blocksBehind: BEHIND_MAX + 1 }],
     ['CATCHING_UP', {}, { lacksVote: true, isMember: false }],
-  ])('is denied with the reason %s', (code, changes, channel) => {
+  ])('fails with the reason %s', (code, changes, channel) => {
     const { ready, channels } = readinessWith(changes, channel);
     expect(ready).toBe(false);
     expect(channels).toMatchObject([{ channel: 'mychannel', code }]);
@@ -86,7 +86,7 @@ describe('readiness', () => {
     expect(wiped.channels[0]?.problem).not.toContain('not had a leader');
   });
 
-  test('is denied to an orderer without any channel', () => {
+  test('fails on an orderer without any channel', () => {
     expect(readinessWith({ wanted: [] })).toMatchObject({
       ready: false,
       code: 'NOT_FOUNDED',
@@ -109,7 +109,7 @@ describe('readiness', () => {
     expect(channels).toMatchObject([{ code: 'CHANNEL_FORKED' }]);
   });
 
-  test('lists every channel, and one unhealthy channel is enough to deny it', () => {
+  test('lists every channel, and fails if any channel is unhealthy', () => {
     const { ready, channels } = readinessWith({
       wanted: ['audit', 'mychannel'],
       channel: (name) => (name === 'audit' ? { ...well, leaderName: null } : well),
@@ -134,7 +134,7 @@ describe('readiness', () => {
     expect(readinessWith({ connected: false }, removed).ready).toBe(false);
   });
 
-  test('lists a channel whose members report the removal', () => {
+  test("lists a channel as removed if its members report this orderer's removal", () => {
     const told = { isMember: false, leaderName: null, isOutdated: true };
     expect(readinessWith({}, told)).toEqual({
       ready: true,
@@ -205,7 +205,7 @@ describe('health for load balancers', () => {
     expect(problems).toEqual([null, null, null, null]);
   });
 
-  test('counts a successful readiness probe, even if the health was never checked', () => {
+  test('is good after a successful readiness probe, even without an earlier health check', () => {
     let now = facts({});
     const health = new Health(() => now);
     expect(health.checkReadiness().ready).toBe(true);
@@ -213,7 +213,7 @@ describe('health for load balancers', () => {
     expect(health.problem).toBeNull();
   });
 
-  test('begins when the orderer is ready, so that a rolling update waits for it', () => {
+  test('is good only after the orderer becomes ready, so that a rolling update waits', () => {
     const problems = problemsOf(
       facts({}, leaderless),
       facts({}, { blocksBehind: 1_000 }),
@@ -226,7 +226,7 @@ describe('health for load balancers', () => {
     ]);
   });
 
-  test('ends without NATS, or when the orderer stops', () => {
+  test('fails without NATS, or when the orderer stops', () => {
     const problems = problemsOf(facts({}), facts({ connected: false }), facts({ stopping: true }));
     expect(problems).toEqual([
       null,

@@ -9,8 +9,8 @@ function waiting(reads: Reads, number: number, waitMs = 100): (boolean | null)[]
   return outcome;
 }
 
-describe('reads', () => {
-  test('are released once, when their height is reached', () => {
+describe('waiting reads', () => {
+  test('are released exactly once, when the channel reaches their height', () => {
     const reads = new Reads(context, 5);
     const [fifth, sixth] = [waiting(reads, 5), waiting(reads, 6)];
     reads.advance(6);
@@ -22,7 +22,7 @@ describe('reads', () => {
     expect(reads.waiting).toBe(0);
   });
 
-  test('end at their timeout, or with the channel', () => {
+  test('end at their timeout, or when the channel stops', () => {
     const reads = new Reads(context, 5);
     const [soon, later] = [waiting(reads, 5, 100), waiting(reads, 5, 200)];
     reads.sweep(99);
@@ -33,13 +33,13 @@ describe('reads', () => {
     expect([soon, later]).toEqual([[false], [false]]);
   });
 
-  test('the height never decreases', () => {
+  test('never see the height decrease', () => {
     const reads = new Reads(context, 5);
     reads.advance(3);
     expect(reads.height).toBe(5);
   });
 
-  test('justify a write when a reader waits for a committed block', () => {
+  test('request a disk write when a reader waits for a block that is already committed', () => {
     const reads = new Reads(context, 5);
     expect(reads.isWantedBelow(9)).toBe(false);
     waiting(reads, 7);
@@ -48,7 +48,7 @@ describe('reads', () => {
     stop();
   });
 
-  test('followers are notified of every advance until they stop, even if they stop during one', () => {
+  test('notify subscribers of every advance until they stop, even from the callback', () => {
     const reads = new Reads(context);
     const heard: number[] = [];
     const stop = reads.follow(() => {
@@ -61,7 +61,7 @@ describe('reads', () => {
     expect(reads.isWantedBelow(9)).toBe(false);
   });
 
-  test('a reader that asks again from its callback does not affect the others', () => {
+  test('are not affected by a reader that asks again from its callback', () => {
     const reads = new Reads(context);
     const other: boolean[] = [];
     reads.whenBelow(0, 100, () => reads.whenBelow(5, 100, () => {}));

@@ -106,7 +106,7 @@ describe('after the loss of a majority', () => {
     expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
   });
 
-  test('a pending membership change is completed first, even with a policy', () => {
+  test('recovery first completes a pending membership change, even under an admin policy', () => {
     const cluster = new MemoryCluster({ seed: 65, orderers: 3 });
     cluster.start();
     const administrator = nodeCrypto.createSigner(new Uint8Array(32).fill(9));
@@ -142,7 +142,7 @@ describe('after the loss of a majority', () => {
     expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
   });
 
-  test('a second request waits for the first, and does not report the blocks as lost', () => {
+  test('a second recovery request waits for the first, and does not report lost blocks', () => {
     const { cluster, left } = bereft(63);
     const [name] = left;
     const subject = subjects.admin(name!, 'recover');
@@ -155,7 +155,7 @@ describe('after the loss of a majority', () => {
     expect(second.json.error.code).toMatch(/^(MAJORITY_ANSWERS|CONFIG_STALE)$/);
   });
 
-  test('is rejected while a majority responds, and for a hash other than the newest', () => {
+  test('recovery is rejected while a majority responds, or for a block hash that is stale', () => {
     const cluster = new MemoryCluster({ seed: 62, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();

@@ -115,7 +115,7 @@ function followersOfLeaving(seed: number): readonly Follower[] {
 
 describe('an orderer that was removed from a channel', () => {
   test.each(['follower', 'leader'])(
-    'as %s, does not answer requests addressed to any orderer',
+    'as a former %s, answers no requests on the shared subjects',
     (role) => {
       const cluster = started(81);
       const removed = role === 'leader' ? cluster.awaitLeader() : followerIn(cluster);
@@ -143,7 +143,7 @@ describe('an orderer that was removed from a channel', () => {
     expect(cluster.ask(subjects.info(CHANNEL), '').status, 'nobody serves it').toBe(503);
   });
 
-  test('stops serving when its removal begins, because it may never learn of the end', () => {
+  test('stops serving when its removal begins, since it might never see the completion', () => {
     const cluster = started(83);
     const removed = followerIn(cluster);
     propose(cluster, removed, CHANNEL);
@@ -156,7 +156,7 @@ describe('an orderer that was removed from a channel', () => {
     expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
   });
 
-  test('ends its streams, so that readers resume on another orderer at the next number', () => {
+  test('ends its streams, so that readers resume at the next block on another orderer', () => {
     const cluster = started(84);
     const followers = NAMES.flatMap(() => [new Follower(cluster), new Follower(cluster)]);
     cluster.world.runFor(500);

@@ -54,7 +54,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.problemsOf(removed)).toEqual([]);
   });
 
-  test('still serves its blocks and rejects submissions after a restart', () => {
+  test('still serves its blocks after a restart, but rejects submissions', () => {
     const cluster = started(62);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -75,7 +75,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.channelOf(removed).membership.isMember).toBe(false);
   });
 
-  test('logs what happened, since when and what to do, and reports it nowhere else', () => {
+  test('logs one warning that names the removing block and explains the consequences', () => {
     const cluster = started(63);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -95,7 +95,7 @@ describe('an orderer that was removed from one of its channels', () => {
     ]);
   });
 
-  test('never campaigns there, however long it hears from no member', () => {
+  test('never campaigns in that channel, however long the members are silent', () => {
     const cluster = started(64);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -114,8 +114,8 @@ describe('an orderer that was removed from one of its channels', () => {
     propose(cluster, removed!, 'mychannel');
     const channel = cluster.channelOf(leader);
     expect(cluster.world.runUntil(() => channel.config.outgoing.length > 0, 1_000)).toBe(true);
-    // The final step now needs both other members, which store it before the leader knows that they
-    // have.
+    // The final step now needs both other members. They store it, but the leader does not yet know
+    // that.
     cluster.isCut = (from, to) => from === removed && to === leader;
     const hasAll = () => others.every((name) => cluster.channelOf(name).status.last === 6);
     expect(cluster.world.runUntil(hasAll, 1_000)).toBe(true);
@@ -177,7 +177,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(Math.max(...lagsMs)).toBeLessThan((tickMs * heartbeatTicks) / 2);
   });
 
-  test('once re-added, can lead members that know it by its former id', () => {
+  test('can, after being re-added, lead members that know it by its former id', () => {
     const cluster = started(77);
     const removed = followerIn(cluster);
     const first = cluster.awaitLeader();
@@ -231,7 +231,7 @@ describe('an orderer that was removed from one of its channels', () => {
   });
 });
 
-test('an orderer that was removed from all its channels runs, and serves their blocks', () => {
+test('an orderer that was removed from all its channels still runs and serves their blocks', () => {
   const cluster = started(67);
   const removed = followerIn(cluster);
   for (const channel of CHANNELS) remove(cluster, removed, channel);
@@ -241,7 +241,7 @@ test('an orderer that was removed from all its channels runs, and serves their b
 });
 
 describe('an orderer that was down during its removal', () => {
-  test('learns of it, leaves reads to the members, and comes back when it is added again', () => {
+  test('learns of the removal, leaves reads to the members, and rejoins if re-added', () => {
     const cluster = started(62);
     const name = removedWhileDown(cluster);
     const isTold = () => cluster.channelOf(name)?.membership.isOutdated === true;
@@ -283,7 +283,7 @@ describe('an orderer that was removed and has lost its data', () => {
     expect(cluster.channelOf(removed).membership.whyNeeded).toBe(null);
   });
 
-  test('is ready with an older copy, which would make a member unready', () => {
+  test('is ready with an older copy of its data, although a member would not be', () => {
     const cluster = started(82);
     const removed = removedWhileDown(cluster);
     const leader = cluster.awaitLeader();

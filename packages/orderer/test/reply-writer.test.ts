@@ -25,7 +25,9 @@ const character = fc.integer({ min: 0x21, max: 0x7e }).map((code) => String.from
 const id = fc.string({ unit: character, minLength: 1, maxLength: 64 });
 const refusals = [refusedAs('ID_CONFLICT'), refusedAs('OVERLOADED')];
 
-/** Outcomes as a request collects them, some adjacent in a block and some not. */
+/**
+ * The outcomes of one request. Some of the transactions are adjacent in a block, and some are not.
+ */
 const parts = fc
   .array(
     fc.record({
@@ -66,7 +68,7 @@ test('the timestamp of a block is included if it is known', () => {
   expect(receiptAt(0)).not.toHaveProperty('timestampMs');
 });
 
-test('ranges are equivalent to lines for any ids', () => {
+test('a reply in range format is equivalent to one in line format, for any ids', () => {
   fc.assert(
     fc.property(parts, (outcomes) => {
       const lines = linesOf(identity, outcomes)

@@ -29,7 +29,7 @@ describe('a deliver request', () => {
       { start: 99, stop: 100 },
       { start: 99, stop: 100 },
     ],
-  ])('%j is a range', (json, range) => {
+  ])('%j is parsed as a range', (json, range) => {
     expect(read(json)).toEqual({ ...range, content: 'block' });
   });
 
@@ -49,7 +49,7 @@ describe('a deliver request', () => {
     expect(read(json)).toBeNull();
   });
 
-  test('with arbitrary bytes is either a range or rejected', () => {
+  test('with arbitrary bytes is either parsed as a range or rejected', () => {
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), fc.json().map(utf8)), (bytes) => {
         expect(() => readBytes(bytes)).not.toThrow();
@@ -73,11 +73,11 @@ describe('milliseconds in a header', () => {
     ['1e3', null],
     [' 5', null],
     ['0x10', null],
-  ])('%j is %j', (text, expected) => {
+  ])('%j is parsed as %j', (text, expected) => {
     expect(timeoutMsOf(headers(text))).toBe(expected);
   });
 
-  test('a wait has its own limit', () => {
+  test('a wait time is capped at ten seconds', () => {
     expect(waitMsOf(headers('999999'))).toBe(10_000);
   });
 });

@@ -31,7 +31,7 @@ describe('after a restart', () => {
     expect(ids).toEqual(['config-0', 'once', 'next']);
   });
 
-  test('a served block is served again, whenever the orderer is killed', () => {
+  test('a block that was served before is still served, whenever the kill happened', () => {
     for (let killAfterMs = 0; killAfterMs < 12; killAfterMs++) {
       const cluster = new MemoryCluster({ seed: 52, orderers: 3 });
       cluster.start();

@@ -66,7 +66,7 @@ describe('a settings change', () => {
     expect(cluster.ask(configure, body).json).toEqual({ ...first, duplicate: true });
   });
 
-  test('whose leader crashes is resent to the next leader', () => {
+  test('is resent to the next leader if the leader crashes', () => {
     const { settings, settledBy } = inForce();
     const body = bodyOf({ ...settings, batch: slower }, settledBy);
     const leader = cluster.awaitLeader();
@@ -109,7 +109,7 @@ describe('a settings change', () => {
     expect(change({ members: members.slice(1) }).error.message).not.toContain('new keys');
   });
 
-  test('as a dry run changes nothing, and is validated like a real change', () => {
+  test('changes nothing in a dry run, but is validated like a real change', () => {
     expect(change({ batch: slower }, { dryRun: true })).toMatchObject({
       status: 200,
       dryRun: true,
@@ -132,7 +132,7 @@ describe('a settings change', () => {
     expect(cluster.ask(configure, dryRun).json).toMatchObject({ dryRun: true });
   });
 
-  test('is temporarily rejected while another is in progress', () => {
+  test('is temporarily rejected while another change is in progress', () => {
     const { settings, settledBy } = inForce();
     const first = cluster.request(configure, bodyOf({ ...settings, batch: slower }, settledBy));
     const second = cluster.request(configure, bodyOf({ ...settings, frozen: true }, settledBy));
@@ -142,7 +142,7 @@ describe('a settings change', () => {
   });
 });
 
-describe('with a policy, a change', () => {
+describe('with an administrator policy, a change', () => {
   const keys = signers.map((signer) => encodeKey(signer.publicKey)).sort();
 
   function approved(by: readonly number[], settings: Partial<ChannelSettings>) {
@@ -159,7 +159,7 @@ describe('with a policy, a change', () => {
     const policies = { admins: { keys: keys.slice(0, 2), required: 2 } };
     const known = signers.map((signer) => keys.indexOf(encodeKey(signer.publicKey)));
     const [first, second, stranger] = [0, 1, 2].map((place) => known.indexOf(place));
-    // A key that cannot sign would lock the channel.
+    // An administrator key that cannot sign would make further changes impossible.
     expect(change({ policies }).error).toMatchObject({
       code: 'NOT_APPROVED',
       message: expect.stringContaining(keys[0]!),

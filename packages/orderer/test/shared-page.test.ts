@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SharedPage } from '../src/metrics/shared-page.ts';
 
-test('simultaneous scrapes share a page, and the next page follows after nine times its duration', async () => {
+test('concurrent scrapes share a page, and the next waits nine times the render time', async () => {
   let made = 0;
   const page = new SharedPage(async () => {
     const endsAtMs = performance.now() + 20;
@@ -16,7 +16,7 @@ test('simultaneous scrapes share a page, and the next page follows after nine ti
   expect(performance.now() - startedAtMs).toBeGreaterThan(9 * 20);
 });
 
-test('a failed page does not prevent the next one', async () => {
+test('a page that fails to render does not prevent the next one', async () => {
   let made = 0;
   const page = new SharedPage(async () => {
     made += 1;

@@ -8,7 +8,7 @@ const signed = (text: string): SignedMessage => ({
   signature: new Uint8Array(64).fill(2),
 });
 
-test('a duplicate signature is not verified again, even while the first is in progress', () => {
+test('a duplicate signature is not verified again, even while its first check is running', () => {
   const asked: string[][] = [];
   const answers: (() => void)[] = [];
   const once = new SignaturesOnce({

@@ -12,7 +12,7 @@ import { MemoryCluster } from './support/memory-cluster.ts';
 const author = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const writers = { keys: [encodeKey(author.publicKey)] };
 
-/** The signatures that a busy CPU verifies per second. */
+/** The number of signatures that a busy CPU verifies per second. */
 const PER_SECOND = 150;
 
 function clusterWith(perSecondOf: (name: string) => number) {
@@ -39,7 +39,10 @@ function clusterWith(perSecondOf: (name: string) => number) {
   return { cluster, leader, verified, channel: client.channel('mychannel', { author }) };
 }
 
-/** Submits all at once, and returns how many were ordered and when the last one was. */
+/**
+ * Submits all transactions together. Returns how many were ordered, and when the last one was
+ * ordered.
+ */
 async function submit(
   { cluster: { world }, channel }: ReturnType<typeof clusterWith>,
   count: number,
@@ -97,7 +100,7 @@ test('clients with a ten-second timeout get as many receipts as that time allows
   expect(ordered).toBeGreaterThan(0.6 * 10 * PER_SECOND);
 });
 
-test('a leader accepts no more than its followers can verify', async () => {
+test('a leader accepts no more transactions than its followers can verify', async () => {
   let leader = '';
   const running = clusterWith((name) => (name === leader ? 10_000 : PER_SECOND));
   leader = running.leader;

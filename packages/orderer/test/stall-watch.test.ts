@@ -6,11 +6,11 @@ function watching(writingMs: readonly number[]): boolean[] {
   return writingMs.map((ms) => watch.isStalled(ms));
 }
 
-test('a disk counts as stalled from when a write is late at two consecutive ticks until it finishes', () => {
+test('a disk is stalled if a write is overdue at two consecutive ticks, until it finishes', () => {
   const ms = [0, STALLED_MS - 1, STALLED_MS, STALLED_MS + 100, STALLED_MS + 200, 0, 100];
   expect(watching(ms)).toEqual([false, false, false, true, true, false, false]);
 });
 
-test('a process that was suspended does not blame its disk', () => {
+test('a process that was suspended does not report its disk as stalled', () => {
   expect(watching([50, 60_000, 0, 50, 60_000, 20])).not.toContain(true);
 });

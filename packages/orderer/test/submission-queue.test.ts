@@ -92,7 +92,7 @@ describe('the submission queue', () => {
     );
   });
 
-  test('adjacent transactions of one request form one part', () => {
+  test('merges adjacent transactions of one request into one body part', () => {
     const queue = new SubmissionQueue(roomy, 1);
     const [one, other] = [requestOf(['a', 'b', 'c', 'd']), requestOf(['e'])];
     for (const position of [0, 1, 3]) queue.push(one, position);
@@ -112,7 +112,7 @@ describe('the submission queue', () => {
 describe('a queue that is shared by users', () => {
   const block = { maxTransactions: 500, preferredBytes: 512 * 1024 };
 
-  test('puts a few transactions into the next block, however many others wait', () => {
+  test("puts a light user's transactions into the next block, however many others wait", () => {
     const queue = new SubmissionQueue({ transactionsMax: 5_000, bytesMax: 1e9 }, 1);
     for (let at = 0; at < 8; at++)
       pushAll(queue, requestOf(idsOf(`flood${at}`, 500), 'x', 'flood'));
@@ -131,7 +131,7 @@ describe('a queue that is shared by users', () => {
     for (const user of users) expect(partOf(user, taken)).toEqual(idsOf(user, 100));
   });
 
-  test('gives a turn to more users than fit in one block', () => {
+  test('serves every user in turn, even if there are more users than fit in one block', () => {
     const queue = new SubmissionQueue(roomy, 1);
     const users = Array.from({ length: 30 }, (_, at) => `user${at}x`);
     for (const user of users) pushAll(queue, requestOf(idsOf(user, 20), 'x', user));
@@ -139,7 +139,7 @@ describe('a queue that is shared by users', () => {
     for (const user of users) expect(partOf(user, runs)).toHaveLength(20);
   });
 
-  test("accepts a user's equal share, even if another user has filled it", () => {
+  test("accepts a user's equal share, even if another user has filled the queue", () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     pushAll(queue, requestOf(idsOf('flood', 100), 'x', 'flood'));
     expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([
@@ -158,7 +158,7 @@ describe('a queue that is shared by users', () => {
     expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([false, 'THROTTLED']);
   });
 
-  test('rejects a frame that does not fit completely, unless its user has nothing else queued', () => {
+  test('rejects a frame that fits only in part, unless its user has nothing else queued', () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     const frame = frameOf(idsOf('next', 60).map((id) => encoded(id, 'x')));
     expect(queue.refusalOfFrame('alice', frame)).toBeNull();
@@ -177,7 +177,7 @@ describe('a queue that is shared by users', () => {
   });
 });
 
-describe('a run', () => {
+describe('a run of adjacent transactions', () => {
   test('is split where the outcome changes', () => {
     const run = { request: requestOf(['a']), from: 2, to: 7 };
     const parts = partsOf(run, (position) => position === 4 || position > 5);

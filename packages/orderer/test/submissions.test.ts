@@ -4,7 +4,7 @@ import { blockOf, Desk, encoded, frameOf, idsIn } from './support/desk.ts';
 const receipt = (duplicate: boolean) => [{ status: 200, duplicate }];
 const refused = (status: number, code: string) => [{ status, error: { code } }];
 
-/** This request ordered nothing, but an earlier one with the same id may have. */
+/** This request ordered nothing, but an earlier request with the same id might have. */
 const cause = {
   status: 504,
   error: { code: 'OUTCOME_UNKNOWN', cause: expect.any(String) },
@@ -71,7 +71,7 @@ describe('the life cycle of a submission', () => {
     expect(idsIn(desk.submissions.queue.take(100))).toEqual(['a', 'of-another-request']);
   });
 
-  test('a transaction does not overtake a duplicate that has no room to wait', () => {
+  test('a transaction does not overtake an earlier duplicate that had no room to wait', () => {
     const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
     for (let attempt = 0; attempt < 9; attempt++) desk.submit([['a', 'x']], 100);
     desk.submit([
@@ -83,7 +83,7 @@ describe('the life cycle of a submission', () => {
     expect(idsIn(desk.submissions.queue.take(2))).toEqual([]);
   });
 
-  test('a limit that was lowered later does not revoke a receipt', () => {
+  test('lowering a limit does not revoke an earlier receipt', () => {
     const desk = new Desk();
     desk.submit([['a', 'x'.repeat(100)]]);
     const block = desk.propose(5, 2);
@@ -95,7 +95,7 @@ describe('the life cycle of a submission', () => {
     expect(fresh.lines).toMatchObject([{ id: 'b', ...refused(413, 'TRANSACTION_TOO_LARGE')[0] }]);
   });
 
-  test('losing leadership fails queued transactions and holds proposed ones', () => {
+  test('losing leadership fails queued transactions, and keeps proposed ones waiting', () => {
     const desk = new Desk();
     const proposed = desk.submit([['a', 'x']]);
     desk.propose(5, 2);
@@ -107,7 +107,7 @@ describe('the life cycle of a submission', () => {
     expect(proposed.lines).toMatchObject(refused(504, 'OUTCOME_UNKNOWN'));
   });
 
-  test('every request has a reply after shutdown', () => {
+  test('shutdown answers every pending request', () => {
     const desk = new Desk();
     const all = [desk.submit([['a', 'x']])];
     desk.propose(5, 2);
@@ -140,7 +140,7 @@ describe('a transaction proposed by a deposed leader', () => {
     expect(held.lines).toMatchObject([{ status: 200, block: 4 }]);
   });
 
-  test('gets 409 when that block has a different payload under its id', () => {
+  test("gets 409 when another leader's block has a different payload under its id", () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.commit(4, 3, blockOf([encoded('a', 'other')], 4));
@@ -154,7 +154,7 @@ describe('a transaction proposed by a deposed leader', () => {
     expect(held.lines).toMatchObject([cause]);
   });
 
-  test('is not rejected while its id is later in the log', () => {
+  test('is not rejected while its id appears at a later index in the log', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.foundInTail('a', 6, 3);
@@ -175,7 +175,7 @@ describe('a transaction proposed by a deposed leader', () => {
     expect(again).toMatchObject({ replies: 1, lines: [{ status: 200, block: 7 }] });
   });
 
-  test('is not ordered when that later position is overwritten too', () => {
+  test('is not ordered when the later entry with its id is overwritten too', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     desk.foundInTail('a', 6, 3);
@@ -222,7 +222,7 @@ describe('deadlines', () => {
     expect(late.replies).toBe(1);
   });
 
-  test('of many waiters for one id need only one lookup', () => {
+  test('that expire for many waiters on one id need only one queue lookup', () => {
     const desk = new Desk();
     desk.submit([['a', 'x']], 100);
     const frame = Array.from({ length: 50 }, (): [string, string] => ['a', 'x']);
@@ -318,7 +318,7 @@ describe('a rejection that names an id', () => {
     expect(batch!.lines).not.toMatchObject([{ id: 'a' }]);
   });
 
-  test('waits in a bounded list', () => {
+  test('waits for leader confirmation in a bounded list', () => {
     const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
     desk.isConfirmed = false;
     desk.isFrozen = true;
@@ -329,8 +329,8 @@ describe('a rejection that names an id', () => {
   });
 });
 
-describe('memory', () => {
-  test('of waiters for transactions of other requests is bounded: later ones must retry', () => {
+describe('memory limits', () => {
+  test('the waiters on a duplicate transaction are limited, and later ones must retry', () => {
     const desk = new Desk({ transactionsMax: 1, bytesMax: 1024 });
     const first = desk.submit([['a', 'x']]);
     const waiting = Array.from({ length: 4 }, () => desk.submit([['a', 'x']]));

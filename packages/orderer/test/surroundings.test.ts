@@ -19,12 +19,12 @@ const expiryOf = (credentials: NatsCredentials): number =>
   surroundingsOf(tmpdir(), credentials, nats).credentialsExpireSeconds;
 
 describe('the environment metrics', () => {
-  test('credentials expire at the time in their token', () => {
+  test('report that credentials expire at the time in their token', () => {
     const file = credsFile({ exp: 1_900_000_000, name: 'orderer1' });
     expect(expiryOf({ kind: 'credsFile', credsFile: file })).toBe(1_900_000_000);
   });
 
-  test('credentials without a date never expire: an undated token, a key, no login or a damaged file', () => {
+  test('report no expiry for an undated token, a key, a missing login or a damaged file', () => {
     const never = Number.POSITIVE_INFINITY;
     expect(expiryOf({ kind: 'credsFile', credsFile: credsFile({ name: 'orderer1' }) })).toBe(never);
     expect(expiryOf({ kind: 'nkeySeed', nkeySeed: 'SUA...' })).toBe(never);
@@ -32,7 +32,7 @@ describe('the environment metrics', () => {
     expect(expiryOf({ kind: 'credsFile', credsFile: 'no such thing' })).toBe(never);
   });
 
-  test("free bytes are those of the directory's file system", () => {
+  test("report the free bytes of the directory's file system", () => {
     const { diskFreeBytes } = surroundingsOf(tmpdir(), { kind: 'none' }, nats);
     expect(diskFreeBytes()).toBeGreaterThan(0);
     expect(() =>

@@ -30,7 +30,7 @@ test.each([
       cluster.isCut = (from, to) => from === leader && to === idle;
     },
   ],
-])('a voter that %s does not count', (_, end) => {
+])('a voter that %s is not counted as participating', (_, end) => {
   const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();

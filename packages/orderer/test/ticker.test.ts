@@ -44,7 +44,7 @@ describe('ticks', () => {
     expect(times()).toBe(10);
   });
 
-  test('wake the process once for a few channels, and at four phases for a thousand', () => {
+  test('wake the process once per tick for a few channels, and four times for a thousand', () => {
     const few = ticking(12);
     few.world.runFor(10 * TICK_MS + 1);
     expect(few.wakes()).toBe(10);
@@ -100,19 +100,19 @@ describe('ticks', () => {
     expect(ticks.every((each) => each.at(-1) === 4)).toBe(true);
   });
 
-  test('arrive individually once a channel wakes, without those that the idle process skipped', () => {
+  test('arrive individually again after a channel wakes, except those skipped while idle', () => {
     const { world, ticks, channels, times, wakes } = ticking(1, true);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(1_000);
     world.runFor(3.5 * TICK_MS);
     channels[0]!.end();
     world.runFor(3 * TICK_MS);
-    // The second tick, and the fifth instead of the third.
+    // The two ticks that the idle process skipped arrive together. The others arrive individually.
     expect(ticks).toEqual([[1, 2, 1, 1]]);
     expect([wakes(), times()]).toEqual([5, 5]);
   });
 
-  test('stop for a channel that stays quiescent, and for all channels after a stop', () => {
+  test('stop for a channel that stays quiescent, and for all when the ticker stops', () => {
     const { world, ticks, channels, ticker } = ticking(2);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(Number.POSITIVE_INFINITY);

@@ -50,7 +50,7 @@ async function exportWindows(seed: number) {
     }
   };
 
-  /** Each window is repeated until it is complete. */
+  /** Each window is read repeatedly until it is complete. */
   const byWindow: VerifiedBlock[] = [];
   /** Each window is read once, and resumes after the last exported block. */
   const byPosition: VerifiedBlock[] = [];
@@ -85,7 +85,7 @@ async function exportWindows(seed: number) {
   return { expected, byWindow, byPosition, lateBlocks };
 }
 
-test('adjacent windows miss and repeat no block', async () => {
+test('adjacent time windows neither miss nor repeat a block', async () => {
   const numbersOf = (blocks: readonly VerifiedBlock[]) => blocks.map(({ number }) => number);
   let late = 0;
   for (let seed = 1; seed <= 6; seed++) {

@@ -15,7 +15,7 @@ function find(ids: TransactionIds, id: string) {
   return ids.find(bytes, 2, id.length);
 }
 
-describe('the ids above the mark', () => {
+describe('the ids that are not yet in the id index', () => {
   test('are found at their position, even at large block numbers', () => {
     const ids = new TransactionIds(7);
     ids.add(block(2 ** 39, ['a', 'b']));
@@ -29,7 +29,7 @@ describe('the ids above the mark', () => {
     expect(find(ids, 'config-3')).toBeUndefined();
   });
 
-  test('survive the removal of an older block that held them', () => {
+  test('are still found after an older block with the same ids is removed', () => {
     const ids = new TransactionIds(7);
     const before = block(4, ['a', 'b']);
     ids.add(before);

@@ -56,7 +56,7 @@ test('every orderer reports "committed" for a transaction that has a receipt', (
   expect(states).toEqual(new Set(['committed']));
 });
 
-test('queries of one user that wait for the leader do not crowd out those of another', () => {
+test("one user's queries that wait for the leader do not crowd out another user's", () => {
   const cluster = new MemoryCluster({ seed: 10, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();

@@ -45,7 +45,7 @@ function follower() {
     if (isNext && entries.length > 0) raft.lastIndex = entries.at(-1)!.index;
     stepped.push(`${isNext ? 'took' : 'refused'} ${prevIndex}+${entries.length}, commit ${commit}`);
   };
-  /** Sends the entries [from, to], each with one signed transaction. */
+  /** Sends the entries from `from` to `to` inclusive, each with one signed transaction. */
   const receive = (from: number, to: number, commit = 1): void => {
     const entries = Array.from({ length: to - from + 1 }, (_, at) => entryAt(from + at));
     const message: AppendMessage = {
@@ -83,7 +83,7 @@ test('copies of a pending append are not verified', () => {
   expect(stepped).toEqual(['took 1+3, commit 1', 'took 4+1, commit 1']);
 });
 
-test('an append with only a commit index takes no queue slot, and the newest comes last', () => {
+test('an append with only a commit index takes no queue slot, and the newest is taken last', () => {
   const { receive, answer, stepped } = follower();
   for (let index = 2; index <= 61; index++) {
     receive(index, index);
@@ -96,7 +96,7 @@ test('an append with only a commit index takes no queue slot, and the newest com
   expect(stepped.at(-1)).toBe('took 61+0, commit 62');
 });
 
-test('after a lost append, nothing is verified until it is resent', () => {
+test('after a lost append, nothing is verified until that append is resent', () => {
   const { receive, answer, verified, stepped } = follower();
   receive(2, 2);
   receive(4, 4);

@@ -89,7 +89,7 @@ test('expired requests are rejected unverified, while running verifications cont
   expect(idsOf(admitted)).toEqual(['first-0', 'early']);
 });
 
-test('only a user with more pending work than can be ordered in time is rejected, and immediately', () => {
+test('a user is rejected immediately if its backlog is too long, and others are not', () => {
   const { add, fill, unverified } = waiting();
   fill();
   // Report a rate of 100 transactions per second.
@@ -108,7 +108,7 @@ test('users take turns', () => {
   expect(idsOf(admitted)).toEqual(['first-0', 'a', 'd', 'b', 'c']);
 });
 
-test('one user may fill the queue, and other users still get an equal share', () => {
+test('one user can fill the queue, and other users still get an equal share', () => {
   const { add } = waiting(4);
   expect(add('one', 0, 'a', 'b', 'c', 'd')).toBeNull();
   expect(add('one', 0, 'e')).toBe('OVERLOADED');

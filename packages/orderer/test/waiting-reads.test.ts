@@ -60,7 +60,7 @@ test('a user that waits for thousands of blocks does not prevent others from wai
   expect(again.json).toMatchObject({ status: 429, error: { code: 'THROTTLED' } });
 });
 
-test('the number of waiting reads is limited, and those that wait are answered', () => {
+test('the number of waiting reads is limited, and reads within the limit are answered', () => {
   const subject = subjects.fetch('mychannel');
   const waiting = Array.from({ length: WAITING_READS_MAX }, () => fetchNext(subject));
   cluster.world.runFor(100);

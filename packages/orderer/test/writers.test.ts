@@ -65,7 +65,7 @@ describe('a channel with a writer policy', () => {
     expect(submit('late', null)).toMatchObject({ status: 200 });
   });
 
-  test('rejects previously admitted transactions when the block is cut, unless a writer signed them', () => {
+  test('rejects queued transactions when the block is cut, unless a writer signed them', () => {
     const { cluster, begin } = running({ orderers: 1 });
     changeTo(cluster.channelOf('orderer1'), { policies: { writers } });
     const waiting = [
@@ -84,7 +84,7 @@ describe('a channel with a writer policy', () => {
     expect(cluster.problemsOf('orderer1')).toEqual([]);
   });
 
-  test('is possible once all members understand the setting', () => {
+  test('can be configured only after all members understand the setting', () => {
     const cluster = new MemoryCluster({ seed: 5, orderers: 3 });
     const releaseBefore = { frames: thisRelease.frames, configFields: [] } as const;
     for (const { name } of cluster.nodes) cluster.releases.set(name, releaseBefore);

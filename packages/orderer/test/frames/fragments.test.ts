@@ -68,7 +68,7 @@ describe('splitting', () => {
 });
 
 describe('reassembly', () => {
-  test('keeps interleaved frames and peers apart', () => {
+  test('keeps interleaved frames separate, including those from different peers', () => {
     const reassembler = createReassembler(limits);
     const [first, second] = [frameOf(500, 3), frameOf(700, 7)];
     const [a, b] = [splitFrame(first, 1, 200), splitFrame(second, 2, 200)];
@@ -184,7 +184,7 @@ describe('reassembly', () => {
   });
 });
 
-test('fragments that announce large frames use only as much memory as they contain', () => {
+test('fragments use only as much memory as they contain, whatever size they announce', () => {
   const reassembler = createReassembler({
     frameBytesMax: 2 ** 21,
     partialFramesMax: 16,

@@ -114,7 +114,7 @@ describe('a frame with MACs', () => {
     const both = coded(appendOf([300], [2, 3]), toBob, toCarol);
     expect([isFrom(both, atBob), isFrom(both, atCarol)]).toEqual([true, true]);
     expect(isFrom(both, keysOf(carol, bob))).toBe(false);
-    // The sender does not accept its own frame as coming from a receiver.
+    // The sender does not accept its own frame if it is reflected back from a receiver.
     expect(isFrom(both, toBob)).toBe(false);
     const one = coded(appendOf([300]), toBob);
     expect([isFrom(one, atBob), isFrom(one, atCarol)]).toEqual([true, false]);

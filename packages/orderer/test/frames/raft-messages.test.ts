@@ -156,11 +156,11 @@ test('references a large block without copying it, and merges small ones into on
   expect(encodeRaftMessage(origin, appendOf([entry(42, small)]))).toHaveLength(1);
 });
 
-describe('the same append', () => {
+describe('two appends', () => {
   const data = new Uint8Array(100);
   const one = appendOf([entry(42, data)]);
 
-  test('may differ only in its receiver', () => {
+  test('count as the same if only their receivers differ', () => {
     expect(isSameAppend(one, { ...appendOf([entry(42, data)]), to: 9 as MemberId })).toBe(true);
   });
 
@@ -171,7 +171,7 @@ describe('the same append', () => {
     ['another commit index', { ...one, commit: 41 as Index }],
     ['another term', { ...one, term: 4 as Term }],
     ['another previous term', { ...one, prevTerm: 1 as Term }],
-  ])('is not one with %s', (_, other) => {
+  ])('count as different if one has %s', (_, other) => {
     expect(isSameAppend(one, other as AppendMessage)).toBe(false);
   });
 });

@@ -1,7 +1,7 @@
 /**
  * One trial of the bit-flip campaign. A real data file is damaged, and then opened, read and
  * written with LMDB as an orderer would. The records that remain are given to an orderer in a
- * simulated cluster, which must return to full strength without ever giving a false answer.
+ * simulated cluster, which must recover fully without ever giving a false answer.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -170,7 +170,7 @@ export function expectRecovery(scenario: Scenario, content: Content): void {
     if (channel?.state !== 'active' || channel.leaderName === null) return false;
     if (channel.membership.lacksVote || channel.config.outgoing.length > 0) return false;
     if (channel.height < scenario.hashes.length) return false;
-    // Running the scrub here spares the simulation the wait for the orderer's own.
+    // Run the scrub now, so that the simulation need not wait for the orderer's scheduled scrub.
     for (const { damage } of channel.scrub()) channel.damage.note(damage);
     return channel.damage.count === 0;
   };

@@ -24,7 +24,10 @@ export type Step =
   | { readonly kind: 'wait'; readonly ms: number; readonly sweep: boolean }
   | { readonly kind: 'limit'; readonly bytesMax: number };
 
-/** Another leader, with part of an earlier log from this orderer, followed by its own blocks. */
+/**
+ * Another leader, whose log is a prefix of one of this orderer's earlier logs, followed by its own
+ * blocks.
+ */
 export interface OtherLeader {
   readonly log: number;
   readonly kept: number;

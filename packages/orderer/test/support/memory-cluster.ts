@@ -53,7 +53,9 @@ export interface Node {
   orderer: Orderer | null;
   bus: MemoryBus | null;
   life: number;
-  /** Channels that have been created here, whether or not the disk still has them. */
+  /**
+   * The channels that were ever created on this orderer, whether or not the disk still has them.
+   */
   readonly founded: Set<string>;
   readonly evidence: { channel: string; reason: string }[];
   /** The number of its data directory. */
@@ -101,7 +103,7 @@ export class MemoryCluster {
   /** Creates frames with an orderer's valid MACs. */
   readonly #forger = new Forger(nodeCrypto);
 
-  /** A counter for channels that start again in a directory that already held them. */
+  /** Counts the channels that were recreated in a directory that had held them before. */
   #drawn = 0;
 
   readonly #limits: OrdererOptions['limits'];
@@ -227,8 +229,8 @@ export class MemoryCluster {
         release: this.releases.get(node.name) ?? thisRelease,
         crypto: nodeCrypto,
         signer: node.signer,
-        // The first number is the directory's own. Later ones are for channels that start again
-        // there.
+        // The first number identifies the directory. Later numbers are for channels that are
+        // recreated in it.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
         limits: this.#limits,
         archive: {

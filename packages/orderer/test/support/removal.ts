@@ -18,7 +18,7 @@ export function started(seed: number, channels = ['mychannel', 'audit']): Memory
   return cluster;
 }
 
-/** Proposes the members that `change` returns for the current ones. */
+/** Calls `change` with the current members, and proposes the result. */
 export function changeMembers(
   cluster: MemoryCluster,
   change: (members: readonly Member[]) => readonly Member[],
