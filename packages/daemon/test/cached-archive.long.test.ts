@@ -28,7 +28,9 @@ interface Caches {
   readonly ignoringQueries: string;
 }
 
-/** The archive is in `folder`'s `archive` directory, and is also served on port `served`. */
+/**
+ * The archive is in the `archive` subdirectory of `folder`, and is also served on port `served`.
+ */
 async function startCaches(folder: string, served: number): Promise<Caches> {
   const { nats: port } = await findFreePorts();
   const cached = (at: number, to: number, key: string) => `

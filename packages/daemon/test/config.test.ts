@@ -53,7 +53,7 @@ describe('a valid orderer configuration', () => {
     expect(config.keys).toEqual({ signingSeedFile: join(folder, 'signing.nk') });
   });
 
-  test('lets variables override the file, parsing comma-separated lists and numbers', () => {
+  test('lets environment variables override the file, and parses lists and numbers in them', () => {
     const config = loadOrdererConfig(write(`${MINIMAL}http: { port: 1 }\n`), {
       CAIRN_HTTP_PORT: '8081',
       CAIRN_NATS_SERVERS: 'nats://a:1, nats://b:2',
@@ -82,13 +82,13 @@ describe('a valid orderer configuration', () => {
     expect(loadOrdererConfig(write(MINIMAL), {}).keep).toBeUndefined();
   });
 
-  test('has a variable for every key except the channels', () => {
+  test('has an environment variable for every key except the channels', () => {
     expect(ordererSettings.map(({ variable }) => variable)).toContain('CAIRN_OPERATIONS_HOST');
     expect(variableName(['keys', 'signingSeedFile'])).toBe('CAIRN_KEYS_SIGNING_SEED_FILE');
     expect(ordererSettings.some(({ path }) => path[0] === 'channels')).toBe(false);
   });
 
-  test('ignores empty variables and those of other commands', () => {
+  test('ignores empty variables and variables that belong to other commands', () => {
     const config = loadOrdererConfig(write(MINIMAL), { CAIRN_HTTP_PORT: '', CAIRN_DIR: '/x' });
     expect(config.http.port).toBe(8080);
   });
@@ -141,7 +141,7 @@ describe('an invalid orderer configuration', () => {
 });
 
 describe('a seed file', () => {
-  test('is rejected if other users can read it, with the command that fixes it', () => {
+  test('is rejected if other users can read it, and the error gives the command to fix it', () => {
     chmodSync(join(folder, 'signing.nk'), 0o640);
     const error = refusal(MINIMAL);
     expect(error.code).toBe('SEED_EXPOSED');
@@ -150,7 +150,7 @@ describe('a seed file', () => {
 
   const isRoot = process.getuid?.() === 0;
 
-  test.skipIf(!isRoot)('that another user hands to this process may be readable by a group', () => {
+  test.skipIf(!isRoot)('is allowed to be group-readable if another user owns it', () => {
     const path = join(folder, 'signing.nk');
     chownSync(path, 12_345, 12_345);
     chmodSync(path, 0o440);

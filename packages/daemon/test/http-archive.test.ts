@@ -53,7 +53,7 @@ function read(from: number, to: number, question: string | null = null): Promise
 }
 
 describe('a range of a file', () => {
-  test('is read with a request that reveals nothing else', async () => {
+  test('is read with a request that reveals nothing but the range', async () => {
     expect(await read(10, 90_000)).toEqual(FILE.subarray(10, 90_000));
     expect(asked[0]!.url).toBe('/archives/id/blocks/000');
     expect(Object.keys(asked[0]!.headers).sort()).toEqual([
@@ -68,7 +68,7 @@ describe('a range of a file', () => {
     expect(asked[1]!.socket).toBe(asked[0]!.socket);
   });
 
-  test('is truncated if the file ends within it or before it', async () => {
+  test('is truncated if the file ends before the range does', async () => {
     expect(await read(99_990, 200_000)).toEqual(FILE.subarray(99_990));
     expect(await read(100_000, 200_000)).toEqual(new Uint8Array(0));
   });
@@ -93,43 +93,46 @@ describe('a range of a file', () => {
 
 const hasNginx = spawnSync('nginx', ['-v']).error === undefined;
 
-test.skipIf(!hasNginx)('nginx serves ranges with only the directory configured', async () => {
-  const folder = makeGuardedDirectory('cairn-nginx-');
-  onTestFinished(() => folder.remove());
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  const at = (...names: string[]) => join(folder.path, ...names);
-  mkdirSync(at('archives', 'id', 'blocks'), { recursive: true });
-  writeFileSync(at('archives', 'id', 'blocks', '000'), FILE);
-  // When root starts nginx, it reads files as another user.
-  chmodSync(folder.path, 0o755);
-  const http = `access_log off; server { listen 127.0.0.1:${port}; root ${folder.path};
+test.skipIf(!hasNginx)(
+  'nginx serves ranges without any configuration except the directory',
+  async () => {
+    const folder = makeGuardedDirectory('cairn-nginx-');
+    onTestFinished(() => folder.remove());
+    const { port } = server.address() as AddressInfo;
+    await new Promise((resolve) => server.close(resolve));
+    const at = (...names: string[]) => join(folder.path, ...names);
+    mkdirSync(at('archives', 'id', 'blocks'), { recursive: true });
+    writeFileSync(at('archives', 'id', 'blocks', '000'), FILE);
+    // When root starts nginx, it reads files as another user.
+    chmodSync(folder.path, 0o755);
+    const http = `access_log off; server { listen 127.0.0.1:${port}; root ${folder.path};
     add_header X-Cairn-Question "?$args"; }`;
-  const main = `daemon off; pid ${at('pid')}; error_log ${at('log')};`;
-  writeFileSync(at('nginx.conf'), `${main} events {} http { ${http} }`);
-  const nginx = await startGuarded({
-    command: 'nginx',
-    parameters: ['-p', folder.path, '-c', at('nginx.conf')],
-    outputFile: at('output'),
-  });
-  onTestFinished(async () => {
-    nginx.signal('SIGTERM');
-    await nginx.ended;
-  });
-  // nginx writes this file once it listens.
-  await until('nginx listens', () => existsSync(at('pid')));
-  const read = (path: string, from: number, to: number): Promise<ArchiveAnswer> =>
-    new Promise((resolve) => {
-      const address = `http://127.0.0.1:${port}/archives`;
-      archive.read({ address, path, from, to, question: '0af3' }, resolve);
+    const main = `daemon off; pid ${at('pid')}; error_log ${at('log')};`;
+    writeFileSync(at('nginx.conf'), `${main} events {} http { ${http} }`);
+    const nginx = await startGuarded({
+      command: 'nginx',
+      parameters: ['-p', folder.path, '-c', at('nginx.conf')],
+      outputFile: at('output'),
     });
-  expect(await read('id/blocks/000', 1_024, 90_000)).toEqual(FILE.subarray(1_024, 90_000));
-  expect(await read('id/blocks/000', 90_000, 200_000)).toEqual(FILE.subarray(90_000));
-  expect(await read('id/blocks/000', 100_000, 200_000)).toEqual(new Uint8Array(0));
-  expect(await read('id/blocks/001', 0, 1)).toMatchObject({ cause: 'missing' });
-  const { headers } = await fetch(`http://127.0.0.1:${port}/archives/id/blocks/000`);
-  expect(headers.get('x-cairn-question')).toBe('?');
-});
+    onTestFinished(async () => {
+      nginx.signal('SIGTERM');
+      await nginx.ended;
+    });
+    // nginx writes this file once it listens.
+    await until('nginx listens', () => existsSync(at('pid')));
+    const read = (path: string, from: number, to: number): Promise<ArchiveAnswer> =>
+      new Promise((resolve) => {
+        const address = `http://127.0.0.1:${port}/archives`;
+        archive.read({ address, path, from, to, question: '0af3' }, resolve);
+      });
+    expect(await read('id/blocks/000', 1_024, 90_000)).toEqual(FILE.subarray(1_024, 90_000));
+    expect(await read('id/blocks/000', 90_000, 200_000)).toEqual(FILE.subarray(90_000));
+    expect(await read('id/blocks/000', 100_000, 200_000)).toEqual(new Uint8Array(0));
+    expect(await read('id/blocks/001', 0, 1)).toMatchObject({ cause: 'missing' });
+    const { headers } = await fetch(`http://127.0.0.1:${port}/archives/id/blocks/000`);
+    expect(headers.get('x-cairn-question')).toBe('?');
+  },
+);
 
 describe('a server', () => {
   type Answer = (request: IncomingMessage, response: ServerResponse) => void;
@@ -264,7 +267,7 @@ describe('an intermediate cache', () => {
     { 'x-cache-status': 'STALE' },
     { 'cache-status': 'edge.example; hit; ttl=30' },
     { 'x-varnish': '32770 3' },
-  ])('that returns %o has a cached answer to an earlier request', async (headers) => {
+  ])('that returns %o is recognized as answering from its cache', async (headers) => {
     stored(headers);
     expect(await ask('a1')).toMatchObject({ cause: 'cached' });
     expect(await ask(null)).toEqual(FILE.subarray(0, 10));
@@ -277,12 +280,12 @@ describe('an intermediate cache', () => {
     { 'cache-status': 'edge.example; fwd=miss' },
     { 'x-varnish': '32770' },
     { 'cache-control': 'max-age=3600, stale-if-error=60' },
-  ])('that returns %o has queried the origin server', async (headers) => {
+  ])('that returns %o is recognized as having queried the origin server', async (headers) => {
     stored(headers);
     expect(await ask(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
   });
 
-  test('may store the response for later ranges of the same read', async () => {
+  test('is allowed to reuse a response for later ranges of the same read', async () => {
     stored({ 'x-cache': 'MISS' });
     await ask('a2');
     stored({ 'x-cache': 'HIT', age: '1' });

@@ -88,7 +88,7 @@ describe('submitting over HTTP', () => {
     expect(answer.json).toMatchObject({ status: 200, channel: 'alone' });
   });
 
-  test('takes the id from Idempotency-Key, and returns the same position for a repeat and 409 for a different payload', async () => {
+  test('deduplicates by Idempotency-Key, and returns 409 for a different payload', async () => {
     const first = await submit('same', { 'Idempotency-Key': 'payment-17' });
     const again = await submit('same', { 'Idempotency-Key': 'payment-17' });
     expect(again.json).toEqual({ ...first.json, duplicate: true });
@@ -149,7 +149,7 @@ describe('submitting over HTTP', () => {
 });
 
 describe('reading blocks over HTTP', () => {
-  test('by number and by name, as JSON', async () => {
+  test('returns JSON for a block number or a name', async () => {
     const height = (await get(channel())).json.height;
     const newest = await get(channel('/blocks/newest'));
     expect(newest.json.block.number).toBeGreaterThanOrEqual(height - 1);
@@ -159,7 +159,7 @@ describe('reading blocks over HTTP', () => {
     }
   });
 
-  test('as canonical bytes on request', async () => {
+  test('returns the canonical bytes on request', async () => {
     const response = await fetch(channel('/blocks/1'), {
       headers: { Accept: 'application/octet-stream' },
     });
@@ -169,7 +169,7 @@ describe('reading blocks over HTTP', () => {
     expect(toHex(block.hash)).toBe(json.block.hash);
   });
 
-  test('may be cached, but caches must revalidate', async () => {
+  test('allows caching, but requires caches to revalidate', async () => {
     const { channelId } = (await get(channel())).json;
     const cachingOf = async (path: string) => {
       const { status, response } = await get(channel(path));
@@ -223,7 +223,7 @@ describe('reading blocks over HTTP', () => {
     expect((await coming).json.block.number).toBe(height);
   });
 
-  test('in consecutive pages', async () => {
+  test('returns consecutive pages', async () => {
     while ((await get(channel())).json.height < 12) await submit('one more');
     const { height } = (await get(channel())).json;
     const page = (await get(channel('/blocks?from=2&to=10'))).json;
@@ -307,7 +307,7 @@ describe('queries over HTTP return', () => {
   });
 });
 
-describe('following over HTTP', () => {
+describe('following a channel over HTTP', () => {
   test('sends each new block as an event, and ends when the reader disconnects', async () => {
     const reader = await readEvents(channel('/events'));
     expect(reader.response.headers.get('content-type')).toContain('text/event-stream');
@@ -319,7 +319,7 @@ describe('following over HTTP', () => {
     reader.close();
   });
 
-  test('skips none after Last-Event-ID', async () => {
+  test('resumes after Last-Event-ID without skipping a block', async () => {
     const { height } = (await get(channel())).json;
     const reader = await readEvents(channel('/events'), { 'Last-Event-ID': '0' });
     const events = await reader.take(height - 1);
@@ -336,7 +336,7 @@ describe('following over HTTP', () => {
   });
 });
 
-describe('the rest of the REST API', () => {
+describe('the remaining REST API', () => {
   test('returns a JSON 404 that explains where to look', async () => {
     const answer = await get(`${cluster.door('orderer1')}/v2/nothing`);
     expectRefused(answer, 404, 'NOT_FOUND');
@@ -395,7 +395,7 @@ describe('the rest of the REST API', () => {
 });
 
 describe('without a leader', () => {
-  test('a retry under the same id survives a graceful stop, and gets 503 NO_LEADER when no quorum is left', async () => {
+  test('retries survive a graceful stop, and get 503 NO_LEADER without a quorum', async () => {
     const leader = (await get(channel())).json.leader as string;
     const others = names.filter((name) => name !== leader);
     const url = door('/channels/mychannel/transactions', others[0]!);

@@ -54,7 +54,7 @@ describe('a log', () => {
     expect(lines()).toEqual([]);
   });
 
-  test('never buffers a warning or the lines before it, because the process may be killed', async () => {
+  test('flushes at every warning, because the process could be killed', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     try {
       const log = create();
@@ -69,7 +69,7 @@ describe('a log', () => {
     }
   });
 
-  test('changes its level at run time, including for channels that already log', async () => {
+  test('changes its level at run time, including for existing channel loggers', async () => {
     const log = create();
     const channel = log.channelLog('mychannel');
     channel.debug({}, 'too quiet');

@@ -2,7 +2,7 @@ import { silentLogger } from '@cairn/orderer';
 import { expect, test } from 'vitest';
 import { NatsProblem } from '../src/nats-problem.ts';
 
-test('the log has each reason once, and the end of the outage when both connections are restored', () => {
+test('each outage reason is logged once, and recovery only when both connections are back', () => {
   const lines: string[] = [];
   const add = (_: object, text: string) => void lines.push(text);
   const nats = new NatsProblem({ ...silentLogger, warn: add, info: add });

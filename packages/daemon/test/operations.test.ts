@@ -111,7 +111,7 @@ test("both of an orderer's listeners reject an unlisted host name", async () => 
 });
 
 describe('a port that is in use', () => {
-  test('fails the start with a message that names it, and leaves nothing open', async () => {
+  test('fails the start with a message that names the port, and leaves nothing open', async () => {
     const holder = createServer();
     await new Promise<void>((resolve) => holder.listen(0, '127.0.0.1', resolve));
     const { port } = holder.address() as { port: number };

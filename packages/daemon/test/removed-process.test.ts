@@ -144,7 +144,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     expect(warning).toMatchObject({ channel: 'mychannel', node: REMOVED });
   });
 
-  test('keeps both channels if its configuration lists only one, because the directory decides', async () => {
+  test('keeps both stored channels, even if its configuration lists only one', async () => {
     await cluster.stopOrderer(REMOVED);
     const config = cluster.configOf(REMOVED);
     const channels = config.channels.filter(({ name }) => name === 'mychannel');

@@ -36,7 +36,7 @@ test('a key or signature on which libraries disagree is invalid', async () => {
   expect(found).toEqual([false, false]);
 });
 
-test('results arrive in call order, however long each takes', async () => {
+test('results arrive in call order, however long each verification takes', async () => {
   threads = new SignatureThreads(3);
   const order: number[] = [];
   const counts = [200, 0, 1, 90, 0, 3];

@@ -118,7 +118,7 @@ describe("a submission's trace", () => {
     await until(async () => tracedAt(other, id, 'contains'));
   });
 
-  test("to a specific follower is in that follower's log, with the rejection", async () => {
+  test('is logged with the rejection by a follower that was addressed directly', async () => {
     const { id, header } = newTrace();
     const leading = await leader();
     const other = names.find((name) => name !== leading)!;
@@ -127,7 +127,7 @@ describe("a submission's trace", () => {
     expect(linesAt(leading, id)).toEqual([]);
   });
 
-  test('for a batch is one line for all its transactions', async () => {
+  test('is logged as one line for all the transactions of a batch', async () => {
     const { id, header } = newTrace();
     const frame = batchFrame([
       transactionBytes('traced-1', 'a'),
@@ -168,7 +168,7 @@ describe("a submission's trace", () => {
     expect(all).not.toContain('"trace_id":"0000');
   });
 
-  test('is not accepted from a non-member: a notice for another channel is dropped', async () => {
+  test('is dropped if it arrives in a trace notice for another channel', async () => {
     const { id } = newTrace();
     const bytes = Buffer.concat([
       Buffer.from([0x54, 1]),
