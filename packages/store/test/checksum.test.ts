@@ -7,7 +7,7 @@ test('the checksum is the standard CRC-32', () => {
   expect(crc32(Buffer.from('123456789'))).toBe(0xcbf43926);
 });
 
-test('any data followed by its checksum has the same constant checksum', () => {
+test('the checksum of any data followed by its own checksum is a constant', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(), (bytes, bit) => {
       const record = Buffer.alloc(bytes.length + 4);

@@ -12,7 +12,7 @@ const KILLS = 30;
 /** The number of blocks checked after each kill. After the last kill, all are checked. */
 const TAIL = 20;
 
-test('thirty kills lose no acknowledged write and tear nothing', async () => {
+test('thirty kills lose no acknowledged write and leave no torn write', async () => {
   const directory = temporaryDirectory(afterAll);
   const writer = await bundleChild('writer', directory);
   const data = `${directory}/data`;

@@ -109,7 +109,7 @@ describe("another application's file", () => {
     expect(Buffer.compare(readFileSync(`${place}/data.mdb`), bytes)).toBe(0);
   });
 
-  test("from another database is rejected, because the store's own record is missing", async () => {
+  test("is rejected if it is a valid database that lacks the store's own record", async () => {
     const place = emptyDirectory();
     const disk = await openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
     const put = { type: 'put', key: Buffer.from('theirs'), value: Buffer.from('x') } as const;

@@ -23,7 +23,7 @@ const open = (data: string, readOnly = false) =>
   openLmdbDisk({ directory: data, mapBytes: 2 ** 32, fatal, readOnly });
 
 describe('a data directory', () => {
-  test('can be opened once per process, and again after closing', async () => {
+  test('can be opened only once at a time in a process, and again after closing', async () => {
     const data = `${directory}/once`;
     const disk = await open(data);
     await expect(open(data)).rejects.toMatchObject({
@@ -37,7 +37,7 @@ describe('a data directory', () => {
     await (await open(data)).close();
   });
 
-  test('held by another process is refused with its pid, and is free once that is killed', async () => {
+  test("is refused with the holder's pid, and is free after the holder is killed", async () => {
     const data = `${directory}/other`;
     const writer = await bundleChild('writer', directory);
     let begun = () => {};
@@ -112,7 +112,7 @@ describe('a data directory', () => {
     expect(Buffer.compare(readFileSync(`${data}/data.mdb`), before)).toBe(0);
   });
 
-  test('of another user, or on a read-only medium, is inspected and restored', async () => {
+  test('can be inspected and restored if it is read-only or belongs to another user', async () => {
     const data = `${directory}/foreign`;
     const disk = await open(data);
     const channel = await openStore(disk);

@@ -53,7 +53,7 @@ describe.each([
       expect(disk.get(key('c'))).toBeUndefined();
     }));
 
-  test('shows a commit once done is called, even if the key was read earlier in the same turn', () =>
+  test('shows a commit when done is called, even if the key was read earlier in the turn', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('a', 'one')]);
       for (let round = 0; round < 20; round += 1) {
@@ -80,7 +80,7 @@ describe.each([
       }
     }));
 
-  test('ranges are half-open, in byte order, reversible and limited', () =>
+  test('supports half-open ranges in byte order, which can be reversed and limited', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('b', '2'), put('a', '1'), put('c', '3'), put('cc', '4')]);
       const names = (from: string, to: string, limit: number, reverse: boolean) =>
@@ -145,7 +145,7 @@ describe.each([
       expect(everything(disk)).toEqual(['a=1', 'bc=later', 'c=3']);
     }));
 
-  test('applies nothing of a commit with an invalid key', () =>
+  test('applies no part of a commit that has an invalid key', () =>
     withDisk(async (disk) => {
       const bad: DiskOperation = { type: 'put', key: new Uint8Array(0), value: key('x') };
       expect(() => disk.commit([put('a', '1'), bad], () => {})).toThrow(/key has 1 to 511 bytes/);

@@ -58,7 +58,7 @@ describe.skipIf(!canTrace)('a failing disk', () => {
     ['a failed header', 'pwrite64:error=EIO:when=8+', 'fatal WRITE_FAILED', /Input\/output error/],
     ['a stalled sync', 'fdatasync:delay_enter=2000000:when=4', 'fatal WRITE_STALLED', /400 ms/],
   ])(
-    '%s is fatal: reported once, with nothing acknowledged afterwards',
+    '%s is fatal, is reported once, and nothing is acknowledged afterwards',
     async (name, fault, told, why) => {
       const data = `${directory}/${name.replaceAll(' ', '-')}`;
       const end = await traced(
@@ -116,7 +116,10 @@ function orderOf(trace: string): { reported: number; problems: string[] } {
   return { reported, problems };
 }
 
-/** Rejoins calls that other threads interrupted, at the line where they ended. */
+/**
+ * Joins the halves of calls that other threads interrupted, and places each call at the line where
+ * it ended.
+ */
 function joined(trace: string): string[] {
   const begun = new Map<string, string>();
   const lines: string[] = [];

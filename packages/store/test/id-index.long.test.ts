@@ -1,4 +1,6 @@
-/** The id index against a plain map, through merges, crashes, damage, upgrades and rollbacks. */
+/**
+ * Compares the id index with a plain map across merges, crashes, damage, upgrades and rollbacks.
+ */
 import type { Index, Term } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
 import { IdHash } from '../src/id-index/hash.ts';
@@ -18,13 +20,13 @@ const ID_SHAPES: Readonly<Record<string, (n: number) => string>> = {
 };
 
 describe.each(Object.entries(ID_SHAPES))('ids that are %s', (_, idOf) => {
-  test('are found through several tiers of merges, and no others are', () => {
+  test('are found after several tiers of merges, and absent ids are not', () => {
     const ledger = new Ledger(idOf).add(150, 70);
     ledger.expectIntact(3);
     expect(ledger.channel.index.statistics.runs).toBeLessThan(24);
   });
 
-  test('spread evenly over the filters, so that under 1 in 100 new ids reads the disk', () => {
+  test('spread evenly over the filters, so that under 1% of new ids cause a disk read', () => {
     const ledger = new Ledger(idOf).add(2, 5_000);
     ledger.finishBackgroundWork();
     expect(ledger.readsPerNewId()).toBeLessThan(0.01);
@@ -60,7 +62,7 @@ test('an id that a faulty leader repeated keeps its first position', () => {
 });
 
 describe('a large merge', () => {
-  /** Eight runs, whose merge the next batch starts and cannot finish. */
+  /** Create eight runs. The next batch starts to merge them, but cannot finish. */
   const merging = () => new Ledger().add(8, 13_000).add(1, 1);
 
   test('is done in steps, resumes after a crash at any step, and leaves no garbage', () => {
@@ -94,7 +96,7 @@ describe('a large merge', () => {
     expect(ledger.channel.index.statistics.backlogIds).toBe(0);
   });
 
-  test('keeps its inputs until a manifest without them is durable', () => {
+  test('keeps its input runs until a manifest that omits them is durable', () => {
     const ledger = merging();
     const commit = ledger.disk.commit.bind(ledger.disk);
     let removals = 0;
@@ -121,18 +123,21 @@ describe('a large merge', () => {
 describe('damage', () => {
   const damages = { 'a flipped bit': flipBit, 'a missing record': () => null };
 
-  test.each(Object.entries(damages))('%s never gives a wrong answer, and is found', (_, damage) => {
-    for (const table of INDEX_TABLES) {
-      const ledger = new Ledger().add(3, 1_000);
-      ledger.disk.damage(ledger.keysOf(table)[1]!, damage);
-      ledger.open();
-      // Without its filter, a segment's entries still answer.
-      const expected = table === TABLES.indexFilter ? [] : ['damaged'];
-      expect([...new Set(ledger.wrongAnswers())]).toEqual(expected);
-      expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
-      expect([...ledger.channel.scrub()].filter((step) => step.damage !== null)).toHaveLength(1);
-    }
-  });
+  test.each(Object.entries(damages))(
+    '%s never causes a wrong answer, and is detected',
+    (_, damage) => {
+      for (const table of INDEX_TABLES) {
+        const ledger = new Ledger().add(3, 1_000);
+        ledger.disk.damage(ledger.keysOf(table)[1]!, damage);
+        ledger.open();
+        // A segment whose filter is damaged can still answer lookups from its entries.
+        const expected = table === TABLES.indexFilter ? [] : ['damaged'];
+        expect([...new Set(ledger.wrongAnswers())]).toEqual(expected);
+        expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
+        expect([...ledger.channel.scrub()].filter((step) => step.damage !== null)).toHaveLength(1);
+      }
+    },
+  );
 
   test('in a run is reported, and the other runs are still merged', () => {
     const ledger = new Ledger().add(3, 100);
@@ -153,7 +158,7 @@ describe('damage', () => {
   });
 
   test.each(Object.entries(damages))(
-    '%s in the legacy table stops only its migration',
+    '%s in the legacy table stops only the migration of that table',
     (_, damage) => {
       const ledger = new Ledger().add(3, 1_000).becomeLegacy();
       ledger.disk.damage(ledger.keysOf(TABLES.legacyIndex)[5]!, damage);
@@ -164,7 +169,7 @@ describe('damage', () => {
     },
   );
 
-  test('a scrub resumes at any position without skipping a record', () => {
+  test('is not missed by a scrub that resumes at any position', () => {
     const { channel } = new Ledger().add(2, 200).becomeLegacy().add(3, 1_000);
     const positionsFrom = (from?: ScrubPosition) =>
       [...channel.scrub(from)].map(({ position }) => position);
@@ -174,7 +179,7 @@ describe('damage', () => {
       expect(positionsFrom(position)).toEqual(all.slice(at));
   });
 
-  test('a scrub reports none when a merge replaces the runs under it', () => {
+  test('is not falsely reported when a merge replaces the runs during a scrub', () => {
     const ledger = new Ledger().add(7, 1_000);
     let steps = 0;
     for (const { damage } of ledger.channel.scrub()) {
@@ -193,7 +198,7 @@ describe('data of release 0.5', () => {
       .map(({ value }) => Buffer.from(value).toString('latin1'))
       .join('');
 
-  test('answers at every step of its migration, which changes no legacy page', () => {
+  test('can be looked up at every step of its migration, which changes no legacy page', () => {
     const ledger = legacy();
     const before = legacyPages(ledger);
     expect(ledger.channel.index.statistics).toMatchObject({ ids: 30_000, backlogIds: 30_000 });
@@ -228,7 +233,7 @@ describe('data of release 0.5', () => {
     ledger.add(1, 10).becomeLegacy().expectIntact(97);
   });
 
-  test('is closed to 0.5 after an interrupted downgrade, which can be abandoned or repeated', () => {
+  test('is closed to 0.5 by an interrupted downgrade, which can be abandoned or repeated', () => {
     const ledger = legacy().add(5, 5_000);
     ledger.downgrade(1);
     expect(ledger.format).toBe(5);
@@ -245,7 +250,7 @@ describe('data of release 0.5', () => {
     ['a damaged page', TABLES.indexPage, /id index/],
     ['a damaged legacy page', TABLES.legacyIndex, /id index/],
     ['a full disk', null, /too full .* Free 1 MiB/],
-  ])('is left unchanged by a downgrade that meets %s', (_, table, message) => {
+  ])('is left unchanged by a downgrade that encounters %s', (_, table, message) => {
     const ledger = new Ledger().add(1, 500).becomeLegacy().add(5, 500);
     if (table === null) ledger.disk.freeBytes = () => 64 * 1024 ** 2;
     else ledger.disk.damage(ledger.keysOf(table).at(-1)!, flipBit);
@@ -259,7 +264,7 @@ describe('data of release 0.5', () => {
     expect(writes).toBeLessThan(1.1 * ledger.keysOf(TABLES.legacyIndex).length);
   });
 
-  test('is upgraded again after 0.5 has indexed more than this release had', () => {
+  test('is upgraded again after 0.5 has indexed more blocks than this release had indexed', () => {
     const ledger = legacy().add(1, 100);
     const manifest = ledger.disk.get(manifestKey(0))!;
     const stalePage = ledger.keysOf(TABLES.indexPage)[0]!;
@@ -284,7 +289,7 @@ describe('data of release 0.5', () => {
   });
 });
 
-test('the format is raised when 0.5 could not load the newer blocks, until a downgrade', () => {
+test('the format is raised until a downgrade if 0.5 could not load the newer blocks', () => {
   const ledger = new Ledger().add(1, 1);
   ledger.finishBackgroundWork();
   expect(ledger.format).toBe(3);

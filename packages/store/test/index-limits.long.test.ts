@@ -11,7 +11,7 @@ import { INDEX_TABLES, Ledger } from './support/index-ledger.ts';
 
 const shortId = (n: number): string => n.toString(36);
 
-test('the filter budget is used fully, for the smallest runs first', () => {
+test('the filter budget is used fully, starting with the smallest runs', () => {
   // The filters of the merged run take 480 KB, and those of the three others 60 KB each.
   const ledger = new Ledger(shortId, 450_000).add(11, 30_000);
   ledger.finishBackgroundWork();
@@ -20,7 +20,7 @@ test('the filter budget is used fully, for the smallest runs first', () => {
   expect(ledger.wrongAnswers(101)).toEqual([]);
 });
 
-test('the format is raised at about a million new ids, however small their blocks are', () => {
+test('the format version is raised at about a million new ids, however small the blocks', () => {
   const ledger = new Ledger(shortId);
   const formatAfter = (batches: number): number => {
     const ids = ledger.newIds(50_000);
@@ -39,7 +39,7 @@ test('the format is raised at about a million new ids, however small their block
 test.each([
   [1_000, 3],
   [20_000_000, 5],
-])('70,000 new ids on a legacy table of %i ids leave format %i', (count, format) => {
+])('70,000 new ids on top of a legacy table of %i ids result in format %i', (count, format) => {
   const ledger = new Ledger(shortId).add(1, 10).becomeLegacy();
   ledger.finishBackgroundWork();
   const { channel, disk } = ledger;

@@ -15,7 +15,7 @@ describe.each([
   ['the legacy table', keyIn(TABLES.legacyIndex)],
   ['the manifest', () => manifestKey(0)],
 ])('a rebuild after damage to %s', (part, keyOf) => {
-  test('never denies a committed id, across crashes and new batches, and leaves no old record', () => {
+  test('finds every committed id across crashes and new batches, and leaves no old record', () => {
     const ledger = mixed();
     ledger.disk.damage(keyOf(ledger), flipBit);
     ledger.open();
@@ -30,7 +30,7 @@ describe.each([
       if (step % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
       const wrong = ledger.wrongAnswers();
       expect(wrong.filter((answer) => answer !== 'damaged')).toEqual([]);
-      // The intact parts of the old index keep answering.
+      // The intact parts of the old index keep answering lookups.
       if (part !== 'the manifest') expect(wrong.length).toBeLessThan(unanswered + 20);
     }
     ledger.finishBackgroundWork();

@@ -55,8 +55,8 @@ function editMetaPages(
 }
 
 describe('the size of the data file', () => {
-  // Page numbers pass 2^31 at 8 TiB.
-  test.each([1, 8])('can pass %i TiB', async (tebibytes) => {
+  // Page numbers exceed 2^31 at 8 TiB.
+  test.each([1, 8])('can exceed %i TiB', async (tebibytes) => {
     const name = `sparse-${tebibytes}`;
     const path = await create(name, [put(0, 100)]);
     const startBytes = tebibytes * TEBIBYTE - MEBIBYTE;
@@ -86,7 +86,7 @@ describe('the size of the data file', () => {
     expect(limit.message).toContain('the largest file that its file system supports');
   });
 
-  test('has its own message when the map runs out before the disk', async () => {
+  test('is reported with a specific message when the map fills up before the disk', async () => {
     const disk = await open('small-map', { mapBytes: 32 * MEBIBYTE });
     expect(disk.limitBytes).toBe(32 * MEBIBYTE);
     expect(disk.freeBytes()).toBeLessThan(32 * MEBIBYTE);

@@ -113,7 +113,7 @@ const withBytes = (to: number): number[] =>
 const elsewhere = expect.objectContaining({ code: 'BLOCK_ELSEWHERE' });
 
 describe('pruning', () => {
-  test('removes the bytes of 256 blocks, except config blocks and the block before each', () => {
+  test('removes the bytes of 256 blocks, except config blocks and their predecessors', () => {
     write();
     expect([channel.kept, channel.isPruned(1)]).toEqual([0, false]);
     cut();
@@ -155,7 +155,7 @@ describe('pruning', () => {
     expect(channel.block(601)).toBeNull();
   });
 
-  test('ends a range of entries before a pruned block, and refuses one that starts with it', () => {
+  test('ends an entry range before a pruned block, and refuses one that starts there', () => {
     write();
     cut();
     const numbers = (low: number, high: number): (number | null)[] =>
@@ -174,7 +174,7 @@ describe('pruning', () => {
   });
 });
 
-describe('below `kept`', () => {
+describe('in the pruned range', () => {
   /** The numbers of the blocks that a scrub finds damaged. */
   const damaged = (): (number | undefined)[] =>
     [...channel.scrub()].flatMap(({ damage }) => (damage === null ? [] : [damage.details.number]));
@@ -209,7 +209,7 @@ describe('below `kept`', () => {
     expect(withBytes(256)).toEqual(STAY);
   });
 
-  test('missing hashes are written with the tree, without the rest of their blocks', () => {
+  test('missing hashes are restored with the tree, without restoring their blocks', () => {
     damage(1);
     const hashes = Array.from({ length: 299 }, (_, at) => ({
       number: at + 1,
@@ -220,7 +220,7 @@ describe('below `kept`', () => {
     expect(count(TABLES.number)).toBe(601 - 256 + STAY.length);
   });
 
-  test('a damaged config block gets its bytes back, but other blocks do not', () => {
+  test('a repair restores the bytes of a config block, but not those of a pruned block', () => {
     disk.damage(numberedKey(channel.slot, TABLES.block, 100), () => null);
     expect(damaged()).toEqual([100]);
     for (const number of [100, 101]) repaired(number);
@@ -272,8 +272,8 @@ test('a suspect block is remembered until it is cleared', () => {
   expect(channel.doubted).toBeNull();
 });
 
-describe('the write order', () => {
-  test('is `kept` first, then the bytes of 16 blocks per transaction', () => {
+describe('during pruning', () => {
+  test('`kept` is written first, and then 16 blocks are deleted per transaction', () => {
     write();
     isWaiting = true;
     written = [];
@@ -295,16 +295,19 @@ describe('the write order', () => {
     expect(withBytes(256)).toEqual(STAY);
   });
 
-  test.each([0, 1, 2, 9, 17])('a restart resumes after %i writes', (count) => {
-    write();
-    isWaiting = true;
-    cut();
-    settle(count);
-    restart();
-    settle();
-    expect(channel.kept).toBe(count === 0 ? 0 : 256);
-    expect(withBytes(256)).toHaveLength(count === 0 ? 256 : STAY.length);
-  });
+  test.each([0, 1, 2, 9, 17])(
+    'the work resumes after a restart that follows %i writes',
+    (count) => {
+      write();
+      isWaiting = true;
+      cut();
+      settle(count);
+      restart();
+      settle();
+      expect(channel.kept).toBe(count === 0 ? 0 : 256);
+      expect(withBytes(256)).toHaveLength(count === 0 ? 256 : STAY.length);
+    },
+  );
 
   test('nothing more is written after the channel was left or the store was closed', () => {
     write();
@@ -357,12 +360,12 @@ describe('pruning is refused', () => {
     expect(channel.kept).toBe(256);
   });
 
-  test('while ids of its blocks are not in the index', () => {
+  test('while the ids of the blocks are not yet in the index', () => {
     write({ indexed: 254 });
     refused(/ids are indexed/);
   });
 
-  test('while the tree lacks the hash of one of its blocks', () => {
+  test('while the tree lacks the hash of one of the blocks', () => {
     write({ isHashed: (number) => number !== 255 });
     refused(/all their hashes are stored/);
   });
@@ -374,12 +377,12 @@ describe('pruning is refused', () => {
     expect(channel.kept).toBe(0);
   });
 
-  test('while the tree lacks their root', () => {
+  test('while the tree lacks the subtree root of the blocks', () => {
     write({ roots: 0 });
     refused(/subtree root is stored/);
   });
 
-  test('if its blocks are beyond a fork, because they are the evidence', () => {
+  test('if the blocks come after a fork, because they are the evidence', () => {
     write();
     channel.markForked(255, () => {});
     refused(/evidence/);

@@ -1,4 +1,4 @@
-/** The newest known starts of other orderers, with the keys that authenticated them. */
+/** The latest known process starts of other orderers, with the keys that authenticated them. */
 
 import { describe, expect, test } from 'vitest';
 import { MemoryDisk } from '../../../test/support/memory.ts';
@@ -14,7 +14,8 @@ const start = (directory: number, starts: number, of: Uint8Array | null): PeerSt
 });
 
 /**
- * Returns the known starts after recording these, and checks that they survive reopening the store.
+ * Records the given starts, checks that they survive reopening the store, and returns the known
+ * starts.
  */
 function knownAfter(...given: readonly PeerStart[]): readonly PeerStart[] {
   const content = new Map<string, Uint8Array>();
@@ -29,8 +30,8 @@ function knownAfter(...given: readonly PeerStart[]): readonly PeerStart[] {
   return known;
 }
 
-describe("an orderer's starts", () => {
-  test('the newest for each key and directory is kept', () => {
+describe('the recorded process starts of another orderer', () => {
+  test('include only the newest start for each key and directory', () => {
     const [one, other] = [key(1), key(2)];
     const known = knownAfter(
       start(5, 1, one),
@@ -41,12 +42,12 @@ describe("an orderer's starts", () => {
     expect(known).toEqual([start(6, 1, one), start(5, 9, one), start(5, 2, other)]);
   });
 
-  test('those without a MAC are replaced by the first one with a MAC, even a lower one', () => {
+  test('are replaced by the first start with a MAC, even a lower one, if they have no MAC', () => {
     const known = knownAfter(start(4, 8, null), start(5, 2 ** 32 - 1, null), start(5, 3, key(1)));
     expect(known).toEqual([start(5, 3, key(1))]);
   });
 
-  test('a few are kept for each key, regardless of other keys', () => {
+  test('are limited to a few for each key, regardless of other keys', () => {
     const own = [1, 2, 3, 4, 5].map((directory) => start(directory, 1, key(1)));
     const others = Array.from({ length: 200 }, (_, at) => start(at, 1, key(2 + (at % 50))));
     const known = knownAfter(...own, ...others);
@@ -54,7 +55,7 @@ describe("an orderer's starts", () => {
     expect(known.length).toBeLessThanOrEqual(64);
   });
 
-  test('a release without MACs starts over', () => {
+  test('lose their keys when the orderer runs a release without MACs', () => {
     expect(knownAfter(start(4, 8, key(1)), start(5, 3, null))).toEqual([
       ...[start(4, 8, null), start(5, 3, null)],
     ]);

@@ -1,4 +1,7 @@
-/** Opening a damaged data directory: which files are replaced, and which records are kept. */
+/**
+ * Tests which files are replaced and which records are kept when a damaged data directory is
+ * opened.
+ */
 import fs, { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
@@ -72,15 +75,18 @@ describe('a damaged data file', () => {
     ["the end of a page's unused space", 'header of leaf page', 22, 6],
     ['a page count', 'newer meta page', 106, 0],
     ['a magic number', 'older meta page', 24, 0],
-  ])('loses no record to a flip in %s, and is kept', async (name, region, byte, bit) => {
-    const { directory, path, startOf } = await createLedger(name);
-    flipBits(path, [(startOf(region) + byte) * 8 + bit]);
-    const damaged = readDataFile(path);
-    const { setAside, fault } = await reopen(directory);
-    expect(fault).toBeNull();
-    expect(setAside).toMatchObject([{ isSalvaged: true }]);
-    expect(readDataFile(setAside[0]!.path).equals(damaged)).toBe(true);
-  });
+  ])(
+    'loses no record after a bit flip in %s, and the original is kept',
+    async (name, region, byte, bit) => {
+      const { directory, path, startOf } = await createLedger(name);
+      flipBits(path, [(startOf(region) + byte) * 8 + bit]);
+      const damaged = readDataFile(path);
+      const { setAside, fault } = await reopen(directory);
+      expect(fault).toBeNull();
+      expect(setAside).toMatchObject([{ isSalvaged: true }]);
+      expect(readDataFile(setAside[0]!.path).equals(damaged)).toBe(true);
+    },
+  );
 
   test('is not salvaged if a pointer leads to an outdated page, which may hold an old vote', async () => {
     const { directory, path, file, startOf } = await createLedger('outdated');
@@ -102,7 +108,7 @@ describe('a damaged data file', () => {
   });
 
   test.each(['record count', 'record offset'])(
-    'does not get an outdated vote from the unused space of a page through a damaged %s',
+    'does not yield an outdated vote from unused page space after damage to the %s',
     async (damaged) => {
       const ledger = await createLedger(damaged);
       const { directory, path, file, startOf } = ledger;

@@ -1,6 +1,6 @@
 /**
- * The store against a naive model: random valid updates, issued ahead of the disk, with crashes and
- * reopening in between.
+ * Compares the store with a naive model. Random valid updates are issued before earlier ones are
+ * durable, with crashes and reopening in between.
  */
 
 import fc from 'fast-check';
@@ -81,7 +81,7 @@ class Bench {
   }
 }
 
-test('the store agrees with a naive model, across crashes and with updates ahead of the disk', () => {
+test('the store agrees with a naive model, across crashes and with updates in flight', () => {
   fc.assert(
     fc.property(fc.array(action, { minLength: 5, maxLength: 40 }), (actions) => {
       const bench = new Bench();
@@ -96,7 +96,7 @@ test('the store agrees with a naive model, across crashes and with updates ahead
   );
 });
 
-test('it also agrees on LMDB, closed and reopened after every step', async () => {
+test('the store agrees with the model on LMDB, when it is reopened after every step', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(stepDraw, { minLength: 3, maxLength: 12 }), async (draws) => {
       runs += 1;

@@ -100,7 +100,7 @@ describe('a store', () => {
     [FORMAT_VERSION_RUNS + 1, 'STORE_TOO_NEW'],
     [FORMAT_VERSION - 1, 'STORE_TOO_OLD'],
   ] as const)(
-    'of format %i is refused with %s, whatever follows the version',
+    'of format %i is refused with %s, whatever follows the version number',
     (formatVersion, code) => {
       const record = { formatVersion, directory: DIRECTORY, channelCount: 0, starts: 0 };
       const other = put(storeKey(), FORMS.store, record);
@@ -109,7 +109,7 @@ describe('a store', () => {
     },
   );
 
-  test('lists its channels in creation order, each once it is durable', () => {
+  test('lists its channels in creation order, and only after they are durable', () => {
     let durable = false;
     const second = { name: 'second', channelId: channelId(2), genesis: bytes('g') };
     store.createChannel(second, () => {
@@ -126,7 +126,7 @@ describe('a store', () => {
     expect(Store.open(disk, options).channels()).toEqual(store.channels());
   });
 
-  test('forgets a channel that was left, and never reuses its slot or its number', () => {
+  test('forgets a channel that was left, and never reuses its slot or directory number', () => {
     const other = created(store, 'other', 2);
     for (let number = 1; number <= 700; number += 1) {
       const entries = [entry(number + 1, 1, 'data', number)];
@@ -154,7 +154,8 @@ describe('a store', () => {
     expect(records(other.slot)).toBeGreaterThan(0);
     expect(again.channels().map(({ name }) => name)).toEqual(['other']);
     expect(again.left().map(({ name }) => name)).toEqual(['mychannel']);
-    // Its votes are forgotten, so no configuration may mistake it for the same node.
+    // The channel's votes are forgotten, so no configuration may mistake the recreated channel for
+    // the same node.
     expect(created(again, 'mychannel', 1)).toMatchObject({ slot: 2, directory: DIRECTORY + 1 });
     expect(created(again, 'third', 3)).toMatchObject({ slot: 3, directory: DIRECTORY });
   });
@@ -168,7 +169,7 @@ describe('a store', () => {
     expect(() => store.createChannel(sameId, () => {})).toThrow(refused('CHANNEL_EXISTS'));
   });
 
-  test('keeps channels separate and writes a turn for several as one transaction', () => {
+  test('keeps channels separate, and writes a turn for several channels as one transaction', () => {
     const second = created(store, 'second', 2);
     const update = (of: ChannelStore, block: number, id: string) => ({
       ...NOTHING,
@@ -186,7 +187,7 @@ describe('a store', () => {
     expect(second.lookup('a')).toBeNull();
   });
 
-  test('writes nothing of a turn in which one update breaks a rule', () => {
+  test('writes no part of a turn in which one update breaks a rule', () => {
     const second = created(store, 'second', 2);
     const good = { ...NOTHING, channel, hard: hardState(5, 1, 1) };
     const bad = { ...NOTHING, channel: second, hard: hardState(1, 0, 7) };
@@ -213,7 +214,7 @@ describe('a channel', () => {
     expect(channel.numberAtIndex(1 as Index)).toBe(0);
   });
 
-  test('shows nothing of an update before it is durable', () => {
+  test('shows no part of an update before it is durable', () => {
     store.commit([{ channel, ...NOTHING, entries: [entry(2, 1, 'data', 1)] }], () => {});
     expect(channel.load().last).toBe(1);
     expect(channel.block(1)).toBeNull();
@@ -254,7 +255,7 @@ describe('a channel', () => {
     expect(numbersIn('configBlock')).toEqual([0, 2]);
   });
 
-  test('returns at least one entry, then as many as fit', () => {
+  test('returns at least one entry, and as many more as fit', () => {
     writeSome();
     const read = (bytesMax: number) =>
       channel.entries(2 as Index, 6 as Index, bytesMax).map(({ index }) => index);
@@ -328,7 +329,7 @@ describe('assertions that stay on in production', () => {
     expect(() => write({ index: batch(1) })).toThrow(/mark never decreases/);
   });
 
-  test('they also apply to issued updates that are not yet durable', () => {
+  test('the assertions also cover updates that are issued but not yet durable', () => {
     writeSome();
     const commit = (update: Partial<ChannelUpdate>) =>
       store.commit([{ channel, ...NOTHING, ...update }], () => {});
@@ -356,7 +357,7 @@ describe('damaged records', () => {
     return changed;
   };
 
-  /** Every record of the channel, with a read that needs it. */
+  /** Each record of the channel, paired with a read that needs the record. */
   const reads: Record<string, [() => Uint8Array, (of: ChannelStore) => unknown]> = {
     'the block': [() => numberedKey(0, TABLES.block, 2), (of) => of.block(2)],
     'its number record': [() => numberedKey(0, TABLES.number, 2), (of) => of.indexOfBlock(2)],
@@ -371,7 +372,7 @@ describe('damaged records', () => {
   const reopened = () => Store.open(disk, options).channel(channelId(1));
 
   test.each(Object.entries(reads))(
-    '%s: a flipped bit is reported, never used',
+    '%s: a flipped bit is reported, and the record is never used',
     (_, [key, read]) => {
       disk.damage(key(), flipped);
       expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
@@ -379,14 +380,14 @@ describe('damaged records', () => {
   );
 
   test.each(Object.entries(reads))(
-    '%s: a missing record is damage, never the end of the log',
+    '%s: a missing record counts as damage, never as the end of the log',
     (_, [key, read]) => {
       disk.damage(key(), () => null);
       expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
     },
   );
 
-  test("a block stored under another's number is reported, with channel and number", () => {
+  test('a block that is stored under the wrong number is reported with channel and number', () => {
     const other = channel.block(1)!;
     disk.damage(numberedKey(0, TABLES.block, 2), () => other);
     const error = caught(() => channel.block(2));

@@ -93,7 +93,7 @@ describe('subtree roots', () => {
     root: hashOf(level * 100 + at),
   });
 
-  test('are written with an id index batch, and record how far they reach', () => {
+  test('are written with an id index batch, along with the height that they cover', () => {
     write(600);
     expect(channel.tree.covered).toBe(0);
     index({ mark: 300, sources: [], roots: [root(1, 0)] });

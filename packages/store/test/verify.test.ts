@@ -7,7 +7,7 @@ import { FORMS, put } from '../src/records.ts';
 import { blockBytes, nextWrite, openStore } from './support/fixture.ts';
 
 let disk: MemoryDisk;
-/** Enough for their ids to fill more than one index page. */
+/** Enough blocks for their ids to fill more than one index page. */
 const BLOCKS = 40;
 
 beforeEach(async () => {

@@ -1,6 +1,6 @@
 /**
- * Writes blocks with several in flight and prints the durable ones, until it is done or killed.
- * Arguments: directory, number of blocks, and the maximum in flight.
+ * Writes blocks, several at a time, and prints each block that becomes durable, until it finishes
+ * or is killed. Arguments: directory, number of blocks, and the maximum number of writes in flight.
  */
 
 import { writeSync } from 'node:fs';

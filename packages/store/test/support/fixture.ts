@@ -30,7 +30,7 @@ export const transactionId = (block: number, index: number): string =>
 const leafOf = (block: number, index: number): Uint8Array =>
   new Uint8Array(32).fill((block * 5 + index) & 0xff);
 
-/** The number of ids per block. Every second lookup in the tests is for a missing id. */
+/** The number of ids per block. Every other lookup in the tests is for a missing id. */
 export const TRANSACTIONS_PER_BLOCK = 4;
 
 export function openStore(disk: Disk): Promise<ChannelStore & { readonly store: Store }> {

@@ -174,7 +174,7 @@ export class Ledger {
     }
   }
 
-  /** Looks up every `stride`th id and an absent neighbor. Returns the answers that are not right. */
+  /** Looks up every `stride`th id, and an absent id next to it. Returns the wrong answers. */
   wrongAnswers(stride = 1): (string | null)[] {
     return [...this.places]
       .filter((_, at) => at % stride === 0)

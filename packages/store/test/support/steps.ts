@@ -7,7 +7,8 @@ import { sourceOf } from './index-batch.ts';
 import { hardState, type ModelState, newestNumber } from './model.ts';
 
 /**
- * Fractions of what is possible when the step is taken, so that every draw is valid in every state.
+ * Each value is a fraction of what is possible when the step is taken, so that every random draw is
+ * valid in every state.
  */
 export interface StepDraw {
   readonly termStep: number;
