@@ -1,6 +1,7 @@
 /**
  * Tests that nothing is sent before it is on disk. The cases come from persistence bugs in other
- * systems (B-), and from etcd's scenarios about late acknowledgements from the local disk.
+ * systems (numbered B-nn), and from etcd's scenarios about late acknowledgements from the local
+ * disk.
  */
 
 import { describe, expect, test } from 'vitest';
@@ -25,7 +26,7 @@ describe('votes', () => {
     expect(solo.node.disk.hard).toMatchObject({ term: 3, vote: 2 });
   });
 
-  test('a vote that was not on disk is lost in a crash without being sent [B-01]', () => {
+  test('a vote that is not yet on disk is not sent, and is lost in a crash [B-01]', () => {
     const solo = slow();
     solo.core.step(vote(2, 3, [0, 0]));
     say(solo);
@@ -88,7 +89,7 @@ describe('votes', () => {
 });
 
 describe('entries', () => {
-  test('an acknowledgement waits for the entries [B-04, B-06]', () => {
+  test('an acknowledgement waits until the entries are on disk [B-04, B-06]', () => {
     const solo = slow();
     solo.core.step(append(2, 1, { entries: entriesOf([1, 1]) }));
     expect(say(solo)).toEqual([]);
@@ -159,7 +160,7 @@ describe('entries', () => {
     expect(solo.node.applied.map((entry) => entry.term)).toEqual([2]);
   });
 
-  test('acknowledgements are cumulative and never run ahead [B-13]', () => {
+  test('acknowledgements are cumulative and never run ahead of the disk [B-13]', () => {
     const solo = slow({ voters: [1] });
     solo.core.campaign();
     expect(() => solo.core.persisted(7)).toThrow(/only 0 were issued/);
@@ -215,7 +216,7 @@ describe('the commit index', () => {
     expect(solo.core.commit).toBe(2);
   });
 
-  test('a commit index beyond the log is ignored, and the leader is told where the log ends', () => {
+  test('is ignored if it is beyond the log, and the leader is told where the log ends', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1]) }));
     const output = ['2<heartbeat answer', '2<reject 9 hint 1/1'];

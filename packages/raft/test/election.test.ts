@@ -70,7 +70,7 @@ describe.each(modes)('elections with preVote %s', (preVote) => {
 
 describe('votes', () => {
   test.each(['follower', 'candidate', 'leader'] as const)(
-    'a %s votes for a higher term [VoteFromAnyState]',
+    'a %s grants a vote request with a higher term [VoteFromAnyState]',
     (role) => {
       const solo = new Solo();
       if (role === 'candidate') solo.campaign();
@@ -102,7 +102,7 @@ describe('votes', () => {
     ['follower', 2, [3, 2], true],
     ['follower', 3, [3, 2], false],
   ] as const)(
-    'a %s that voted for %i grants [index, term] %j: %s [RecvMsgVote]',
+    'a %s that voted for %i, asked with [index, term] %j, grants its vote: %s [RecvMsgVote]',
     (_, voted, log, grants) => {
       const solo = new Solo({ terms: [2, 2], term: 3, vote: voted });
       expect(brief(solo.step(vote(2, 3, log)))).toEqual([`2<${grants ? 'grant' : 'refuse'}@3`]);
@@ -122,7 +122,7 @@ describe('votes', () => {
     },
   );
 
-  test('a candidate keeps its vote when it yields in its own term [B-20]', () => {
+  test('a candidate keeps its vote when it steps down within its own term [B-20]', () => {
     const solo = new Solo();
     solo.campaign();
     solo.step(append(2, 1));
@@ -257,7 +257,7 @@ describe('votes', () => {
     expect([solo.core.role, solo.core.term]).toEqual(['follower', 1]);
   });
 
-  test('a member that may not campaign notices a missing leader after the same timeout as a voter', () => {
+  test('a member that cannot campaign detects a missing leader as soon as a voter does', () => {
     const learner = new Solo({ voters: [2, 3], learners: [1] });
     const drained = new Solo();
     drained.core.holdBack(true);
@@ -324,7 +324,7 @@ describe('CheckQuorum', () => {
     expect(net.core(3).role === 'leader' || net.core(2).role === 'leader').toBe(true);
   });
 
-  test('a removed member still follows terms [NonPromotableVoterWithCheckQuorum]', () => {
+  test('a removed member still adopts newer terms [NonPromotableVoterWithCheckQuorum]', () => {
     const solo = new Solo({ voters: [2, 3], options: { checkQuorum: true } });
     solo.step(heartbeat(2, 3));
     expect([solo.core.term, solo.core.leader]).toEqual([3, 2]);
@@ -385,7 +385,7 @@ describe('PreVote', () => {
     expect([2, 3].filter((each) => net.core(each).role === 'leader').length).toBe(1);
   });
 
-  test('a restarted voter requests pre-votes, is ignored because of the lease, and follows', () => {
+  test("a restarted voter's pre-votes are ignored during the lease, and it follows", () => {
     const net = new Network(3, both);
     net.campaign(1);
     net.tick(1, 3);
@@ -398,7 +398,7 @@ describe('PreVote', () => {
     expect(ignored).toMatchObject([{ from: 3, pre: true }]);
   });
 
-  test('without a live leader, starting voters elect one immediately', () => {
+  test('voters that start without a live leader elect one immediately', () => {
     const net = new Network(3, both);
     net.campaign(1);
     for (const member of [1, 2, 3]) net.node(member).crash();
@@ -444,7 +444,7 @@ describe('PreVote', () => {
   });
 });
 
-test('messages to other members and from member 0 are ignored [B-67]', () => {
+test('messages addressed to another member, or sent by member 0, are ignored [B-67]', () => {
   const solo = new Solo();
   const before = solo.core.status;
   solo.step({ ...vote(2, 5, [0, 0]), to: id(2) });

@@ -108,7 +108,7 @@ describe('membership changes', () => {
     expect(net.core(2).role).toBe('follower');
   });
 
-  test('a quorum of one is not derived while a log is replayed [B-48]', () => {
+  test('replaying a log never produces a quorum of one [B-48]', () => {
     const solo = new Solo({ voters: [] });
     const added = { ...entriesOf([1])[0], kind: 'config', data: change('v1') } as never;
     solo.core.step(append(2, 1, { entries: [added], commit: 1 }));
@@ -282,13 +282,13 @@ describe('leadership transfer', () => {
     ['itself', 1],
     ['nobody known', 9],
     ['nobody', 0],
-  ])('to %s is ignored [LeaderTransferToSelf, ToNonExistingNode]', (_, to) => {
+  ])('a transfer to %s is ignored [LeaderTransferToSelf, ToNonExistingNode]', (_, to) => {
     const net = elected();
     handOver(net, to);
     expect([net.core(1).role, net.core(1).status.transferee]).toEqual(['leader', 0]);
   });
 
-  test('to a learner is ignored, and so is a request to a follower [B-57]', () => {
+  test('a transfer to a learner is ignored, and so is a request to a follower [B-57]', () => {
     const net = network(2, 3);
     net.campaign(1);
     net.change(1, change('l3'));
@@ -322,7 +322,7 @@ describe('leadership transfer', () => {
   });
 
   test.each(['r3', 'l3'])(
-    'the change %s to the transferee aborts the transfer [LeaderTransferRemoveNode, DemoteNode]',
+    'the change %s of the transferee aborts the transfer [LeaderTransferRemoveNode, DemoteNode]',
     (what) => {
       const net = elected();
       net.drop = (message) => message.type === 'timeoutNow';
@@ -381,7 +381,7 @@ describe('leadership transfer', () => {
   });
 });
 
-test('terms on disk outlive a removed configuration', () => {
+test('a removed member keeps its term across a restart', () => {
   const net = network(3, 3);
   net.campaign(1);
   net.change(1, change('r3'));

@@ -184,7 +184,7 @@ export class Node {
   /** With a slow disk, writes stay pending until `flush`. */
   slowDisk = false;
   slowApply = false;
-  /** The lock-step copy of the configuration, as the host would keep it beside `applied`. */
+  /** A copy of the configuration that advances with `applied`, as the host would keep it. */
   readonly #options: NodeOptions;
   readonly #seed: number;
   #unapplied: Entry[] = [];
@@ -283,7 +283,7 @@ export class Node {
 
 export class Network {
   readonly nodes = new Map<number, Node>();
-  /** Drops the messages for which it returns true. */
+  /** Drops the messages for which this function returns true. */
   drop: (message: Message) => boolean = () => false;
   readonly sent: Message[] = [];
 

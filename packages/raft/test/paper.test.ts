@@ -73,14 +73,17 @@ describe('elections (5.2)', () => {
     [3, '', 'candidate'],
     [5, 'y', 'candidate'],
     [5, 'yn', 'candidate'],
-  ])('%i voters answering "%s" make a %s [LeaderElectionInOneRoundRPC]', (count, votes, role) => {
-    const solo = new Solo({ voters: Array.from({ length: count }, (_, at) => at + 1) });
-    solo.campaign();
-    [...votes].forEach((each, at) => {
-      solo.step(ballot(at + 2, 1, each === 'y'));
-    });
-    expect(solo.core.role).toBe(role);
-  });
+  ])(
+    'with %i voters, the answers "%s" make the candidate a %s [LeaderElectionInOneRoundRPC]',
+    (count, votes, role) => {
+      const solo = new Solo({ voters: Array.from({ length: count }, (_, at) => at + 1) });
+      solo.campaign();
+      [...votes].forEach((each, at) => {
+        solo.step(ballot(at + 2, 1, each === 'y'));
+      });
+      expect(solo.core.role).toBe(role);
+    },
+  );
 
   test.each([
     [0, 1, true],
@@ -89,11 +92,14 @@ describe('elections (5.2)', () => {
     [2, 2, true],
     [1, 2, false],
     [2, 3, false],
-  ])('having voted for %i, it votes for %i: %s [FollowerVote]', (before, candidate, grants) => {
-    const solo = new Solo({ term: 1, vote: before === 0 ? 0 : before + 1 });
-    const output = solo.step(vote(candidate + 1, 1, [0, 0]));
-    expect(brief(output)).toEqual([`${candidate + 1}<${grants ? 'grant' : 'refuse'}@1`]);
-  });
+  ])(
+    'a follower that voted for %i grants a vote to %i: %s [FollowerVote]',
+    (before, candidate, grants) => {
+      const solo = new Solo({ term: 1, vote: before === 0 ? 0 : before + 1 });
+      const output = solo.step(vote(candidate + 1, 1, [0, 0]));
+      expect(brief(output)).toEqual([`${candidate + 1}<${grants ? 'grant' : 'refuse'}@1`]);
+    },
+  );
 
   test.each([2, 3])('a candidate accepts a leader of term %i [CandidateFallback]', (at) => {
     const solo = asRole('candidate');
@@ -173,7 +179,7 @@ describe('replication (5.3)', () => {
     [5, [2, 3], true],
     [5, [2, 3, 4, 5], true],
   ] as const)(
-    'with %i voters, acknowledgements from %j commit: %s [LeaderAcknowledgeCommit]',
+    'with %i voters, acknowledgements from %j commit the entry: %s [LeaderAcknowledgeCommit]',
     (count, from, commits) => {
       const solo = new Solo({ voters: Array.from({ length: count }, (_, at) => at + 1) });
       solo.lead();
@@ -226,7 +232,7 @@ describe('replication (5.3)', () => {
     [[0, 0], [1], '1/1 2/2'],
     [[0, 0], [3], '3/1'],
   ] as const)(
-    'after %j, entries of terms %j leave %s [FollowerAppendEntries]',
+    'an append after %j with the terms %j results in the log %s [FollowerAppendEntries]',
     (prev, terms, log) => {
       const solo = new Solo({ terms: [1, 2] });
       solo.step(append(2, 4, { prev, entries: entriesOf(terms, prev[0] + 1) }));
@@ -276,7 +282,7 @@ describe('safety (5.4)', () => {
     [[2], [2, 1], false],
     [[1, 1, 2], [9, 1], false],
   ] as const)(
-    'a voter with terms %j grants [index, term] %j: %s [Voter, B-41]',
+    'a voter with the terms %j grants a request with [index, term] %j: %s [Voter, B-41]',
     (terms, log, grants) => {
       const solo = new Solo({ terms });
       const output = solo.step(vote(2, 3, log));
@@ -284,7 +290,7 @@ describe('safety (5.4)', () => {
     },
   );
 
-  test('only entries of its own term are committed by counting [LeaderOnlyCommitsLogFromCurrentTerm, B-34]', () => {
+  test('a leader counts replicas only for its own term [LeaderOnlyCommitsLogFromCurrentTerm, B-34]', () => {
     const solo = new Solo({ terms: [1, 2] });
     solo.campaign();
     solo.step(granted(2, 3));

@@ -112,7 +112,7 @@ describe('a quiet group', () => {
     expect([heartbeatsIn(4), heartbeatsIn(40)]).toEqual([1, 20]);
   });
 
-  test('without a majority loses its idle leader at a heartbeat', () => {
+  test('makes its idle leader step down at a heartbeat if no majority responds', () => {
     const leader = leading({ checkQuorum: true, restsWhenIdle: true });
     for (let tick = 0; tick < 97; tick++) tickHeard(leader);
     const quiet = [];
@@ -161,7 +161,7 @@ describe('a quiet group', () => {
     expect([answer(3, leader.core.term), answer(2, 1), answer(1, 2)]).not.toContain(true);
   });
 
-  test('reports that it has only messages when it has no other effects', () => {
+  test('reports when its only pending effects are messages', () => {
     const leader = new Solo({ terms: [1] });
     leader.lead();
     expect(leader.core.hasOnlyMessages).toBe(false);

@@ -19,7 +19,7 @@ describe('the committed index', () => {
     fc.assert(fc.property(matches, (members) => majorityIndex(members) === naive(members)));
   });
 
-  test('of a joint configuration is the lower of both, in either order', () => {
+  test('of a joint configuration is the lower of the two halves, in either order', () => {
     fc.assert(
       fc.property(matches, matches, (a, b) => {
         expect(jointIndex(a, b)).toBe(Math.min(naive(a), naive(b)));
@@ -28,7 +28,7 @@ describe('the committed index', () => {
     );
   });
 
-  test('is unchanged when joined with an empty set or with itself', () => {
+  test('is unchanged when the voters are joined with an empty set or with themselves', () => {
     fc.assert(
       fc.property(matches, (a) => {
         expect(jointIndex(a, [])).toBe(majorityIndex(a));

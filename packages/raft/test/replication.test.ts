@@ -70,7 +70,7 @@ describe('commit', () => {
     expect(net.core(1).commit).toBe(1);
   });
 
-  test('a new leader commits older entries only with one of its own [CannotCommitWithoutNewTermEntry]', () => {
+  test("older entries commit only with one of the leader's term [CannotCommitWithoutNewTermEntry]", () => {
     const net = new Network(5);
     net.campaign(1);
     net.split([1, 2], [3, 4, 5]);
@@ -102,7 +102,7 @@ describe('commit', () => {
     [[2, 1, 2, 1], [2, 2], 1],
     [[2, 2, 2, 1, 1], [2, 2], 2],
   ])(
-    'matches %j over a log of terms %j commit at most what a majority holds [Commit, B-40]',
+    'match indexes %j over a log of terms %j commit at most what a majority holds [Commit, B-40]',
     (matches) => {
       const voters = matches.map((_, at) => at + 1);
       const solo = new Solo({ voters });
@@ -158,7 +158,7 @@ describe('the receiver', () => {
     [[1, 1], [], 3, '2<ack 1', 1],
     [[2, 2], [], 4, '2<ack 2', 2],
   ] as const)(
-    'after %j with entries %j and commit %i: %s, commit %i [HandleMsgApp, B-35]',
+    'an append after %j with entries %j and commit %i gets %s, commit %i [HandleMsgApp, B-35]',
     (prev, terms, commit, answer, committed) => {
       const solo = new Solo({ terms: [1, 2] });
       const message = append(2, 3, { prev, commit, entries: entriesOf(terms, prev[0] + 1) });
@@ -300,7 +300,7 @@ describe('progress', () => {
     expect(to2(solo.step(acknowledged(2, 1, 3)))).toEqual(['2<append 1/4 [1/5] commit 6']);
   });
 
-  test('the catch-up window grows while the member answers each heartbeat before the next', () => {
+  test('the catch-up window grows while the member answers each heartbeat in time', () => {
     const solo = behind(Array.from({ length: 60 }, () => 'aaaa'));
     const inflight = () => progressOf(solo, 2).inflight;
     const heartbeat = () => solo.tick(defaults.heartbeatTicks);
@@ -334,7 +334,7 @@ describe('progress', () => {
     expect(brief(solo.step(heartbeatAnswer(2, 1)))).toHaveLength(1);
   });
 
-  test('a full window whose appends were all lost recovers by heartbeats [RecvHeartbeat, B-43]', () => {
+  test('heartbeats recover a full window whose appends were all lost [RecvHeartbeat, B-43]', () => {
     const net = new Network(3, { inflightAppendsMax: 2 });
     net.campaign(1);
     net.drop = (message) => message.to === 3;
@@ -353,7 +353,7 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
 
-  test('a member that rejects what it acknowledged gets the next append only after a heartbeat', () => {
+  test('a member that rejects acknowledged entries gets no append until a heartbeat', () => {
     const solo = leader();
     solo.propose('a');
     solo.core.unreachable(id(2));
@@ -364,7 +364,7 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
 
-  test('a late rejection does not pull next below match [LogReplicationWithReorderedMessage, B-36]', () => {
+  test('a late rejection keeps nextIndex above matchIndex [LogReplicationWithReorderedMessage, B-36]', () => {
     const solo = leader();
     solo.propose('a');
     solo.step(acknowledged(2, 1, 2));
@@ -391,7 +391,7 @@ describe('progress', () => {
     },
   );
 
-  test('a response that only reports the term to a stale leader does not imply an empty log', () => {
+  test('a response that only tells a stale leader the term does not imply an empty log', () => {
     // As in an orderer, the log starts after an entry that every member has.
     const solo = leader({ base: [1, 1] });
     solo.propose('a');

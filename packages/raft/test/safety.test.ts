@@ -24,7 +24,9 @@ describe('under loss, duplication, reordering, slow disks, crashes and membershi
     expect(total(reports, 'truncations')).toBeGreaterThan(10);
   });
 
-  test('the same holds without PreVote and CheckQuorum', { timeout: 120_000 }, () => {
+  test('the safety properties also hold without PreVote and CheckQuorum', {
+    timeout: 120_000,
+  }, () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000_000 }), (seed) => {
         new Storm(seed, 3, { preVote: false, checkQuorum: false }).run(3_000);

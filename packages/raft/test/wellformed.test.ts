@@ -47,7 +47,7 @@ describe('a term is accepted', () => {
     }
   });
 
-  test('one millisecond after a group was driven to the highest allowed term', () => {
+  test('if it is one above the highest allowed term, and a millisecond has passed', () => {
     const highest = termsExplained(now);
     expect(faultOf(vote(2, highest + 1, [1, 1]), follower, termsExplained(now + 1))).toBeNull();
   });
