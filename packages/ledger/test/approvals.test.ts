@@ -118,7 +118,7 @@ describe('a new node', () => {
   const check = (approvals: Approval[]) =>
     checkApprovals(crypto, genesis.hash, configAt, { config: next, approvals });
 
-  test('must be approved by its own orderer, for this directory and this replaced node', () => {
+  test("needs its orderer's approval for exactly this directory and this replaced node", () => {
     expect(check([approvalOf(3, config, 7)])).toBeNull();
     expectReturned(check([]), 'CONFIG_APPROVAL');
     expectReturned(check([approvalOf(3, config, 8)]), 'CONFIG_APPROVAL');

@@ -115,7 +115,7 @@ describe('scanning a body', () => {
 });
 
 describe('counting by length fields', () => {
-  test('stops one above the limit, and at invalid lengths', () => {
+  test('stops as soon as the count exceeds the limit, or at an invalid length', () => {
     expect(countTransactions(run, 0, run.length, 2)).toBe(3);
     expect(countTransactions(run, 0, run.length, 1)).toBe(2);
     expect(countTransactions(Uint8Array.of(255, 255, 255, 255, 0), 0, 5, 10)).toBe(1);

@@ -79,7 +79,7 @@ describe('appendCertified', () => {
     expect(append(skippedTo(1, otherHash), blocks[2]!, blocks[2]!.hash)).not.toBeNull();
   });
 
-  test('relies on certified hashes from a skipped config block until the next one', () => {
+  test('relies on certified hashes from a skipped config block to the next config block', () => {
     const auditor = skippedTo(3);
     for (const block of blocks.slice(4, 6)) expect(append(auditor, block, block.hash)).toBeNull();
     expect(auditor.state).toBeNull();
@@ -91,7 +91,7 @@ describe('appendCertified', () => {
   test.each([
     ['is unavailable', undefined],
     ['is different', otherHash],
-  ])('rejects a block without a configuration if its certified hash %s', (_, hash) => {
+  ])('rejects a block whose configuration is unknown if its certified hash %s', (_, hash) => {
     for (const auditor of [skippedTo(3), skippedTo(3, null)]) {
       expect(append(auditor, blocks[4]!, hash)).toBe('it does not match a certified hash');
     }
@@ -102,7 +102,7 @@ describe('appendCertified', () => {
     expect(append(skippedTo(3), mixed, mixed.hash)).toContain('do not hash to the root');
   });
 
-  test('does not fall back to the certified hash without a gap', () => {
+  test('does not fall back to the certified hash if no block was skipped', () => {
     const auditor = new ChainAuditor(firstState());
     expect(append(auditor, blocks[4]!, blocks[4]!.hash)).toBe('number 4 instead of 1');
   });
@@ -121,12 +121,12 @@ describe('appendOrResume', () => {
     expect(toHex(auditor.state!.hash)).toBe(toHex(blocks[5]!.hash));
   });
 
-  test('requires the link if the previous block is present', () => {
+  test('requires the hash link if the previous block is present', () => {
     const unlinked = nextBlock(firstState(), { header: { previousHash: otherHash } });
     expect(append(new ChainAuditor(firstState()), unlinked)).not.toBeNull();
   });
 
-  test('rejects data blocks from a missing config block until the next one', () => {
+  test('rejects data blocks between a missing config block and the next config block', () => {
     const auditor = new ChainAuditor(states[2]!);
     auditor.markDamaged();
     expect(append(auditor, blocks[4]!)).toBe('it cannot be verified without block 3');

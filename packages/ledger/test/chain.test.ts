@@ -84,7 +84,7 @@ describe('verifying a chain', () => {
     expect(proposersAt(state)).toEqual([1, 2, 4]);
   });
 
-  test('lets a non-voter propose only its own recovery', () => {
+  test('lets a non-voter propose only its own recovery block', () => {
     const learning = changeSettings(config, { members: [first, { ...second, role: 'learner' }] });
     const exchange = nextNodes(learning, () => true)!;
     let state = firstState();
@@ -110,7 +110,7 @@ describe('verifying a chain', () => {
     expect(reasons).toEqual(['PROPOSER', 'PROPOSER', 'PROPOSER', 'ok']);
   });
 
-  test('lets outgoing and new voters propose only during the change', () => {
+  test('lets both outgoing and new voters propose only during the change', () => {
     const reasons = [1, 5, 7].flatMap((number) =>
       [3, 4].map((proposer) => {
         const state = stateAt(number);

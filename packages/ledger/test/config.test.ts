@@ -203,7 +203,7 @@ describe('writers', () => {
     }
   });
 
-  test('can number 900, leaving room for nodes and approvals', () => {
+  test('can be as many as 900, which leaves room for nodes and approvals', () => {
     const settings = orThrow(settingsWith(writers(900)));
     const approvals = [1, 2, 3]
       .map((id) => ({ key: memberOf(id).key, signature: 'ab'.repeat(64) }))
@@ -280,7 +280,7 @@ describe('user-written settings', () => {
     expect((written(change) as LedgerError).message).toMatch(sentence);
   });
 
-  test('with another key for a member explain how to change the key', () => {
+  test("that change a member's key are rejected with instructions for replacing the key", () => {
     const change = { members: [member(1, { key: memberOf(9).key }), ...config.members.slice(1)] };
     expect((parseConfig(bytesWith(change)) as LedgerError).message).toMatch(
       /the key of orderer1 cannot be changed: remove this member first/,

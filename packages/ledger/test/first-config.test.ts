@@ -54,7 +54,7 @@ describe('a version 1 configuration', () => {
     expect(config.nodes[1]?.directory).toBeGreaterThan(0);
   });
 
-  test('may use a name that was reserved later, and any timing', () => {
+  test('can use a name that was reserved later, and any timing settings', () => {
     const raft = { electionTicks: 100_000, heartbeatTicks: 50_000, tickMs: 1 };
     const { config } = orThrow(parseConfig(bytesOf({ channel: 'state', raft })));
     expect(config.channel).toBe('state');

@@ -42,7 +42,7 @@ describe('transaction ids', () => {
     }
   });
 
-  test('beginning with config- are rejected from clients but valid in blocks', () => {
+  test('that begin with config- are rejected from clients but are valid in blocks', () => {
     const id = configTxId(parseBlockNumber(7));
     expect(id).toBe('config-7');
     expect(parseTxId(id)).toBe(id);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { abbreviate, showSeparators } from '../src/preview-text.ts';
 
 test.each(['196379', '-1250', '12.50', '1,250.00', '1 250 000', "1'250", '1.5e-7', '١٢٥٠'])(
-  'an abbreviation has all of %s or none of it',
+  'an abbreviation never cuts through the number %s',
   (number) => {
     const text = `pay ${number} to bob`;
     for (let length = 4; length < 4 + number.length; length++) {

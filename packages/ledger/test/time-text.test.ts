@@ -39,7 +39,7 @@ test.each(['2026-12-24', '2026-12-24T18:00', '2026-12-24 18:00'])(
   },
 );
 
-test('a space before an offset is a plus sign only in a URL', () => {
+test('a space before an offset is read as a plus sign only in a URL', () => {
   expect(parseUrlTime('2026-12-25T03:00:00 09:00')).toBe(EVENING_MS);
   expect(parseTime('2026-12-25T03:00:00 09:00', () => 1)).toBeNull();
 });

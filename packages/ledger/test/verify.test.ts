@@ -185,7 +185,7 @@ describe('a config block', () => {
     expect(reasonOf(validate(block))).toBe('CONFIG_NUMBER');
   });
 
-  test('must hold one configuration under the id of its number, without an author', () => {
+  test('must hold one configuration, with the id config-<number> and no author', () => {
     const number = state.number + 1;
     const payload = encodeConfig(faster);
     const signed = { author: signerOf(1).publicKey, signature: new Uint8Array(64) };

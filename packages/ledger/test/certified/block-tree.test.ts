@@ -150,7 +150,7 @@ describe('tiles', () => {
     'tile/0/x999/x999/x999/x999/x999/999',
     `tile/0/${'x000/'.repeat(50_000)}000`,
     '',
-  ])('reject the path %j', (path) => {
+  ])('cannot have the path %j', (path) => {
     expectReturned(parseTilePath(path), 'BAD_TILE');
   });
 

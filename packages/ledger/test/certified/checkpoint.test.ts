@@ -93,7 +93,7 @@ describe('a signed note', () => {
   });
 
   test.each(['-', '?', '\u00d4\u00c7\u00f6', '\u00e2\u20ac\u201d'])(
-    'reports the cause if %j replaces the dash',
+    'is rejected with the cause if %j replaces the dash',
     (dash) => {
       const read = parseNote(note.replace('\u2014', dash));
       expect(String(read)).toContain('not saved as UTF-8');
@@ -106,7 +106,7 @@ describe('a signed note', () => {
     key.slice(0, -4),
     'example.com/foo',
     '',
-  ])('rejects the key %j', (text) => {
+  ])('cannot use the key %j', (text) => {
     expectReturned(parseNoteKey(crypto, text), 'BAD_KEY');
   });
 });
@@ -141,7 +141,7 @@ describe('a checkpoint', () => {
     `cairn/My/${toHex(genesis.hash)}`,
     `cairn/mychannel/${toHex(genesis.hash).toUpperCase()}`,
     `cairn/mychannel/${toHex(genesis.hash)}\n`,
-  ])('rejects the origin %j', (text) => {
+  ])('cannot have the origin %j', (text) => {
     expectReturned(parseOrigin(text), 'BAD_CHECKPOINT');
   });
 });

@@ -79,7 +79,7 @@ describe('two blocks with the same number', () => {
   const validate = (a: Uint8Array, b: Uint8Array, cosigner = cosigners[0]!) =>
     judgeEvidence(crypto, formatTwoBlocks(crypto, cosigner, [a, b]));
 
-  test('and term identify the orderer that signed both', () => {
+  test('in the same term identify the orderer that signed both', () => {
     const verdict = orThrow(validate(one.bytes, other.bytes));
     expect(verdict).toMatchObject({ kind: 'blocks', height: 11, liars: [signatory(1)] });
   });

@@ -204,7 +204,8 @@ class History {
   readonly #another = (): Key => `${100 + ++this.#keys}.0`;
 
   /**
-   * Removes each key and adds its successor. With an odd voter count, no step lowers the quorum.
+   * Removes each key and adds its successor. With an odd number of voters, no step lowers the
+   * quorum.
    */
   #replace(leaving: readonly Key[], successorOf: (key: Key) => Key): void {
     for (const key of leaving) {
@@ -406,7 +407,7 @@ function signedBy(checkpoint: Checkpoint, keys: Iterable<Key>): SignedCheckpoint
   return orThrow(parseCheckpoint(formatCheckpoint(checkpoint, [strange, ...lines])));
 }
 
-test(`no forged proof passes in ${HISTORIES} histories, unless a majority of one configuration was stolen`, {
+test(`no forged proof passes in ${HISTORIES} histories, unless the thief has a majority`, {
   timeout: 60_000 + HISTORIES * 1_000,
 }, () => {
   const found = { forged: 0, refused: 0, true: 0 };

@@ -82,11 +82,11 @@ describe('a transaction proof', () => {
     ['a byte order mark', `\ufeff${text}`],
     ['no last line end', text.trimEnd()],
     ['spaces around it', `\n\n${text.replaceAll('\n', ' \n')}\n \n`],
-  ])('may be saved with %s', (_, saved) => {
+  ])('still verifies if it was saved with %s', (_, saved) => {
     expect(valid(checkProof(saved, options)).block).toBe(217);
   });
 
-  test('identifies the broken link', () => {
+  test('is rejected with an error that identifies the broken link, if it has one', () => {
     const other = channel.blocks[218]!;
     const header = other.bytes.slice(0, 142);
     const foreign = new ModelChannel([[4, 0]]);
@@ -116,7 +116,7 @@ describe('a transaction proof', () => {
     expectReturned(checkProof(proveConfig(source, channel.blocks[0]!), options), 'FALSE_PROOF');
   });
 
-  test('may omit the transaction, and then verifies only with the right one', () => {
+  test('can omit the transaction, and then verifies only with the right transaction', () => {
     const short = withContent({ transaction: null });
     const [other, transaction] = [transactionAt(block.body, 0), transactionAt(block.body, 1)];
     expect(valid(checkProof(short, { ...options, transaction })).id).toBe(transaction.id);
@@ -153,7 +153,7 @@ describe('a transaction proof', () => {
     expectReturned(checkProof(seen, { ...options, witnesses: [log] }), 'BAD_KEY');
   });
 
-  test('needs both of two witnesses that share a name or a key', () => {
+  test('needs signatures from both witnesses if two of them share a name or a key', () => {
     const [honest, liar] = [signerOf(8), signerOf(9)];
     const keyAs = (name: string, { publicKey }: typeof honest) =>
       formatNoteKey(crypto, { name, type: signatureTypes.cosignature, publicKey });
@@ -172,7 +172,7 @@ describe('a transaction proof', () => {
     expectReturned(validate([lineOf('a.example/w', liar)], oneKey), 'TOO_FEW_SIGNATURES');
   });
 
-  test('identifies an ML-DSA-44 witness key in the error', () => {
+  test('is rejected with an explanation if a witness has an ML-DSA-44 key', () => {
     const publicKey = new Uint8Array(1_312).fill(7);
     const witnesses = [formatNoteKey(crypto, { name: 'w.example', type: 6, publicKey })];
     const refusal = checkProof(text, { ...options, witnesses });
