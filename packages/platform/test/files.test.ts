@@ -76,12 +76,15 @@ describe.each(Object.entries(writers))('%s', (_, write) => {
   test.each([
     ['rename', 'ENOSPC'],
     ['fsync', 'EIO'],
-  ] as const)('keeps the old file and names it if %s fails with %s', async (syscall, code) => {
-    fs.writeFileSync(at('file'), 'old');
-    failWith(syscall, code);
-    await expect(write(at('file'), 'new')).rejects.toThrow(/^Cannot write .*\/file: /);
-    expect([fs.readdirSync(folder), read('file')]).toEqual([['file'], 'old']);
-  });
+  ] as const)(
+    'keeps the old file and names it in the error if %s fails with %s',
+    async (syscall, code) => {
+      fs.writeFileSync(at('file'), 'old');
+      failWith(syscall, code);
+      await expect(write(at('file'), 'new')).rejects.toThrow(/^Cannot write .*\/file: /);
+      expect([fs.readdirSync(folder), read('file')]).toEqual([['file'], 'old']);
+    },
+  );
 
   test('accepts a file system that does not support syncing', async () => {
     failWith('fsync', 'ENOTSUP');
@@ -143,7 +146,7 @@ test('a clone is private and writable even if the original is read-only', async 
 describe.runIf(isRoot).each([
   ['belongs to another user', () => fs.chownSync(at('shared'), NOBODY, NOBODY)],
   ['a group can write to', () => fs.chmodSync(at('shared'), 0o770)],
-])('root, in a directory that %s,', (_, share) => {
+])('as root, in a directory that %s, file access', (_, share) => {
   beforeEach(() => {
     for (const name of ['shared', 'private']) fs.mkdirSync(at(name));
     fs.writeFileSync(at('private/file'), 'private');
@@ -187,7 +190,7 @@ describe.runIf(isRoot).each([
     expect(readTextFile(at('shared/seed'))).toBe('seed');
   });
 
-  test('names a missing file by its own path', () => {
+  test('reports a missing file under the path that the caller gave', () => {
     const path = at('shared/missing');
     expect(() => readTextFile(path)).toThrow(
       expect.objectContaining({ code: 'ENOENT', path, message: expect.stringContaining(path) }),
@@ -219,7 +222,7 @@ describe.runIf(isRoot).each([
   });
 
   test.runIf(process.platform === 'linux')(
-    'is not misled by a link that appears late',
+    'is not misled by a link that appears during the operation',
     async () => {
       const replaceWithLink = (name: string, target: string): void => {
         fs.renameSync(at('shared', name), at('shared', `${name}.old`));

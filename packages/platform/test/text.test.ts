@@ -82,7 +82,7 @@ test('a UTF-8 stream is passed through unchanged, however it is chunked', async 
   );
 });
 
-describe('other content is rejected with its name, line and byte', () => {
+describe('other content is rejected with the file name, line and byte', () => {
   const files: readonly (readonly [string, Buffer, RegExp])[] = [
     ['Latin-1', latin1('a\nGr\xfc\xdfe an Zo\xeb\n'), /UTF-8 text: line 2, byte 3 \(0xFC\)\. Save/],
     ['Windows-1252', latin1('10 \x80, \x93as is\x94, it\x92s'), /line 1, byte 4 \(0x80\)/],
@@ -134,14 +134,14 @@ test('a .creds file is normalized to the form that the NATS library reads', () =
   expect(credsIn(given)).toBe(expected);
 });
 
-test('a variable from a file with Windows line endings has no carriage return', () => {
+test('a variable from a file with Windows line endings is read without the carriage return', () => {
   const environment = { A: 'nats://a \r', B: ' \r', C: undefined };
   expect(variableIn(environment, 'A')).toBe('nats://a');
   expect(variableIn(environment, 'B')).toBeUndefined();
   expect(variableIn(environment, 'C')).toBeUndefined();
 });
 
-test('block 0 is read from raw bytes, and from base64 or hex as people save them', () => {
+test('block 0 is read from raw bytes, and from base64 or hex saved by a text editor', () => {
   const block = Buffer.from([1, 0, 255, 254, 10, 13, 0]);
   expect(genesisIn(block)).toBe(block);
   const texts = [`\ufeff${block.toString('base64')}\r\n`, `${block.toString('hex')}\n`];
