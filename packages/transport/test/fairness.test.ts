@@ -25,7 +25,7 @@ describe('an allowance', () => {
     expect(takeAll(allowance, 'alice')).toBe(33);
   });
 
-  test('always grants an equal share, and stays below the harmonic series', () => {
+  test('always grants an equal share, and bounds the total by the harmonic series', () => {
     const user = fc.constantFrom('a', 'b', 'c', 'd');
     const step = fc.record({ user, amount: fc.integer({ min: 1, max: 30 }), back: fc.boolean() });
     fc.assert(
@@ -112,7 +112,7 @@ describe('lanes', () => {
     expect(serveAll(lanes)).toEqual(['a1', 'b1', 'c1', 'a2', 'c2', 'a3']);
   });
 
-  test("keep a user's position when an item is removed out of turn, unless it was the last item", () => {
+  test("keep a user's position after an out-of-turn removal, unless the lane is empty", () => {
     const lanes = lanesOf('a1', 'a2', 'b1', 'c1');
     for (const user of ['a', 'b']) {
       lanes.find(user)?.shift();

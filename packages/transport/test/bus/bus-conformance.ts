@@ -153,7 +153,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(received).toEqual(['a payload in pieces', 'a payload in pieces', 'one piece']);
     });
 
-    test('matches a star with one token and a greater-than sign with the rest', async () => {
+    test('matches * against one token, and > against all remaining tokens', async () => {
       const bus = await connect();
       const received: string[] = [];
       bus.subscribe('a.*.c', (message) => received.push(`star ${message.subject}`));
@@ -206,7 +206,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       }
     });
 
-    test('carries headers, matched exactly', async () => {
+    test('carries headers, and matches their names exactly', async () => {
       const bus = await connect();
       const received: (string | undefined)[] = [];
       bus.subscribe('headed', (message) => {
@@ -254,7 +254,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await ask(bus, 'silent', '', { timeoutMs: 50 })).toEqual({ kind: 'timeout' });
     });
 
-    test('takes one reply for a request and ignores the rest', async () => {
+    test('accepts one reply for a request, and ignores later replies', async () => {
       const reasons: DropReason[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       bus.subscribe('twice', (message) => {
@@ -326,7 +326,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(outcomes).toBe(0);
     });
 
-    test('rejects a header that would break the header block', async () => {
+    test('rejects a header that would corrupt the header block', async () => {
       const bus = await connect();
       for (const headers of [{ 'a b': 'x' }, { 'a:': 'x' }, { a: 'x\r\nb: y' }]) {
         expect(() => bus.publish('headed', bytesOf(''), { headers })).toThrow(RangeError);
@@ -455,7 +455,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await askText(alice, own.infoFrom('mychannel', 'orderer1'), 'one')).toBe('one');
     });
 
-    test('lets a user query an orderer and acknowledge each of its messages once', async () => {
+    test('lets a user query an orderer, and acknowledge each message from it once', async () => {
       const errors: string[] = [];
       const orderer = await connect('orderer1');
       const alice = await connect('alice', { onError: (text) => errors.push(text) });
@@ -536,7 +536,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       });
     });
 
-    test('passes on the messages delivered before a service stopped, and no later ones', async () => {
+    test('passes on only the messages that arrived before a service stopped', async () => {
       const bus = await connect();
       const client = await connect();
       let handled = 0;
@@ -572,7 +572,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(reasons).toEqual(['badReply', 'badReply']);
     });
 
-    test('is silent once closed', async () => {
+    test('sends and delivers nothing after it is closed', async () => {
       const bus = await connect();
       const other = await connect();
       let received = 0;

@@ -22,7 +22,7 @@ test.each([
   ['ä', 'x'],
   ['a', 'x\r\ny'],
   ['a', 'x\n'],
-])('%j: %j cannot be a header', (name, value) => {
+])('the name %j with the value %j cannot be a header', (name, value) => {
   expect(() => headerBytesOf({ [name]: value })).toThrow(RangeError);
 });
 

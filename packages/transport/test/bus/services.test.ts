@@ -69,7 +69,7 @@ test('every instance answers discovery, each under its own id', () => {
   expect(ask(`$SRV.INFO.cairn.${ids[0]}`)).toHaveLength(1);
 });
 
-test('a released request is still answered, and cannot be read after it is released', () => {
+test('a released request can still be answered, but its payload cannot be read', () => {
   const { bus, ask } = steppedWorld();
   const waiting: ServiceRequest[] = [];
   bus.serve(serviceAt('door', (request) => waiting.push(request)));
@@ -80,7 +80,7 @@ test('a released request is still answered, and cannot be read after it is relea
   expect(answers.map(textOf)).toEqual(['late']);
 });
 
-test('a client that polls discovery in a loop hides no service from the others', () => {
+test('a client that polls discovery in a loop does not hide services from other clients', () => {
   const { bus, advance } = steppedWorld();
   bus.serve(serviceAt('door', () => {}));
   const answersTo = { clumsy: 0, billing: 0 };

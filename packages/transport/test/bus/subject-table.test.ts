@@ -45,14 +45,17 @@ test('a table returns exactly the matching entries, in insertion order', () => {
   );
 });
 
-test.each(['a', 'a.*', 'a.>'])('removing a subscription twice removes no other: %s', (pattern) => {
-  const table = new SubjectTable<string>();
-  const remove = table.add(pattern, 'first');
-  remove();
-  table.add(pattern, 'second');
-  remove();
-  expect(table.find(pattern.replace(/[*>]/, 'b'))).toEqual(['second']);
-});
+test.each(['a', 'a.*', 'a.>'])(
+  'removing a subscription twice does not remove another subscription: %s',
+  (pattern) => {
+    const table = new SubjectTable<string>();
+    const remove = table.add(pattern, 'first');
+    remove();
+    table.add(pattern, 'second');
+    remove();
+    expect(table.find(pattern.replace(/[*>]/, 'b'))).toEqual(['second']);
+  },
+);
 
 test('an empty subject, or one with any white space, is rejected', () => {
   for (const subject of ['', 'a b', 'a\r\nPUB b', 'a\u00a0b', '\u2028', 'a\t']) {

@@ -55,7 +55,7 @@ function holdingBroker() {
   return { broker, held };
 }
 
-test('the caller decides when, in which order, how often and whether a message arrives', () => {
+test('the caller decides whether, when, how often and in which order messages arrive', () => {
   const { broker, held } = holdingBroker();
   const [first, second] = [broker.connect({ name: 'first' }), broker.connect({ name: 'second' })];
   const received: string[] = [];
@@ -89,7 +89,7 @@ test('a message in flight to a lost connection never arrives, even after it reco
   expect(received).toEqual(['new']);
 });
 
-test('the injected choice picks the member of a queue group', () => {
+test('the injected chooser picks which member of a queue group gets a message', () => {
   const { broker, held } = holdingBroker();
   const bus = broker.connect({ name: 'one' });
   const counts = [0, 0];

@@ -57,7 +57,7 @@ test('a name in /etc/hosts does not depend on DNS', async () => {
   expect(await Promise.race([queried, connected])).toBe('connected');
 });
 
-test('a name lookup may take longer than a connection attempt', async () => {
+test('a name lookup is allowed to take longer than a connection attempt', async () => {
   const { port } = await startServer();
   const lookupMs = 2_200;
   vi.spyOn(dns, 'lookup').mockImplementation((...parameters: unknown[]) => {

@@ -187,26 +187,29 @@ describe('reading in chunks', () => {
     );
   });
 
-  test.each(borderSizes)('a message of %i bytes in socket-sized chunks', (size) => {
-    const sent = [5, size, 7, size].map((length, seed) => ({
-      payload: messageOf(seed, length),
-      header: '',
-    }));
-    const received = parse(piecesOf(Buffer.concat(sent.map(wireOf)), [chunkBytes]));
-    expectSame(
-      received.map(({ data }) => data),
-      sent.map(contentOf),
-    );
-  });
+  test.each(borderSizes)(
+    'returns a message of %i bytes that arrives in socket-sized chunks',
+    (size) => {
+      const sent = [5, size, 7, size].map((length, seed) => ({
+        payload: messageOf(seed, length),
+        header: '',
+      }));
+      const received = parse(piecesOf(Buffer.concat(sent.map(wireOf)), [chunkBytes]));
+      expectSame(
+        received.map(({ data }) => data),
+        sent.map(contentOf),
+      );
+    },
+  );
 
-  test('a message that spans chunks gets its own buffer of exactly the right size', () => {
+  test('gives a message that spans chunks its own buffer of exactly the right size', () => {
     const sent = [1, 2, 3].map((seed) => ({ payload: messageOf(seed, 540_000), header: '' }));
     const received = parse(piecesOf(Buffer.concat(sent.map(wireOf)), [chunkBytes]));
     expect(received.map(({ data }) => data.buffer.byteLength)).toEqual([540_000, 540_000, 540_000]);
     expect(new Set(received.map(({ data }) => data.buffer)).size).toBe(3);
   });
 
-  test('an impossibly large announced size allocates nothing', () => {
+  test('allocates nothing for an impossibly large announced size', () => {
     const line = Buffer.from('MSG news 1 4000000000\r\nfirst bytes');
     expect(() => parse([line, Buffer.from('and more')])).not.toThrow();
   });

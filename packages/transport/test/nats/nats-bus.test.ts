@@ -264,7 +264,7 @@ describe('a misbehaving server or client', () => {
     expect(server.log()).toContain('Slow Consumer');
   });
 
-  test('a stalled server is abandoned, and reconnected when it resumes', async () => {
+  test('the bus drops a stalled server, and reconnects when the server resumes', async () => {
     const server = await startServer();
     const bus = await connect(server);
     process.kill(server.pid, 'SIGSTOP');
@@ -324,7 +324,7 @@ test('the next reply subject cannot be guessed from earlier ones', async () => {
         resolve(outcome.kind === 'reply' ? textOf(outcome.message) : outcome.kind),
       );
     });
-  // Reply only after the attacker has written to every subject that counting up would give.
+  // Reply only after the attacker has written to every subject that a counter would produce.
   service!.subscribe('question', ({ reply }) => {
     const inbox = reply!.slice(0, reply!.lastIndexOf('.'));
     const last = replySubjects.at(-1)?.slice(inbox.length + 1) ?? '0';

@@ -24,7 +24,7 @@ describe('the error table', () => {
     expect(row.retryAfterMs !== undefined).toBe(row.retryable);
   });
 
-  test('only transient errors are retryable', () => {
+  test('marks only transient errors as retryable', () => {
     const retryable = errorCodes.filter((code) => errorRow(code).retryable);
     expect(new Set(retryable.map((code) => errorRow(code).status))).toEqual(
       new Set([409, 429, 503, 504, 507]),
@@ -74,7 +74,7 @@ describe('a refusal', () => {
     expect('leader' in refusal('NOT_LEADER').error).toBe(false);
   });
 
-  test('of a passed deadline reports that the transaction was never proposed', () => {
+  test('with the code DEADLINE_PASSED reports that the transaction was never proposed', () => {
     expect(refusal('DEADLINE_PASSED').error.proposed).toBe(false);
     expect('proposed' in refusal('OUTCOME_UNKNOWN').error).toBe(false);
   });
@@ -86,7 +86,7 @@ describe('a refusal', () => {
 });
 
 describe('a CairnError', () => {
-  test('is printed without the fields that repeat its message, but includes them in JSON', () => {
+  test('is printed without the fields that repeat its message, but keeps them in JSON', () => {
     const error = cairnError('NO_NATS', { message: 'No NATS server answers.' });
     expect(inspect(error)).toMatch(/\{\n {2}code: 'NO_NATS'\n\}$/);
     expect(JSON.parse(JSON.stringify(error))).toEqual({

@@ -75,18 +75,18 @@ describe('a subject', () => {
 });
 
 describe('a name', () => {
-  test.each(['a', 'mychannel', 'orderer-3', `a${'b'.repeat(62)}`])('may be %s', (name) => {
+  test.each(['a', 'mychannel', 'orderer-3', `a${'b'.repeat(62)}`])('can be %s', (name) => {
     expect(isName(name)).toBe(true);
   });
 
   test.each(['', 'A', '1a', 'a.b', 'a b', 'a*', 'ä', `a${'b'.repeat(63)}`, ...RESERVED_NAMES])(
-    'may not be "%s"',
+    'cannot be "%s"',
     (name) => {
       expect(isName(name)).toBe(false);
     },
   );
 
-  test('that is used as a prefix is one token', () => {
+  test('that is used as a prefix must be a single token', () => {
     expect(isSubjectPrefix('cairn')).toBe(true);
     for (const prefix of ['', 'a.b', '*', 'a b']) expect(isSubjectPrefix(prefix)).toBe(false);
   });

@@ -22,13 +22,13 @@ describe('traceparent', () => {
     });
   });
 
-  test('only the lowest bit determines whether the trace is sampled', () => {
+  test('is sampled if and only if the lowest flag bit is set', () => {
     const sampled = (flags: string) =>
       parseTraceparent(`00-${TRACE_ID}-${SPAN_ID}-${flags}`)?.isSampled;
     expect(['00', '01', '02', '03', 'ff'].map(sampled)).toEqual([false, true, false, true, true]);
   });
 
-  test('of a later version is parsed as far as it is known', () => {
+  test('of a later version is parsed as far as its fields are known', () => {
     expect(parseTraceparent(`cc-${TRACE_ID}-${SPAN_ID}-01-what-comes`)?.traceId).toBe(TRACE_ID);
     expect(parseTraceparent(`cc-${TRACE_ID}-${SPAN_ID}-01`)?.spanId).toBe(SPAN_ID);
   });
