@@ -136,7 +136,8 @@ test('requests that are pending when their connection closes are released', asyn
   const socket = open('127.0.0.1', request('/wait').repeat(10));
   await until('the server to reach the expected state', async () => waiting() === 10);
   socket.destroy();
-  // One address may use half of what is free. If ten were still counted, these would not fit.
+  // One address can use half of the free capacity. If the ten closed requests were still counted,
+  // these would not fit.
   await until(
     'the server to reach the expected state',
     async () => (await get('/', '127.0.0.1'))[0] === 200,
@@ -153,11 +154,11 @@ test.each([
   ['2001:db8::6', '2001:db8:0:0'],
   ['::1', '0:0:0:0'],
   ['fe80::1%eth0', 'fe80:0:0:0'],
-])('the caller at %s is counted as %s', (address, name) => {
+])('a caller at %s is counted under the address %s', (address, name) => {
   expect(callerName(address)).toBe(name);
 });
 
-test('a refusal can be read although it was sent before the body arrived', async () => {
+test('a client can read a refusal that was sent before its request body arrived', async () => {
   const { open } = await start({});
   const bytes = 12 * MEBIBYTE;
   const head = `PUT / HTTP/1.1\r\nHost: elsewhere\r\nContent-Length: ${bytes}\r\n\r\n`;

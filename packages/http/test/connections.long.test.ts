@@ -76,7 +76,7 @@ describe('a connection', () => {
     await until('the server to reach the expected state', async () => seen.isClosed);
   });
 
-  test('may be opened long before its first request', async () => {
+  test('can be opened long before its first request', async () => {
     await start({ headersTimeoutMs: 100, idleTimeoutMs: 1_000 });
     const { socket, seen } = open();
     await sleep(500);

@@ -25,7 +25,7 @@ describe('the request target', () => {
     ['/ledger?x', '/ledger', '/?x'],
     ['/ledgers', '/ledger', '/ledgers'],
     ['http://host/v1', '', 'http://host/v1'],
-  ])('%s under "%s" is %s', (target, prefix, own) => {
+  ])('%s under the prefix "%s" resolves to %s', (target, prefix, own) => {
     expect(stripPrefix(target, prefix)).toBe(own);
   });
 });
@@ -36,6 +36,6 @@ test.each([
   ['/channels/a/blocks/1', '', '../../../'],
   ['/channels/', '', '../'],
   ['/channels/a', '/ledger', '/ledger/'],
-])('a page at %s under "%s" finds the root at "%s"', (path, prefix, root) => {
+])('a page at %s under the prefix "%s" has its root at "%s"', (path, prefix, root) => {
   expect(rootFrom(path, prefix)).toBe(root);
 });

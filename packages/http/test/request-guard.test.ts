@@ -50,7 +50,7 @@ describe('a request for another host', () => {
     await expectRefused(lines, lines.length === 3 ? 400 : 421, code);
   });
 
-  test('is told which setting allows it', async () => {
+  test('gets an error that names the setting that would allow the host', async () => {
     const { body } = await ask(server.port, ['GET / HTTP/1.1', 'Host: orderer1']);
     expect(JSON.parse(body).error.message).toContain('"orderer1"');
     expect(JSON.parse(body).error.message).toContain('CAIRN_HOSTS');
@@ -92,7 +92,7 @@ describe('a request from a web page', () => {
     await expectRefused(post(...headers), 403, 'NOT_ALLOWED', 'x');
   });
 
-  test('cannot read from another origin either, unless it is a navigation', async () => {
+  test('cannot read from another origin, unless it is a navigation', async () => {
     const get = ['GET /x HTTP/1.1', 'Host: localhost', 'Sec-Fetch-Site: cross-site'];
     await expectRefused([...get, 'Sec-Fetch-Dest: image'], 403, 'NOT_ALLOWED');
     await expectReached([...get, 'Sec-Fetch-Dest: document']);

@@ -24,7 +24,7 @@ class Loop {
     this.#turns = new RequestTurns(clock);
   }
 
-  /** A request of 1 ms, spent in promise callbacks as in a route. */
+  /** A request that spends 1 ms in promise callbacks, as a route does. */
   async ask(caller: string): Promise<void> {
     this.#turns.run(caller, async () => {
       for (let step = 0; step < 5; step++) await null;
@@ -34,7 +34,7 @@ class Loop {
     await eventLoopTurn();
   }
 
-  /** Returns how long it took. */
+  /** Returns the elapsed time. */
   async turn(): Promise<number> {
     const startedAtMs = this.nowMs;
     for (const callback of this.#soon.splice(0)) callback();
