@@ -40,17 +40,20 @@ describe('a channel definition', () => {
     ['batch: {timeoutMs: "2.000"}', /"batch\.timeoutMs" must be a/],
     ['description: 2026', /"description" must be text: put it in quotes/],
   ])(
-    'with "%s" is rejected, because the genesis block would permanently contain another value',
+    'with "%s" is rejected, because block 0 would permanently store a different value',
     (line, cause) => {
       expect(() => parseChannelFile('a.yaml', `channel: a\n${line}\n`)).toThrow(cause);
     },
   );
 
-  test.each(['101', '1e3', '0x10'])('called %s gets no advice to use quotes', (name) => {
-    const rule = /"channel" must be lower-case letters, digits and "-", beginning with a letter/;
-    expect(() => parseChannelFile('a.yaml', `channel: ${name}`)).toThrow(rule);
-    expect(() => parseChannelFile('a.yaml', `channel: "${name}"`)).toThrow(rule);
-  });
+  test.each(['101', '1e3', '0x10'])(
+    'with the name %s is rejected for its name, whether or not it is quoted',
+    (name) => {
+      const rule = /"channel" must be lower-case letters, digits and "-", beginning with a letter/;
+      expect(() => parseChannelFile('a.yaml', `channel: ${name}`)).toThrow(rule);
+      expect(() => parseChannelFile('a.yaml', `channel: "${name}"`)).toThrow(rule);
+    },
+  );
 
   test('may have comments after its values', () => {
     const text =
@@ -82,7 +85,7 @@ describe('a channel definition', () => {
     expect(() => parseChannelFile('a.yaml', text)).toThrow(sentence);
   });
 
-  test('is read from a directory that must exist and contain a definition', () => {
+  test('cannot be read from a directory that is missing or has no definitions', () => {
     expect(() => readChannelFiles('/nonexistent')).toThrow(/does not exist/);
     expect(() => readChannelFiles(temporaryFolder())).toThrow(/contains no channel definitions/);
   });

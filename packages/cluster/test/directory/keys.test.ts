@@ -10,7 +10,7 @@ import {
 } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 
-test('a machine without seeds gives new channels the administrators that are listed for it', () => {
+test('a machine without seeds takes the administrators of new channels from the key list', () => {
   const clusterDir = clusterDirectoryAt(join(temporaryFolder(), 'first'));
   generateSpareAdministrator(clusterDir);
   generateMissingKeys(clusterDir, ['admin']);

@@ -6,7 +6,7 @@ import { moveDirectory } from '../../src/directory/move-directory.ts';
 
 const HOUR_S = 3_600;
 
-/** Creates a copy whose data is this many hours old. */
+/** Creates a partial copy whose data is the given number of hours old. */
 function copyIn(folder: string, name: string, ageHours: number): string {
   const path = join(folder, name);
   const seconds = Date.now() / 1000 - ageHours * HOUR_S;

@@ -2,7 +2,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { choosePorts, requireFreePorts } from '../../src/directory/ports.ts';
 
-test('fixed bases give base + i', async () => {
+test('orderer i gets the base port plus i', async () => {
   const bases = { natsPort: 4222, httpPort: 8080, operationsPort: 9100 };
   expect(await choosePorts(bases, 2)).toEqual({
     nats: 4222,

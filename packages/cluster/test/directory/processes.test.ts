@@ -29,7 +29,7 @@ function launchNode(clusterDir: ClusterDirectory, name: string, script: string) 
 const STAYS = 'process.stdout.write("here\\n"); setInterval(() => {}, 1000)';
 
 test.for(['linux', 'darwin'] as const)(
-  'on %s, a started process is known until it has ended, and its output is in its log',
+  'on %s, a started process is tracked until it exits, and its output is logged',
   async (platform, { skip }) => {
     skip(platform === 'linux' && process.platform !== 'linux', 'needs /proc');
     pretendPlatform(platform);
@@ -44,7 +44,7 @@ test.for(['linux', 'darwin'] as const)(
   },
 );
 
-test('a killed process has exited when the call returns', async () => {
+test('stopProcess returns only after the killed process has exited', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const started = launchNode(clusterDir, 'orderer1', `process.on('SIGTERM', () => {}); ${STAYS}`);
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('killed');
@@ -52,7 +52,7 @@ test('a killed process has exited when the call returns', async () => {
 });
 
 test.runIf(process.platform === 'linux')(
-  'a killed process runs until its last thread has exited',
+  'a killed process counts as running until its last thread has exited',
   async () => {
     const clusterDir = clusterDirectoryAt(temporaryFolder());
     // The last thread releases the memory before the ports and locks, which widens the window.
@@ -132,7 +132,7 @@ test('an executable that cannot be started is reported immediately', async () =>
   expect(runningProcess(clusterDir, 'x')).toBeNull();
 });
 
-test('id 0 and unused ids have no process', () => {
+test('no process is found for process id 0 or for an unused id', () => {
   expect(statusOf(process.pid)).not.toBeNull();
   expect(statusOf(2 ** 30)).toBeNull();
 });

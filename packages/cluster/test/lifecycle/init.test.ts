@@ -174,7 +174,7 @@ describe('init', () => {
     expect(signingKeyOf(clusterDir, 'orderer2')).toBe(key);
   });
 
-  test('keeps a key that an orderer has since rotated on its own machine', () => {
+  test('keeps a key that an orderer has rotated on its own machine', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     foundHere(clusterDir);
@@ -236,7 +236,7 @@ describe('the init command', () => {
     });
   });
 
-  test('keeps the given channels when it is rerun next to a different "channels" directory', async () => {
+  test('keeps the original channels if rerun next to another "channels" directory', async () => {
     const { clusterDir, channelsDirectory } = setUp();
     const words = ['init', '--dir', clusterDir.directory, '--json'];
     await cairn([...words, '--channels-dir', channelsDirectory]);

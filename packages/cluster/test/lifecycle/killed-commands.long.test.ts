@@ -43,7 +43,7 @@ async function homeBefore(command: number): Promise<string> {
 }
 
 test.each(commands.map((words, at) => [words.slice(0, 3).join(' '), at] as const))(
-  'cairn %s',
+  'cairn %s can be repeated after it is killed at any write',
   async (_, command) => {
     const words = commands[command]!;
     const whole = await homeBefore(command);

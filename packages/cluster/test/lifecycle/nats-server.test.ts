@@ -30,7 +30,7 @@ test.each([
   [8, '2'],
   [16, '4'],
 ])(
-  'on a machine with %i cores a NATS server gets threads for a quarter of them: %s',
+  'on a machine with %i cores, a NATS server is limited to a quarter of them: %s',
   (cores, threads) => {
     expect(natsServerEnvironment({}, cores)).toMatchObject({ GOMAXPROCS: threads });
     expect(natsServerEnvironment({ GOMAXPROCS: '3' }, cores)).toMatchObject({ GOMAXPROCS: '3' });

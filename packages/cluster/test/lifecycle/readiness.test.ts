@@ -17,8 +17,8 @@ async function answering(status: number, body: string): Promise<string> {
 
 const withChannels = (...channels: object[]): string => JSON.stringify({ ready: false, channels });
 
-describe('an orderer', () => {
-  test('is reported with its first problem', async () => {
+describe('the readiness check of an orderer', () => {
+  test("reports the orderer's first problem", async () => {
     const fine = { channel: 'audit', problem: null };
     const late = { channel: 'mychannel', code: 'NO_LEADER', problem: 'It knows no leader.' };
     const url = await answering(503, withChannels(fine, late));
@@ -29,7 +29,7 @@ describe('an orderer', () => {
     [false, 'channels that are not open', withChannels({ code: 'NOT_OPEN', problem: 'No.' })],
     [true, 'a channel without a leader', withChannels({ code: 'NO_LEADER', problem: 'No.' })],
     [true, 'no channel', '{"ready":false,"code":"NOT_FOUNDED","channels":[]}'],
-  ])('is open: %s, with %s', async (expected, _what, body) => {
+  ])('returns isOpen = %s for an orderer with %s', async (expected, _what, body) => {
     expect(isOpen((await fetchReadiness(await answering(503, body)))!)).toBe(expected);
   });
 

@@ -50,7 +50,7 @@ async function round(first: string | null, interruptedAt = Number.POSITIVE_INFIN
   return { rotated, notes: notes.join('\n') };
 }
 
-test('the same command resumes an interrupted round, and reports that', async () => {
+test('repeating the command resumes an interrupted round, and says so', async () => {
   expect((await round('orderer2', 2)).rotated).toEqual(['orderer2', 'orderer1']);
   const { rotated, notes } = await round('orderer2');
   expect(rotated).toEqual(['orderer1', 'orderer3']);
@@ -70,13 +70,13 @@ test.each([
   await round('orderer2', 2);
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + laterMs });
   const { rotated, notes } = await round(stolen).finally(() => vi.useRealTimers());
-  // The first rotation is half done, so its next key dates from the interrupted round.
+  // The rotation of orderer1 is half done, so its next key dates from the interrupted round.
   expect(rotated[0]).toBe('orderer1');
   expect(rotated.slice(1)).toEqual([stolen, ...all.filter((name) => name !== stolen)]);
   expect(notes).toContain('Starting a new rotation of all keys');
 });
 
-test('a damaged or undated list starts a new round', async () => {
+test('a new round starts if the list of the previous round is damaged or has no date', async () => {
   const path = join(clusterDir.keysDirectory, 'rotations.json');
   await round('orderer1', 3);
   for (const text of ['{"first"', '{"first":"orderer1","left":["orderer3"]}']) {
@@ -86,7 +86,7 @@ test('a damaged or undated list starts a new round', async () => {
   }
 });
 
-test('the advice gives the complete command until all keys are replaced', async () => {
+test('the suggested command includes --all until all keys are replaced', async () => {
   await round('orderer1', 2);
   const command = 'cairn orderer rotate-key orderer1 --all';
   expect(unfinishedRotations(clusterDir)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);

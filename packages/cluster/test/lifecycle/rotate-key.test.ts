@@ -41,7 +41,7 @@ async function orderer() {
   return { directory, seedFile, words: ['orderer', 'rotate-key', '--config', config] };
 }
 
-test('the seed is replaced, and the data gets a new number under which it may vote again', async () => {
+test('the seed is replaced, and the data directory gets a new number to vote again', async () => {
   const { directory, seedFile, words } = await orderer();
   const { disk, number } = await opened(directory);
   expect(number).toBe(5);
@@ -68,7 +68,7 @@ test('an interrupted replacement resumes with the seed that it generated', async
   expect(existsSync(`${seedFile}.next`)).toBe(false);
 });
 
-test('an interrupted destruction of the old seed is finished, and the new seed is kept', async () => {
+test('an interrupted deletion of the old seed is completed, and the new seed is kept', async () => {
   const { seedFile, words } = await orderer();
   const key = publicKeyOf(seedFile);
   writeFileSync(`${seedFile}.old`, `${encodeSeed(new Uint8Array(32).fill(3))}\n`, { mode: 0o600 });
@@ -76,7 +76,7 @@ test('an interrupted destruction of the old seed is finished, and the new seed i
   expect(existsSync(`${seedFile}.old`)).toBe(false);
 });
 
-test('nothing changes without the variable that specifies the data directory', async () => {
+test('nothing changes if CAIRN_DIRECTORY is needed to find the data but is not set', async () => {
   const { directory, seedFile, words } = await orderer();
   const elsewhere = temporaryFolder();
   await (await opened(elsewhere)).disk.close();
@@ -92,7 +92,7 @@ test('nothing changes without the variable that specifies the data directory', a
   expect(readFileSync(seedFile, 'utf8')).not.toBe(before);
 });
 
-test('a member keeps its key', async () => {
+test('the key is not replaced while the orderer is a member of a channel', async () => {
   const { directory, seedFile, words } = await orderer();
   const key = publicKeyOf(seedFile);
   const definition = {

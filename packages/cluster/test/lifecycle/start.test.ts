@@ -32,7 +32,7 @@ test('a process that never becomes ready is reported, with what it is waiting fo
   });
 });
 
-test('a process that exits instead is reported with its own message and exit code', async () => {
+test('a process that exits during startup is reported with its message and exit code', async () => {
   const { clusterDir, ...one } = launched(
     'console.log("{}\\ncairn: The disk is full."); process.exit(3)',
   );

@@ -109,7 +109,7 @@ describe('cairn user add', () => {
   );
 });
 
-test('a user is listed with its permissions, which only a removal changes', async () => {
+test('a user is listed with its permissions, and adding it again cannot change them', async () => {
   const { clusterDir } = clusterThatIsDown();
   const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
   await user('add', 'reader', '--read-only', '--channels', 'mychannel');
@@ -154,7 +154,7 @@ test('the configuration has no deny rules, which nats-server does not apply to o
   expect(readFileSync(clusterDir.natsConfiguration, 'utf8')).not.toContain('deny');
 });
 
-test("a users file that is mounted by itself reflects the commands' changes", async () => {
+test('the users file is updated in place, so that a single-file mount sees changes', async () => {
   const { clusterDir } = clusterThatIsDown();
   const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
   // An open file descriptor keeps its inode, like a single-file mount.

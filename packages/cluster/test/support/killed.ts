@@ -19,7 +19,7 @@ const CHANGES = [
 
 const functions = fs as unknown as Record<string, Change>;
 
-/** Returns whether the command was killed, which is false if it has fewer than `at` writes. */
+/** Returns whether the command was killed. It is not killed if it makes fewer than `at` writes. */
 export async function killedAt(at: number, command: () => Promise<unknown>): Promise<boolean> {
   const whole = new Map(CHANGES.map((name) => [name, functions[name]!]));
   let changes = 0;
