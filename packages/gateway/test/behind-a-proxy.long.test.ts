@@ -58,9 +58,9 @@ describe('under a path prefix', () => {
       (target: string) => target.replace(/^\/ledger/, '/'),
       {},
     ],
-    ['a proxy that names the path', withoutPath, named],
-    ['a proxy that names the path and keeps it', (target: string) => target, named],
-  ])('finds its files and the API: %s', async (_, targetOf, added) => {
+    ['a proxy that reports the prefix', withoutPath, named],
+    ['a proxy that reports the prefix and keeps it in the path', (target: string) => target, named],
+  ])('the console finds its files and the API: %s', async (_, targetOf, added) => {
     answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
     const origin = await proxyWith(targetOf, added);
     for (const path of ['/', '/channels', '/channels/a/', '/channels/a/blocks/1']) {
@@ -95,7 +95,12 @@ describe('a health check', () => {
     ['as HAProxy sends it', ['OPTIONS / HTTP/1.0'], 204, ''],
     ['without a host', ['GET /healthz HTTP/1.0'], 200, '{"healthy":true,"problem":null}'],
     ['with an empty host', ['GET /livez HTTP/1.1', 'Host:'], 200, '{"live":true}'],
-    ['with an unknown host, by its status', ['GET /healthz HTTP/1.1', 'Host: backend-7'], 200, ''],
+    [
+      'with only a status if the host is unknown',
+      ['GET /healthz HTTP/1.1', 'Host: backend-7'],
+      200,
+      '',
+    ],
     ['with HEAD', ['HEAD /livez HTTP/1.1', 'Host: 10.0.0.7:8080'], 200, ''],
   ])('is answered %s', async (_, lines, status, body) => {
     expect(await ask(port(), lines)).toEqual({ status, body });
@@ -137,7 +142,7 @@ test('a transaction is found by any id, even behind a proxy that decodes the pat
   }
 });
 
-test('every path answers HEAD as GET does, and OPTIONS with its methods', async () => {
+test('every path answers HEAD like GET, and answers OPTIONS with its allowed methods', async () => {
   answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, channelId));
   for (const [path, allowed] of [
     ['/', 'GET, HEAD, OPTIONS'],

@@ -62,7 +62,7 @@ describe('a submission over HTTP', () => {
     expect(attempts).toHaveLength(3);
   });
 
-  test('takes its id from the URL, like a lookup, unless the header has one', async () => {
+  test('takes its id from the URL, unless the Idempotency-Key header has one', async () => {
     leaderThat(refusal('NO_LEADER', { channel, channelId }));
     const idOf = async (headers: Record<string, string>) => {
       const response = await fetch(`${served.url}/${channel}/transactions?id=order%2F17`, {
@@ -76,7 +76,7 @@ describe('a submission over HTTP', () => {
     expect(await idOf({ 'Idempotency-Key': 'a' })).toMatchObject({ id: 'a' });
   });
 
-  test('ends as unknown if it is in doubt at its deadline, and as refused otherwise', async () => {
+  test('times out as unknown if it could have been ordered, and otherwise as refused', async () => {
     leaderThat(refusal('NO_LEADER', { channel, channelId }));
     expect(await submit(200, null)).toMatchObject({
       status: 503,
@@ -97,7 +97,7 @@ describe('a submission over HTTP', () => {
 });
 
 describe('a channel name', () => {
-  test('refers to whichever ledger has it now', async () => {
+  test('refers to the ledger that currently has that name', async () => {
     let ledger = channelId;
     answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId });
@@ -105,7 +105,7 @@ describe('a channel name', () => {
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId: otherId });
   });
 
-  test('refers to one ledger if the request includes its id', async () => {
+  test('refers to a specific ledger if the request includes the channel id', async () => {
     let ledger = channelId;
     answerOn(served.orderers, subjects.info(channel), () => infoOf(channel, ledger));
     expect((await get(`/${channel}?channelId=${channelId}`)).status).toBe(200);
@@ -120,7 +120,7 @@ describe('a channel name', () => {
     expect((await get(`/${channel}?channelId=7`)).status).toBe(400);
   });
 
-  test('that moves to another ledger ends open streams, and their position is refused afterwards', async () => {
+  test('that is reused by another ledger ends open streams, which cannot be resumed', async () => {
     let ledger = channelId;
     const { orderers } = served;
     answerOn(orderers, subjects.info(channel), () => infoOf(channel, ledger));
@@ -138,7 +138,7 @@ describe('a channel name', () => {
     expect(again.status).toBe(409);
   });
 
-  test("of an old channel in this process's orderer does not hide the new channel", async () => {
+  test('resolves to the new channel even if the local orderer still has the old one', async () => {
     await served.close();
     const orderer = {
       name: 'orderer1',
@@ -150,7 +150,7 @@ describe('a channel name', () => {
     expect((await get(`/${channel}`)).json).toMatchObject({ channelId: otherId });
   });
 
-  test('that no orderer serves is 404', async () => {
+  test('that no orderer serves gets a 404 response', async () => {
     answerOn(served.orderers, '$SRV.PING.cairn', () => ({}));
     expect(await get('/nowhere')).toMatchObject({
       status: 404,

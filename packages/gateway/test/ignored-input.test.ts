@@ -52,7 +52,7 @@ describe.each(routes.map((route) => [route.operationId, route] as const))('%s', 
     }
   });
 
-  test('accepts what clients and proxies add, and returns the ignored names', () => {
+  test('accepts parameters and headers that proxies add, and lists the ignored ones', () => {
     const names = ['_', 't', 'v', 'ts', 'cb', 'nonce', 'timestamp', 'time', 'uid', 'utm_source'];
     const added = ['From', 'Date', 'X-Request-Id', 'X-Request-Start', 'X-Version', 'X-Api-Key'];
     const own = (route.parameters ?? []).filter((each) => each.in === 'header');
@@ -78,7 +78,7 @@ test.each([
   expect(() => check(routeOf(id), search)).toThrow('does not support the query parameter');
 });
 
-test('a query parameter may repeat a parameter of the path', () => {
+test('a query parameter that repeats a path parameter is accepted', () => {
   expect(check(routeOf('getKeyHistory'), 'key=account-1')).toBe('');
 });
 

@@ -41,7 +41,7 @@ async function get(path: string, headers: Record<string, string> = {}) {
   return { status, type, caching, text: await response.text(), headers: response.headers };
 }
 
-test('checkpoints are text that is cached for a second, and tiles are bytes that caches revalidate by ETag', async () => {
+test('checkpoints are text cached for a second; tiles are bytes revalidated by ETag', async () => {
   expect(await get(`/log/${channelId}/checkpoint`)).toMatchObject({
     status: 200,
     type: 'text/plain; charset=utf-8',
@@ -68,7 +68,7 @@ test('checkpoints are text that is cached for a second, and tiles are bytes that
   expect(new Set(asked.map((each) => each.slice(-2)))).toEqual(new Set(['ab']));
 });
 
-test("a URL with another ledger's id does not exist, and refusals are not cached", async () => {
+test("a URL with another ledger's id is not found, and errors are not cached", async () => {
   const other = await get(`/log/${'ef'.repeat(32)}/checkpoint`);
   expect([other.status, JSON.parse(other.text).error.code]).toEqual([404, 'CHANNEL_NOT_FOUND']);
   const bad = await get(`/log/${channelId}/tile/0/7`);

@@ -18,7 +18,7 @@ test.each([
   ['identity;q=0, *', true],
   ['identity, gzip;q=0.1', false],
   ['notgzip', false],
-])('Accept-Encoding %s allows gzip: %s', (header, allowed) => {
+])('for Accept-Encoding %s, gzip is allowed: %s', (header, allowed) => {
   expect(acceptsGzip(header)).toBe(allowed);
 });
 
@@ -30,6 +30,6 @@ test.each([
   ['text/html;q=0, */*', false],
   ['application/json, text/html;q=0.5', false],
   ['text/plain;q=0.5, Text/HTML', true],
-])('Accept %s prefers a page: %s', (header, isPreferred) => {
+])('for Accept %s, an HTML page is preferred: %s', (header, isPreferred) => {
   expect(prefersHtml(header)).toBe(isPreferred);
 });

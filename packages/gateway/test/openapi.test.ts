@@ -12,14 +12,14 @@ const nodesIn = (value: unknown): Node[] =>
 
 const nodes = nodesIn(openapiOf(routes, '0.0.0'));
 
-test('every integer has 64 bits unless it has a small limit', () => {
+test('every integer is declared as int64 unless its maximum fits in 32 bits', () => {
   const integers = nodes.filter(({ type }) => [type].flat().includes('integer'));
   const narrow = integers.filter(({ format }) => format !== 'int64');
   expect(integers.length).toBeGreaterThan(narrow.length);
   expect(narrow.filter(({ maximum }) => Number(maximum) >= 2 ** 31)).toEqual([]);
 });
 
-test('only a batch outcome is an anyOf, which becomes an empty class in C#', () => {
+test('only the batch outcome uses anyOf, because anyOf becomes an empty class in C#', () => {
   const anyOf = ['Receipt', 'Refusal'].map((id) => ({ $ref: `#/components/schemas/${id}` }));
   expect(nodes.filter((node) => 'anyOf' in node)).toEqual([{ anyOf }]);
 });

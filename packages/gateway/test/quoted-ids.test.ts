@@ -26,7 +26,7 @@ describe('a quoted id', () => {
     expect(unquoted(header)).toBeNull();
   });
 
-  test('is one that starts like a string', () => {
+  test('is recognized only if the value starts like a double-quoted string', () => {
     expect(['payment-17', 'a"b"', "'a'", '"', '"\\'].some(isQuoted)).toBe(false);
   });
 });
