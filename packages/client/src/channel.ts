@@ -21,6 +21,7 @@ import { type Configuration, configure, readConfiguration } from './administer/s
 import { checkOptions, configureChecks, readChecks } from './checks.ts';
 import { ChannelKey } from './key.ts';
 import type {
+  AtomicOptions,
   Author,
   BlockOptions,
   BlocksOptions,
@@ -49,6 +50,7 @@ import {
 } from './read/ranges.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
+import type { AtomicItem, AtomicReceipt } from './submit/atomic.ts';
 import type { SubmittedList } from './submit/awaited.ts';
 import { OpenIds } from './submit/open-ids.ts';
 import { ReceiptAudit } from './submit/receipt-audit.ts';
@@ -123,6 +125,26 @@ export class ChannelClient {
    */
   submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
     return this.#current.writer.submit(payload, options);
+  }
+
+  /**
+   * Submits transactions that are committed consecutively in one block, or not at all. Resolves
+   * with one receipt per item. Rejects with `BATCH_CONFLICT` if an id or key version is already
+   * taken, and the error's `conflicts` lists those items. After `OUTCOME_UNKNOWN`, it is always
+   * safe to submit the same batch again, or any other batch that shares an id with it.
+   *
+   * @example
+   * await payments.submitAtomic([
+   *   { id: 'payment-17', payload: '{"from":"account-7","to":"account-9","amount":5}' },
+   *   { key: 'account-7', after: 11, payload: '{"balance":95}' },
+   *   { key: 'account-9', after: 4, payload: '{"balance":25}' },
+   * ]);
+   */
+  submitAtomic(
+    items: readonly AtomicItem[],
+    options: AtomicOptions = {},
+  ): Promise<AtomicReceipt[]> {
+    return this.#current.writer.submitAtomic(items, options);
   }
 
   /**

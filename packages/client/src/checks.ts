@@ -178,10 +178,18 @@ const strictCalls: ReadonlySet<string> = new Set([
   'channel',
   'submit',
   'submitMany',
+  'submitAtomic',
   'append',
   'history',
   'configure',
 ]);
+
+/**
+ * Calls that reject every unknown option. Ignoring a filter of `history` would return versions that
+ * the caller then counts twice. Calls that are not listed only warn, because released applications
+ * may pass them unknown options.
+ */
+const closedCalls: ReadonlySet<string> = new Set(['history', 'submitAtomic', 'An item']);
 
 /**
  * Validates options. Unknown options only cause a warning, because applications written for the
@@ -222,11 +230,10 @@ function checkOption<Options extends object>(
 }
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {
-  if (call !== 'history') rejectHarmful(call, name, options, checks);
+  const isClosed = closedCalls.has(call);
+  if (!isClosed) rejectHarmful(call, name, options, checks);
   const message = `${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`;
-  // `history` throws, because ignoring a filter would return versions that the caller then counts
-  // twice. Other calls only warn, because released applications may pass them unknown options.
-  if (call === 'history') throw malformed(message);
+  if (isClosed) throw malformed(message);
   warnOnce(message);
 }
 

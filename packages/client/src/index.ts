@@ -5,6 +5,7 @@ import './node-version.ts';
 export type { Signer, Transaction } from '@cairn/ledger';
 export { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 export {
+  type BatchConflict,
   CairnError,
   type ErrorCode,
   type InfoReply,
@@ -42,6 +43,7 @@ export {
 export { KEY_PATTERN } from './limits.ts';
 export { nearestOf } from './nearest.ts';
 export type {
+  AtomicOptions,
   Author,
   BlockOptions,
   BlocksOptions,
@@ -67,6 +69,7 @@ export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
 export type { BlockRange } from './read/ranges.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
+export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';
 export { type Submission, transactionIdOf } from './submit/transactions.ts';

@@ -6,28 +6,18 @@
  * condition stays true forever, so the client checks it in advance. The leader enforces the second,
  * because it orders an id at most once.
  */
-import { asBytes, isReservedId, utf8 } from '@cairn/ledger';
-import { CairnError, cairnError, isCount, type Receipt, unknownBecauseOf } from '@cairn/transport';
-import {
-  type Checks,
-  checkOptions,
-  kindOf,
-  malformed,
-  must,
-  readChecks,
-  writeChecks,
-} from './checks.ts';
-import { KEY_PATTERN, TIMEOUT_MS_DEFAULT, VERSION_MAX } from './limits.ts';
+import { CairnError, cairnError, type Receipt, unknownBecauseOf } from '@cairn/transport';
+import { type Checks, checkOptions, malformed, readChecks, writeChecks } from './checks.ts';
+import { TIMEOUT_MS_DEFAULT, VERSION_MAX } from './limits.ts';
 import type { ReadOptions, SubmitOptions } from './options.ts';
-import { jsonOf } from './payload.ts';
 import type { AskingPorts } from './read/asking.ts';
 import { countDown } from './read/deadline.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
 import { findLast } from './search.ts';
 import { throwIfAborted } from './signals.ts';
-import { checkSubmission } from './submit/transactions.ts';
 import type { ChannelWriter } from './submit/writer.ts';
+import { checkKeyName, eventIdIn, requireEventId, versionCheck, versionId } from './versions.ts';
 
 export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
   /** The newest version of the key that the application has read, or 0 for a new key. */
@@ -39,11 +29,6 @@ export interface HistoryOptions extends ReadOptions {
   /** Starts after this version. Defaults to 0, which reads the entire history. */
   readonly after?: number | undefined;
 }
-
-const versionCheck = must(
-  (value) => isCount(value) && value < VERSION_MAX,
-  `a version: a whole number from 0 to ${VERSION_MAX - 1}`,
-);
 
 const appendChecks: Checks<AppendOptions> = { after: versionCheck, ...writeChecks };
 
@@ -196,7 +181,7 @@ export class ChannelKey {
   }
 
   #idOf(version: number): string {
-    return `${this.name}@${version}`;
+    return versionId(this.name, version);
   }
 
   /** A caller that mistakes its own earlier attempt for a lost race would append the event twice. */
@@ -233,36 +218,3 @@ const ID_GIVEN =
 
 const isOutage = ({ retryable, code }: CairnError): boolean =>
   retryable || code === 'CHANNEL_NOT_FOUND' || code === 'CLIENT_CLOSED';
-
-function checkKeyName(channel: string, name: string): void {
-  if (typeof name !== 'string' || !KEY_PATTERN.test(name)) {
-    const shown = typeof name === 'string' ? JSON.stringify(name.slice(0, 64)) : kindOf(name);
-    const message = `Invalid key: ${shown}. Use 1 to 52 letters, digits or the characters _.:- and start with a letter or digit.`;
-    throw cairnError('BAD_ID', { channel, message });
-  }
-  if (!isReservedId(name)) return;
-  const message = `Invalid key: "${name}". Keys that begin with config- are reserved, so choose another name.`;
-  throw cairnError('RESERVED_ID', { channel, message });
-}
-
-const eventIdIn = (payload: Uint8Array): unknown =>
-  Reflect.get(Object(jsonOf({ payload })), 'eventId');
-
-/**
- * Without an event id, two writers that both withdraw 5 would send identical bytes, and both would
- * get a receipt for a single withdrawal.
- */
-function requireEventId(payload: Uint8Array | string): string {
-  checkSubmission({ payload });
-  const bytes = asBytes(payload) ?? utf8(String(payload));
-  const eventId = eventIdIn(bytes);
-  if (typeof eventId === 'string' && eventId !== '') return eventId;
-  if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) {
-    throw malformed(
-      'The payload of an append starts with a byte order mark, which JSON does not allow. Save it as UTF-8 without a BOM.',
-    );
-  }
-  throw malformed(
-    'The payload of an append must be a JSON object with a non-empty string eventId, such as {"eventId":"payment-17","amount":-5}. The eventId distinguishes a retry from another writer\'s event.',
-  );
-}

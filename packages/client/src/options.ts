@@ -99,6 +99,9 @@ export interface SubmitOptions {
   readonly trace?: TraceHeaders | undefined;
 }
 
+/** `author` signs each item that has no `authorship`, and `certified` adds a proof to each receipt. */
+export type AtomicOptions = Omit<SubmitOptions, 'id' | 'authorship'>;
+
 export interface SubmitManyOptions {
   /** The timeout for each transaction, counted from when it is read. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;

@@ -10,6 +10,7 @@ test('every way of reading returns Buffers, although the bus delivers plain byte
   const [account, event] = [channel.key('account-7'), '{"eventId":"a"}'];
   const live = channel.follow({ from: 1 }).next();
   await account.append(event, { after: 0, author, certified: true });
+  await channel.submitAtomic([{ key: 'account-9', after: 0, payload: event }], { author });
   const blocks = [
     (await live).value,
     (await channel.blocks({ from: 1 }).next()).value,
@@ -19,6 +20,7 @@ test('every way of reading returns Buffers, although the bus delivers plain byte
   const transactions = [
     ...blocks.map((block) => block.transactions[0]),
     await channel.lookup('account-7@1'),
+    await channel.lookup('account-9@1'),
     await account.newest(),
     (await account.history().next()).value,
   ];

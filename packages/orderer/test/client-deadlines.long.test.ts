@@ -50,6 +50,12 @@ const singleCalls: Record<string, Call> = {
   submit: (channel, options) => channel.submit('a', options),
   'submit, signed and certified': (channel, options) =>
     channel.submit('a', { ...options, author, certified: true }),
+  submitAtomic: (channel, options) =>
+    channel.submitAtomic([{ id: `id-${names++}`, payload: 'a' }], options),
+  'submitAtomic, signed and certified': (channel, options) => {
+    const items = [0, 1].map(() => ({ id: `id-${names++}`, payload: 'a' }));
+    return channel.submitAtomic(items, { ...options, author, certified: true });
+  },
   append: (channel, options) =>
     channel.key(`key-${names++}`).append('{"eventId":"a"}', { ...options, after: 0, author }),
   'append with a conflict': (channel, options) =>

@@ -7,8 +7,8 @@ export const idMutants: readonly Mutant[] = [
     bug: 'promise 2',
     does: 'an id that is already queued is queued again',
     file: 'packages/orderer/src/submissions/submissions.ts',
-    find: 'if (this.queue.find(bytes, start, length) !== null) return QUEUED;',
-    replace: 'if (length < 0 && this.queue.find(bytes, start, length) !== null) return QUEUED;',
+    find: 'if (queued !== null) return queued.request.isAtomic ? BATCHED : QUEUED;',
+    replace: 'if (queued?.request.isAtomic) return length < 0 ? QUEUED : BATCHED;',
     expects: ['promise 2', 'I-16', 'I-21'],
   },
   {

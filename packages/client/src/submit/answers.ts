@@ -23,7 +23,47 @@ import {
   refusal,
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
+import type { Pending } from './pending.ts';
 import { type Answer, answerOfRefusal } from './verdict.ts';
+
+/** Returns one answer per submission of a request. An atomic batch is a single submission. */
+export function answersFor(
+  pin: ChannelPin,
+  open: readonly Pending[],
+  message: BusMessage,
+): readonly Answer[] {
+  const batchIds = open[0]?.batch?.ids;
+  const answers = answersIn(pin, batchIds ?? open.map(({ id }) => id), message);
+  return batchIds === undefined ? answers : [answerToBatch(pin.channel, batchIds, answers)];
+}
+
+function answerToBatch(
+  channel: string,
+  ids: readonly string[],
+  answers: readonly Answer[],
+): Answer {
+  const first = answers[0]!;
+  if (first.kind === 'receipt') {
+    const { block, index } = first.receipt;
+    const isWhole = answers.every(
+      (each, at) =>
+        each.kind === 'receipt' &&
+        each.receipt.block === block &&
+        each.receipt.index === index + at,
+    );
+    return isWhole ? first : invalidReply(channel, 'it acknowledges only part of an atomic batch');
+  }
+  const { id, error } = first.refusal;
+  // Followers of older releases also send this rejection, so it says nothing about the leader.
+  if (error.code === 'MALFORMED_REQUEST') {
+    const message = `An orderer of ${channel} runs a release without atomic batches. Upgrade all members of the channel to 0.7 or later.`;
+    return { kind: 'silence', refusal: refusal('ORDERER_TOO_OLD', { channel, message }) };
+  }
+  const { conflicts = [] } = error;
+  const isOwn = id === ids[0] && conflicts.every((each) => each.id === ids[each.item]);
+  if (error.code !== 'BATCH_CONFLICT' || (isOwn && conflicts.length > 0)) return first;
+  return invalidReply(channel, 'received a conflict for another atomic batch');
+}
 
 /** Returns one answer per id, validating each separately. */
 export function answersIn(

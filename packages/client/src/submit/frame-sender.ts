@@ -7,6 +7,7 @@
  * I2 A frame occupies the window until all its submissions are settled. A channel without a leader
  *    therefore has a bounded number of bytes in flight, and the rest stays queued.
  * I3 A submission that has an outcome is never resent.
+ * I4 An atomic batch is one submission in a frame of its own, so it is never split.
  *
  * The state machine of a frame:
  *
@@ -43,7 +44,7 @@ import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../read/asking.ts';
 import { noAnswer, Presence } from '../read/presence.ts';
-import { answersIn, forAll, isTooLarge, silence } from './answers.ts';
+import { answersFor, forAll, isTooLarge, silence } from './answers.ts';
 import { type Leader, LeaderWatch, type Waiting } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
@@ -291,8 +292,7 @@ export class FrameSender {
     const isRefused = message.header(headerNames.errorCode) !== undefined;
     const pause = this.#plan(frame, { kind: 'reply', tookMs, isRefused });
     this.#window.answered();
-    const ids = open.map(({ id }) => id);
-    const answers = answersIn(this.#needs.pin, ids, message);
+    const answers = answersFor(this.#needs.pin, open, message);
     if (open.length > 1 && answers.every(isTooLarge)) return this.#sendSmaller(frame, open);
     this.#conclude(frame, open, answers, pause);
   }
@@ -316,8 +316,7 @@ export class FrameSender {
   /** Takes the receipts from a late reply. The next attempt settles the other submissions. */
   #handleLateOutcome({ open }: Attempt, outcome: RequestOutcome): void {
     if (outcome.kind !== 'reply') return;
-    const ids = open.map(({ id }) => id);
-    for (const [at, answer] of answersIn(this.#needs.pin, ids, outcome.message).entries()) {
+    for (const [at, answer] of answersFor(this.#needs.pin, open, outcome.message).entries()) {
       const pending = open[at]!;
       if (answer.kind === 'receipt' && !pending.settled)
         this.#needs.settle(pending, answer.receipt);

@@ -20,6 +20,7 @@
 import type { Transaction, TxId } from '@cairn/ledger';
 import { encodedTransactionBytes, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
 import {
+  BATCH_HEAD_BYTES,
   CairnError,
   cairnError,
   type HeaderRecord,
@@ -33,6 +34,11 @@ import { timed } from './timed-receipt.ts';
 /** A receipt or a rejection. With `OUTCOME_UNKNOWN`, the transaction may still be in a block. */
 export type Outcome = Receipt | Refusal;
 
+export interface AtomicBatch {
+  readonly ids: readonly string[];
+  readonly frame: Uint8Array;
+}
+
 export interface Pending {
   readonly id: TxId;
   /** Whether the id was generated for this submission, so that no earlier one can share it. */
@@ -43,6 +49,8 @@ export interface Pending {
   readonly deadlineMs: number;
   /** Headers that require a separate request, or null if the submission may share a frame. */
   readonly headers: HeaderRecord | null;
+  /** Set if this submission stands for an atomic batch, whose first item is `transaction`. */
+  readonly batch: AtomicBatch | null;
   readonly done: (outcome: Outcome) => void;
   outcome: Outcome | null;
   settled: boolean;
@@ -60,21 +68,26 @@ export interface Pending {
 export interface PendingDetails {
   readonly headers?: HeaderRecord | null;
   readonly hasNewId?: boolean;
+  readonly batch?: AtomicBatch | null;
 }
+
+export const bodyBytesOf = (transaction: Transaction): number =>
+  TRANSACTION_PREFIX_BYTES + encodedTransactionBytes(transaction);
 
 export function pendingOf(
   transaction: Transaction,
   deadlineMs: number,
   done: (outcome: Outcome) => void,
-  { headers = null, hasNewId = false }: PendingDetails = {},
+  { headers = null, hasNewId = false, batch = null }: PendingDetails = {},
 ): Pending {
   return {
     id: transaction.id,
     hasNewId,
     transaction,
-    bodyBytes: TRANSACTION_PREFIX_BYTES + encodedTransactionBytes(transaction),
+    bodyBytes: batch === null ? bodyBytesOf(transaction) : batch.frame.length - BATCH_HEAD_BYTES,
     deadlineMs,
     headers,
+    batch,
     done,
     outcome: null,
     settled: false,
@@ -142,13 +155,13 @@ export function outcomeUnknown(channel: string, pending: Pending): Refusal {
   // A timeout error applies to only one attempt, and would contradict the rest of the message.
   const isLate = pending.lastRefusal?.status === 504;
   const last = isLate ? undefined : pending.lastRefusal?.error.message;
-  return refusal('OUTCOME_UNKNOWN', {
-    channel,
-    id: pending.id,
-    message:
-      `Transaction ${pending.id} may or may not be in a block: an attempt received no reply. ` +
-      `Submit it again under the same id, which is always safe.${last ? ` Last error: ${last}` : ''}`,
-  });
+  const { id, batch } = pending;
+  const doubt =
+    batch === null
+      ? `Transaction ${id} may or may not be in a block: an attempt received no reply. Submit it again under the same id, which is always safe.`
+      : `The atomic batch that starts with ${id} may or may not be in a block. Submit the same batch again, which is always safe.`;
+  const message = last ? `${doubt} Last error: ${last}` : doubt;
+  return refusal('OUTCOME_UNKNOWN', { channel, id, message });
 }
 
 /** Rejections that the client generates itself. */

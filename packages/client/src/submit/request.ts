@@ -106,7 +106,7 @@ export function requestOf(
     }),
     ...first?.headers,
   };
-  if (first !== undefined && first.bodyBytes > limits.bodyBytesMax) {
+  if (first !== undefined && first.batch === null && first.bodyBytes > limits.bodyBytesMax) {
     return {
       subject: orderer === null ? subjects.submit(channel) : subjects.submitTo(channel, orderer),
       payload: first.transaction.payload,
@@ -115,7 +115,7 @@ export function requestOf(
   }
   const subject = orderer === null ? subjects.batch(channel) : subjects.batchTo(channel, orderer);
   const headers = { ...common, [headerNames.accept]: contentTypes.ranges };
-  return { subject, payload: encodeBatch(members), headers };
+  return { subject, payload: first?.batch?.frame ?? encodeBatch(members), headers };
 }
 
 function headersOf({ id, author, signature }: Transaction): HeaderRecord {

@@ -95,7 +95,8 @@ export class Submitter {
   abandon(pending: Pending): void {
     pending.settled = true;
     this.#deadlines.remove(pending);
-    this.#options.openIds.add(pending.id, this.#options.pin, true);
+    const { openIds, pin } = this.#options;
+    for (const id of pending.batch?.ids ?? [pending.id]) openIds.add(id, pin, true);
   }
 
   close(): void {
@@ -141,7 +142,8 @@ export class Submitter {
     this.#deadlines.remove(pending);
     const { openIds, pin } = this.#options;
     pending.outcome = outcomeFor(pending, outcome, pin.channelId);
-    openIds.note(pending.outcome, pin);
+    if (pending.batch === null) openIds.note(pending.outcome, pin);
+    else for (const id of pending.batch.ids) openIds.note({ ...outcome, id }, pin);
     pending.done(pending.outcome);
   }
 }

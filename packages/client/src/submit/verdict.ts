@@ -5,6 +5,7 @@
  *   ---------------------------------------  ---------  ---------------------------------------
  *   receipt, including a duplicate           any        settled: committed
  *   rejection ID_CONFLICT, CHANNEL_MISMATCH  any        settled: rejected
+ *   rejection BATCH_CONFLICT                 any        settled: rejected
  *   rejection CHANNEL_REMOVED                any        settled: rejected
  *   other rejection, not retryable           no         settled: rejected
  *   other rejection, not retryable           yes        settled: OUTCOME_UNKNOWN
@@ -62,6 +63,12 @@ export function answerOfRefusal(refusal: Refusal): Answer {
  */
 const isConclusive: Readonly<Record<LastingCode, boolean>> = {
   ID_CONFLICT: true,
+  /** An id of the batch is committed in another way, so no attempt can commit the whole batch. */
+  BATCH_CONFLICT: true,
+  /** The missing version may be created before a delayed attempt arrives. */
+  VERSION_CONFLICT: false,
+  MALFORMED_BATCH: false,
+  BATCH_EXCEEDS_BLOCK: false,
   CHANNEL_MISMATCH: true,
   /** The channel gets no more blocks, and its leader has searched all of them for the id. */
   CHANNEL_REMOVED: true,

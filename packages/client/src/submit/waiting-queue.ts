@@ -8,6 +8,9 @@ import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
 import type { Pending } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 
+const needsOwnRequest = ({ headers, batch }: Pending): boolean =>
+  headers !== null || batch !== null;
+
 export class WaitingQueue {
   #items: Pending[] = [];
   #head = 0;
@@ -42,7 +45,7 @@ export class WaitingQueue {
       const next = this.#items[this.#head];
       if (next === undefined || taken.length === transactionsMax) break;
       if (!next.settled && taken.length > 0) {
-        const isAlone = next.headers !== null || taken[0]!.headers !== null;
+        const isAlone = needsOwnRequest(next) || needsOwnRequest(taken[0]!);
         if (isAlone || takenBytes + next.bodyBytes > bodyBytesMax) break;
       }
       this.#head++;

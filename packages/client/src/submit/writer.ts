@@ -6,6 +6,7 @@ import type { Signer, Transaction } from '@cairn/ledger';
 import { keepFreedMemory } from '@cairn/platform';
 import {
   CairnError,
+  encodeBatch,
   type HeaderRecord,
   headerNames,
   type Receipt,
@@ -13,16 +14,34 @@ import {
 } from '@cairn/transport';
 import { checkOptions, submitChecks, submitManyChecks } from '../checks.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import type { ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
+import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { AskingPorts } from '../read/asking.ts';
+import { countDown } from '../read/deadline.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import { throwIfAborted, withManyListeners } from '../signals.ts';
+import {
+  type AtomicItem,
+  type AtomicReceipt,
+  atomicChecks,
+  checkFrameSize,
+  checkItems,
+  receiptsOf,
+} from './atomic.ts';
 import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
 import type { OpenIds } from './open-ids.ts';
 import { OpenLimit } from './open-limit.ts';
-import { errorOf, isReceipt, type Outcome, type Pending, pendingOf } from './pending.ts';
+import {
+  type AtomicBatch,
+  bodyBytesOf,
+  errorOf,
+  isReceipt,
+  type Outcome,
+  type Pending,
+  pendingOf,
+} from './pending.ts';
 import { withProof } from './proof-of-receipt.ts';
 import type { ReceiptAudit } from './receipt-audit.ts';
+import { frameLimits } from './request.ts';
 import { signed, signerOf } from './signing.ts';
 import {
   type Begun,
@@ -54,6 +73,8 @@ export class ChannelWriter {
   readonly #reader: ChannelReader;
   readonly #audit: ReceiptAudit;
   readonly #submitter: Submitter;
+  /** Has its own window, so that atomic batches that keep retrying never delay other submissions. */
+  readonly #batchSubmitter: Submitter;
 
   constructor(
     options: WriterOptions,
@@ -66,7 +87,12 @@ export class ChannelWriter {
     this.#reader = reader;
     this.#audit = audit;
     this.#submitter = new Submitter(options, ports);
-    ports.closed.addEventListener('abort', () => this.#submitter.close(), { once: true });
+    this.#batchSubmitter = new Submitter(options, ports);
+    const close = () => {
+      this.#submitter.close();
+      this.#batchSubmitter.close();
+    };
+    ports.closed.addEventListener('abort', close, { once: true });
   }
 
   async submit(payload: Uint8Array | string, options: SubmitOptions): Promise<Receipt> {
@@ -100,6 +126,45 @@ export class ChannelWriter {
     });
     if (proved.proof === undefined) this.#audit.received(receipt);
     return proved;
+  }
+
+  async submitAtomic(
+    items: readonly AtomicItem[],
+    options: AtomicOptions,
+  ): Promise<AtomicReceipt[]> {
+    checkOptions('submitAtomic', options, atomicChecks);
+    this.#audit.report();
+    throwIfAborted(options.signal);
+    const { clock, bus, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
+    const { timeoutMs = defaultMs, signal } = options;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const limits = countDown(clock, { timeoutMs, signal });
+    const author = this.#authorOf(options);
+    const checked = checkItems(this.#options.channel, items, author !== null);
+    checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
+    const transactions: Transaction[] = [];
+    for (const { transaction } of checked) {
+      const isReady = author === null || transaction.signature !== undefined;
+      transactions.push(isReady ? transaction : await this.#sign(transaction, author, limits));
+    }
+    throwIfAborted(signal);
+    const members = transactions.map((each) => ({
+      transaction: each,
+      bodyBytes: bodyBytesOf(each),
+    }));
+    const frame = encodeBatch(
+      members,
+      checked.map(({ requiredId }) => requiredId),
+    );
+    const batch = { ids: transactions.map(({ id }) => id), frame };
+    const first = await this.#receiptOf(transactions[0]!, deadlineMs, options, batch);
+    this.#audit.received(first);
+    const receipts = receiptsOf(first, checked);
+    if (options.certified !== true) return receipts;
+    for (const [at, receipt] of receipts.entries()) {
+      await withProof(this.#reader.certified, receipt, transactions[at]!, limits);
+    }
+    return receipts;
   }
 
   submitMany(
@@ -171,8 +236,11 @@ export class ChannelWriter {
     transaction: Transaction,
     deadlineMs: number,
     { id, signal, trace }: SubmitOptions,
+    batch: AtomicBatch | null = null,
   ): Promise<Receipt> {
-    const details = { headers: traceHeaders(trace), hasNewId: id === undefined };
+    const hasNewId = id === undefined && batch === null;
+    const details = { headers: traceHeaders(trace), hasNewId, batch };
+    const submitter = batch === null ? this.#submitter : this.#batchSubmitter;
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome) => {
         signal?.removeEventListener('abort', giveUp);
@@ -181,11 +249,11 @@ export class ChannelWriter {
       };
       const pending = pendingOf(transaction, deadlineMs, done, details);
       const giveUp = () => {
-        this.#submitter.abandon(pending);
+        submitter.abandon(pending);
         reject(signal?.reason);
       };
       if (signal !== undefined) withManyListeners(signal).addEventListener('abort', giveUp);
-      this.#submitter.add(pending);
+      submitter.add(pending);
     });
   }
 }

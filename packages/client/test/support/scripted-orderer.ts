@@ -141,9 +141,12 @@ export function publishRefusal(bus: Bus, subject: string, answer: Refusal): void
 
 /** Uses the ledger's own decoder, so it throws if the frame is not canonical. */
 export function idsOfFrame(frame: Uint8Array): string[] {
-  if (frame[0] !== 1) throw new Error('a batch frame begins with 0x01');
+  if (frame[0] !== 1 && frame[0] !== 2) throw new Error('a batch frame begins with 0x01 or 0x02');
   const count = readU32(frame, 1);
-  const body = scanBody(frame, 5, frame.length, count);
+  let start = 5;
+  // An atomic frame lists the required ids first.
+  for (let item = 0; frame[0] === 2 && item < count; item++) start += 1 + frame[start]!;
+  const body = scanBody(frame, start, frame.length, count);
   if ('code' in body) throw body as LedgerError;
   return Array.from({ length: count }, (_, index) => idAt(body, index));
 }

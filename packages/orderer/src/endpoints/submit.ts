@@ -118,7 +118,11 @@ export function readBatch(
   }
   request.release();
   const reply = (outcome: readonly Part[]): void => {
-    respondAll(channel, request, form, outcome);
+    const [first] = outcome;
+    // An atomic batch has a single rejection, which names its first id.
+    if (frame.requiredIds !== undefined && first !== undefined && 'refused' in first.verdict) {
+      respondOutcome(request, channel.identity, [{ ...first, count: 1 }]);
+    } else respondAll(channel, request, form, outcome);
     answered(outcome);
   };
   return () => channel.submit({ ...frame, sentWithinMs }, timeoutMs!, reply, user);

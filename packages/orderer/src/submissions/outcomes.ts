@@ -13,6 +13,7 @@
  *   ----------------------------------------------  ----------------------------------------
  *   the bytes can never be in a block               always
  *   the id is committed with different bytes        always
+ *   an id of an atomic batch is committed           always, for that batch
  *   any, if this orderer generated the id           always: no earlier request had the id
  *   the leader declines it (expired, too large,     after a quorum check that starts after
  *   frozen, removed, not a writer, no space)        the rejection confirms the leader
@@ -23,6 +24,7 @@
  * searched that log for the id (`record/quorum-checks.ts`).
  */
 import {
+  type BatchConflict,
   errorRow,
   type RefusalDetails,
   type SubmissionCode,
@@ -45,6 +47,13 @@ function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): True
 export interface RefusalReason {
   readonly message?: string;
   readonly retryAfterMs?: number;
+  readonly item?: number;
+  readonly conflicts?: readonly BatchConflict[];
+}
+
+export interface TransactionRefusal {
+  readonly code: SubmissionCode;
+  readonly details?: RefusalReason;
 }
 
 export class Outcomes {
@@ -69,7 +78,7 @@ export class Outcomes {
   refuse(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason = {}): void {
     const { request, position } = transaction;
     if (!request.isOpen(position)) return;
-    countReason(this.#channel.counters.refused, code);
+    countReason(this.#channel.counters.refused, code, request.countAnsweredWith(position));
     const finality = finalityOf(transaction, code);
     if (finality === 'always') this.#end(transaction, code, details);
     else if (finality === 'confirmed leader' && this.#unconfirmed < this.#unconfirmedMax) {
@@ -100,12 +109,14 @@ export class Outcomes {
     request.end(position, id, { refused: this.#refused(code, { leader, ...details }) });
   }
 
-  #endUnknown(transaction: TransactionRef, code: SubmissionCode, { message }: RefusalReason): void {
+  #endUnknown(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason): void {
+    const { message, retryAfterMs } = details;
     const why = whatHappened({ message: message ?? errorRow(code).meaning });
     this.#end(transaction, 'OUTCOME_UNKNOWN', {
       message: `${why} An earlier request with this id may still be ordered. Retry with the same id.`,
       leader: code === 'NOT_LEADER' ? this.#channel.leader.name : undefined,
       cause: code,
+      retryAfterMs: transaction.request.isAtomic ? retryAfterMs : undefined,
     });
   }
 
@@ -124,6 +135,7 @@ export class Outcomes {
   }
 
   #refused(code: SubmissionCode, details: RefusalDetails): Refused {
+    if (details.conflicts !== undefined) return refusedAs(code, details);
     const { message, cause, leader } = details;
     const reason = `${code} ${cause} ${leader} ${message}`;
     if (this.#last?.reason !== reason) this.#last = { reason, refused: refusedAs(code, details) };

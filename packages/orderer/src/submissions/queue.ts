@@ -9,8 +9,8 @@
  * Only the leader queues transactions. Losing leadership empties the queue. Those transactions were
  * never proposed, so they are rejected and can be resubmitted.
  *
- * Invariants: an id is queued at most once, `bytes` is the sum of the body sizes, and no lane is
- * empty.
+ * Invariants: an id is queued at most once, `bytes` is the sum of the body sizes, no lane is empty,
+ * and an atomic batch is always one run.
  */
 import { TRANSACTIONS_MAX } from '@cairn/ledger';
 import { Lanes } from '@cairn/transport';
@@ -22,7 +22,7 @@ import type { SubmitRequest } from './request.ts';
 
 /**
  * How much one user may add to a block before the next user's turn. It is always at least one
- * transaction.
+ * transaction or one atomic batch.
  */
 const TURN: BlockCapacity = { maxTransactions: 50, preferredBytes: 64 * 1024 };
 
@@ -157,15 +157,15 @@ export class SubmissionQueue {
 
   /**
    * Dequeues the next block's transactions, taking each user's oldest in turn until the block is
-   * full.
+   * full. A transaction or atomic batch that does not fit keeps its turn, and starts the next block.
    */
   takeFor(capacity: BlockCapacity): Run[] {
     const taken: Run[] = [];
     let { maxTransactions, preferredBytes } = capacity;
     for (const [user, lane] of this.#lanes) {
       if (maxTransactions <= 0) break;
-      const [size = 0] = lane.sizes();
-      if (taken.length > 0 && size > preferredBytes) break;
+      const { count, bytes } = lane.first;
+      if (taken.length > 0 && (count > maxTransactions || bytes > preferredBytes)) break;
       const turn = this.#takeTurn(lane, { maxTransactions, preferredBytes });
       this.#lanes.served(user);
       maxTransactions -= transactionsIn(turn);
@@ -235,9 +235,11 @@ export function partsOf(
 
 /** Returns one byte slice per run. */
 export function bodyParts(runs: readonly Run[]): Uint8Array[] {
-  return runs.map(({ request, from, to }) =>
-    request.bytes.subarray(request.startOf(from), request.endOf(to - 1)),
-  );
+  return runs.map(({ request, from, to }) => {
+    const isWhole = !request.isAtomic || to - from === request.count;
+    assert(isWhole, 'a block must contain all of an atomic batch or none of it');
+    return request.bytes.subarray(request.startOf(from), request.endOf(to - 1));
+  });
 }
 
 /**
@@ -252,6 +254,14 @@ class UserLane {
 
   get oldestAtMs(): number {
     return this.#runs[this.#head]!.request.receivedAtMs;
+  }
+
+  /** The size of the oldest transaction, or of its whole batch if that is atomic. */
+  get first(): { readonly count: number; readonly bytes: number } {
+    const { request, from } = this.#runs[this.#head]!;
+    return request.isAtomic
+      ? { count: request.count, bytes: request.totalBytes }
+      : { count: 1, bytes: request.sizeOf(from) };
   }
 
   *sizes(): Generator<number, void, undefined> {
@@ -269,11 +279,13 @@ class UserLane {
     this.bytes += request.sizeOf(position);
   }
 
+  /** An atomic batch that exceeds `count` is taken whole if it is first, and otherwise stays. */
   take(count: number): Run[] {
     const taken: Run[] = [];
     for (let left = count; left > 0 && this.#head < this.#runs.length; ) {
       const run = this.#runs[this.#head]!;
-      const to = Math.min(run.to, run.from + left);
+      const to = run.request.isAtomic ? run.to : Math.min(run.to, run.from + left);
+      if (to - run.from > left && taken.length > 0) break;
       taken.push({ ...run, to });
       left -= to - run.from;
       if (to === run.to) this.#head += 1;

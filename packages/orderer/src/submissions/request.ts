@@ -5,10 +5,13 @@
  * after the last one completes. Most transactions are new and commit in the same block as their
  * neighbors, so no object is allocated per transaction. A `Waiter` exists only for a transaction
  * that depends on another request or another leader.
+ *
+ * Invariant: the transactions of an atomic batch always have the same state. Rejecting one of them
+ * rejects them all.
  */
 import { concatBytes, readAscii, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
-import { UNNAMED_USER } from '@cairn/transport';
+import { type RequiredIds, UNNAMED_USER } from '@cairn/transport';
 import type { LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import { assert } from '../errors.ts';
@@ -26,6 +29,8 @@ export interface SubmittedFrame {
   readonly id?: 'chosen' | 'made';
   /** For a retry, the maximum number of milliseconds since the first attempt was sent. */
   readonly sentWithinMs?: number | undefined;
+  /** Present if the transactions are an atomic batch (`atomic.ts`). */
+  readonly requiredIds?: RequiredIds;
 }
 
 /** Receives the outcomes of all transactions, in frame order. */
@@ -73,6 +78,7 @@ export class SubmitRequest {
   readonly user: string;
   readonly receivedAtMs: number;
   readonly deadlineAtMs: number;
+  readonly requiredIds: RequiredIds | undefined;
   /** This request's transactions that are waiting for other transactions. */
   readonly waiters: Waiter[] = [];
   /** Whether each transaction's signature is valid, or undefined if it has not been verified. */
@@ -101,7 +107,7 @@ export class SubmitRequest {
   #unanswered: number;
 
   constructor(
-    { bytes, bounds, id }: SubmittedFrame,
+    { bytes, bounds, id, requiredIds }: SubmittedFrame,
     receivedAtMs: number,
     deadlineAtMs: number,
     reply: ReplyToRequest,
@@ -119,14 +125,16 @@ export class SubmitRequest {
     this.user = user;
     this.receivedAtMs = receivedAtMs;
     this.deadlineAtMs = deadlineAtMs;
+    this.requiredIds = requiredIds;
   }
 
   /**
    * Splits the request into requests of at most `countMax` transactions, preserving order. This
-   * request is answered once all of them complete. Call this before any other method.
+   * request is answered once all of them complete. Call this before any other method. An atomic
+   * batch is never split.
    */
   inParts(countMax: number): readonly SubmitRequest[] {
-    if (this.count <= countMax) return [this];
+    if (this.count <= countMax || this.isAtomic) return [this];
     const outcomes: (readonly Part[])[] = [];
     let open = Math.ceil(this.count / countMax);
     return Array.from({ length: open }, (_, part) => {
@@ -146,6 +154,10 @@ export class SubmitRequest {
 
   get count(): number {
     return this.#states.length;
+  }
+
+  get isAtomic(): boolean {
+    return this.requiredIds !== undefined;
   }
 
   get open(): boolean {
@@ -182,6 +194,10 @@ export class SubmitRequest {
 
   get bytes(): Uint8Array {
     return this.#bytes;
+  }
+
+  get totalBytes(): number {
+    return this.endOf(this.count - 1) - this.startOf(0);
   }
 
   startOf(position: number): number {
@@ -221,6 +237,7 @@ export class SubmitRequest {
   // Completion.
 
   addWaiter(waiter: Waiter): void {
+    assert(!this.isAtomic, 'an item of an atomic batch must not wait for its own outcome');
     this.#states[waiter.position] = WAITING;
     this.waiters.push(waiter);
   }
@@ -230,29 +247,38 @@ export class SubmitRequest {
    */
   refused(position: number): void {
     assert(this.isOpen(position), 'a transaction must not be rejected twice');
-    this.#states[position] = REJECTED;
-    this.#openCount -= 1;
+    const count = this.countAnsweredWith(position);
+    this.#states.fill(REJECTED, position, position + count);
+    this.#openCount -= count;
+  }
+
+  /** Returns how many transactions share one rejection: all of an atomic batch, or just this one. */
+  countAnsweredWith(position: number): number {
+    if (!this.isAtomic) return 1;
+    assert(position === 0, 'an atomic batch must be rejected as a whole');
+    return this.count;
   }
 
   /** Answers one transaction. `id` is undefined if its bytes contain no valid id. */
   end(position: number, id: string | undefined, verdict: Verdict): void {
     if (this.#states[position] === ENDED) return;
-    if (this.isOpen(position)) this.#openCount -= 1;
-    this.#states[position] = ENDED;
-    this.#answered({ at: position, count: 1, verdict, idAt: () => id });
+    const count = this.countAnsweredWith(position);
+    if (this.isOpen(position)) this.#openCount -= count;
+    this.#states.fill(ENDED, position, position + count);
+    this.#answered({ at: position, count, verdict, idAt: () => id });
   }
 
   /**
    * Answers transactions [from, to), which were proposed together and committed starting at
    * `place`.
    */
-  endCommitted(from: number, to: number, place: TransactionLocation): void {
+  endCommitted(from: number, to: number, place: TransactionLocation, duplicate = false): void {
     for (let at = from; at < to; at++) {
       assert(this.#states[at] === OPEN, 'a transaction must be open when its proposal commits');
     }
     this.#states.fill(ENDED, from, to);
     this.#openCount -= to - from;
-    const verdict = { place, duplicate: false };
+    const verdict = { place, duplicate };
     this.#answered({
       at: from,
       count: to - from,

@@ -16,6 +16,7 @@
  *   new        | the record of its id is damaged           | DATA_DAMAGED          | #joinExisting
  *   new        | its id is queued or proposed              | waiting               | #joinExisting
  *   new        | same, but there are too many waiters      | 504 OUTCOME_UNKNOWN   | #joinExisting
+ *   new        | its id is queued in an atomic batch       | 504 OUTCOME_UNKNOWN   | #joinExisting
  *   new        | the leader does not admit it              | rejected              | #refusalAt
  *   queued     | its deadline passes                       | 504 DEADLINE_PASSED   | dropInvalid, sweep
  *   queued     | same, but others wait for the same id     | 504 OUTCOME_UNKNOWN   | Deadlines.end
@@ -29,6 +30,8 @@
  *              | its id is nowhere else                    |                       |
  *   proposed   | its deadline passes                       | 504 OUTCOME_UNKNOWN   | Deadlines.end
  *   or waiting | the orderer stops, or its disk stalls     | 504 OUTCOME_UNKNOWN   | endAll
+ *
+ * An atomic batch passes through these states as a unit, and never waits (`atomic.ts`).
  */
 import type { Block, WriteRules } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
@@ -37,8 +40,9 @@ import { leafMarkOf } from '../blocks/leaf-mark.ts';
 import { locationIn } from '../blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
+import { AtomicBatches, brokenBatchRule } from './atomic.ts';
 import { Deadlines } from './deadlines.ts';
-import { Outcomes, type RefusalReason } from './outcomes.ts';
+import { Outcomes, type TransactionRefusal } from './outcomes.ts';
 import { type Proposal, Proposals } from './proposals.ts';
 import { partsOf, type Run, SubmissionQueue } from './queue.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
@@ -55,16 +59,12 @@ export type SubmissionRefusal =
   | 'THROTTLED'
   | StoppedCode;
 
-interface TransactionRefusal {
-  readonly code: SubmissionCode;
-  readonly details?: RefusalReason;
-}
-
 interface Quorum {
   readonly isOutOfSpace: boolean;
 }
 
 const QUEUED = { kind: 'queued' } as const;
+const BATCHED = { kind: 'batched' } as const;
 /**
  * The lookup result when the local record that would show whether the id is in the chain is
  * damaged.
@@ -84,6 +84,8 @@ const tooManySigned = {
   retryAfterMs: 1_000,
 };
 const tooManyWaiters = { message: 'Too many requests are waiting for this transaction. Retry.' };
+const BATCH_EXPIRED: TransactionRefusal = { code: 'DEADLINE_PASSED' };
+const inAtomicBatch = { message: 'An atomic batch with this id is still being ordered. Retry.' };
 
 export class Submissions {
   readonly queue: SubmissionQueue;
@@ -97,6 +99,7 @@ export class Submissions {
   readonly #waiters: Waiters;
   readonly #unverified: UnverifiedRequests;
   readonly #deadlines: Deadlines;
+  readonly #batches: AtomicBatches;
 
   constructor(channel: ChannelRecord, quorum: Quorum, noteDamage: (error: unknown) => void) {
     this.#channel = channel;
@@ -114,6 +117,7 @@ export class Submissions {
       answered: (request, nowMs) => this.#observe(request, 1, nowMs),
     });
     this.#deadlines = new Deadlines(this.queue, this.#waiters, this.outcomes);
+    this.#batches = new AtomicBatches(channel, this.outcomes, (...id) => this.#find(...id));
     this.#unverified = new UnverifiedRequests(channel, {
       isKnown: (request, position) => this.#findIdOf(request, position) !== null,
       admitted: () => this.queue.count + this.#proposals.transactions,
@@ -157,23 +161,41 @@ export class Submissions {
   admit(request: SubmitRequest): void {
     this.#open.add(request);
     const rules = this.#channel.log.config;
-    this.#triage(request, (position) => this.#enqueue(request, position, rules));
+    if (request.isAtomic) this.#triage(request, () => this.#enqueueBatch(request, rules));
+    else this.#triage(request, (position) => this.#enqueue(request, position, rules));
     request.keepOnlyQueued();
   }
 
   /**
    * Rejects malformed transactions, attaches duplicates to their originals, and passes the rest to
    * `take`. Duplicates are not checked against the channel's rules, because the original may have
-   * been admitted under different rules.
+   * been admitted under different rules. A new atomic batch is passed once, as position 0.
    */
   #triage(request: SubmitRequest, take: (position: number) => void): void {
+    if (!request.isAtomic) this.#triageEach(request, take);
+    else if (!this.#batches.answerUnlessNew(request)) take(0);
+    this.#forgetIfEnded(request);
+  }
+
+  #triageEach(request: SubmitRequest, take: (position: number) => void): void {
     for (let position = 0; position < request.count; position++) {
       const problem = faultIn(request, position);
       if (problem !== null)
         this.outcomes.refuse(problem.transaction, problem.code, problem.details);
       else if (!this.#joinExisting(request, position)) take(position);
     }
-    this.#forgetIfEnded(request);
+  }
+
+  #enqueueBatch(request: SubmitRequest, rules: WriteRules): void {
+    const refusal = brokenBatchRule(request, rules, this.#channel.authors) ?? this.#noRoom(request);
+    if (refusal !== null) this.outcomes.refuse(request.refTo(0), refusal.code, refusal.details);
+    else for (let item = 0; item < request.count; item++) this.queue.push(request, item);
+  }
+
+  #noRoom({ user, totalBytes, count }: SubmitRequest): TransactionRefusal | null {
+    if (this.#quorum.isOutOfSpace) return { code: 'DISK_FULL' as const };
+    const hasRoom = this.queue.hasRoomFor(user, totalBytes, count);
+    return hasRoom ? null : { code: this.queue.refusalFor(user) };
   }
 
   #enqueue(request: SubmitRequest, position: number, rules: WriteRules): void {
@@ -207,7 +229,8 @@ export class Submissions {
 
   /** Looks up the id at [start, start + length) in the queue, tail, recent blocks and id index. */
   #find(bytes: Uint8Array, start: number, length: number): Known | null {
-    if (this.queue.find(bytes, start, length) !== null) return QUEUED;
+    const queued = this.queue.find(bytes, start, length);
+    if (queued !== null) return queued.request.isAtomic ? BATCHED : QUEUED;
     try {
       return this.#channel.transactions.findAt(bytes, start, length);
     } catch (error) {
@@ -226,6 +249,12 @@ export class Submissions {
     const transaction = request.refTo(position);
     if (found.kind === 'unreadable') {
       this.outcomes.refuse(transaction, 'DATA_DAMAGED');
+      return true;
+    }
+    if (found.kind === 'batched') {
+      // There is no `cause`, because clients of earlier releases do not know `ID_PENDING`.
+      request.hasOverflowed = true;
+      this.outcomes.refuse(transaction, 'OUTCOME_UNKNOWN', inAtomicBatch);
       return true;
     }
     this.#channel.counters.duplicates += 1;
@@ -252,6 +281,13 @@ export class Submissions {
     const due: Run[] = [];
     for (const run of runs) {
       const { request } = run;
+      if (request.isAtomic) {
+        const late = request.isAwaited(nowMs) ? null : BATCH_EXPIRED;
+        const refusal = brokenBatchRule(request, rules, authors) ?? late;
+        if (refusal === null) due.push(run);
+        else this.outcomes.refuse(request.refTo(0), refusal.code, refusal.details);
+        continue;
+      }
       const codeAt = (position: number): SubmissionCode | null =>
         brokenRuleIn(request, position, rules, authors)?.code ??
         (this.#deadlines.isAwaited(request, position, nowMs) ? null : 'DEADLINE_PASSED');

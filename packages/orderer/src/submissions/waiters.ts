@@ -15,8 +15,8 @@ import type { Outcomes } from './outcomes.ts';
 import type { Proposal } from './proposals.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
 
-/** The location of a known id. */
-export type Known = LookupResult | { readonly kind: 'queued' };
+/** The location of a known id. `batched` means queued as an item of an atomic batch. */
+export type Known = LookupResult | { readonly kind: 'queued' } | { readonly kind: 'batched' };
 
 export interface WaitersNeeds {
   readonly crypto: Crypto;
@@ -59,12 +59,16 @@ export class Waiters {
 
   /**
    * Called when this leader loses control of a proposed block. Its transactions become waiters
-   * until that entry, or another one at the same index, commits.
+   * until that entry, or another one at the same index, commits. Atomic batches are answered
+   * immediately instead, because waiters could give their items different outcomes.
    */
   takeOver({ index, term, block, runs }: Proposal): void {
     const at = { index, term };
     let inBlock = 0;
     for (const { request, from, to } of runs) {
+      if (request.isAtomic && request.open) {
+        this.#needs.outcomes.refuse(request.refTo(0), 'OUTCOME_UNKNOWN');
+      }
       for (let position = from; position < to; position++, inBlock++) {
         const id = idAt(block.body, inBlock);
         for (const waiter of this.joined(id)) waiter.at = at;
@@ -117,8 +121,8 @@ export class Waiters {
       outcomes.refuse(waiter, 'NOT_LEADER', { message });
     } else if (found.kind === 'queued') waiter.at = null;
     else if (found.kind === 'tail') waiter.at = found.at;
-    else if (found.kind === 'unreadable') outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
-    else outcomes.endWithPlace(waiter, found, found.leafMark);
+    else if (found.kind === 'committed') outcomes.endWithPlace(waiter, found, found.leafMark);
+    else outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
   }
 
   /** Drops completed waiters. */

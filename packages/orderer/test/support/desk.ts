@@ -57,6 +57,8 @@ export class Desk {
   readonly found = new Map<string, LookupResult>();
   readonly submissions: Submissions;
   bytesMax = 256 * 1024;
+  maxTransactions = defaultBatch.maxTransactions;
+  preferredBytes = defaultBatch.preferredBytes;
   isFrozen = false;
   policies: Policies = {};
   isOutOfSpace = false;
@@ -81,7 +83,8 @@ export class Desk {
       },
       log: {
         get config() {
-          const batch = { ...defaultBatch, maxTransactionBytes: desk.bytesMax };
+          const { bytesMax: maxTransactionBytes, maxTransactions, preferredBytes } = desk;
+          const batch = { ...defaultBatch, maxTransactionBytes, maxTransactions, preferredBytes };
           return { frozen: desk.isFrozen, policies: desk.policies, batch };
         },
       },

@@ -48,6 +48,12 @@ const errorTable = {
     meaning: 'The bytes are not a transaction in canonical form.',
     whatToDo: 'Encode transactions with the client library, or send a bare payload to submit.',
   },
+  MALFORMED_BATCH: {
+    status: 400,
+    trueOfId: 'always',
+    meaning: 'The atomic batch contains an id twice, or its frame is malformed.',
+    whatToDo: 'Give each item its own id, and each item of the same key its own `after`.',
+  },
   EMPTY_TRANSACTION: {
     status: 400,
     trueOfId: 'always',
@@ -192,8 +198,9 @@ const errorTable = {
   },
   ORDERER_TOO_OLD: {
     status: 409,
-    meaning: 'A member runs an older release that does not support a field in this change.',
-    whatToDo: 'Upgrade all members of the channel, then repeat the change.',
+    meaning:
+      'A member runs an older release that does not support atomic batches, or a field in this change.',
+    whatToDo: 'Upgrade all members of the channel, then repeat the batch or the change.',
   },
   NOT_A_VOTER: {
     status: 409,
@@ -207,8 +214,17 @@ const errorTable = {
     whatToDo:
       'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with identical content.',
   },
+  BATCH_CONFLICT: {
+    status: 409,
+    trueOfId: 'always',
+    meaning:
+      'The channel already has an id or a key version of this atomic batch, so the batch can never commit.',
+    whatToDo:
+      'See `conflicts` in the error. If it lists your own id, such as a payment id, read that transaction to learn the outcome. Otherwise, read the keys again and submit a new batch with the same id.',
+  },
   VERSION_CONFLICT: {
     status: 409,
+    trueOfId: 'confirmed leader',
     meaning: 'The newest version of the key is not the one that the append specified in `after`.',
     whatToDo:
       'Read the history of the key. If it does not contain the event and the event still applies, append after the newest version.',
@@ -229,6 +245,13 @@ const errorTable = {
     trueOfId: 'never',
     meaning: 'The batch exceeds the transaction or byte limit of one frame.',
     whatToDo: 'Split the batch: at most 2,000 transactions and 512 KiB per frame.',
+  },
+  BATCH_EXCEEDS_BLOCK: {
+    status: 413,
+    trueOfId: 'confirmed leader',
+    meaning: 'The atomic batch does not fit in one block of the channel.',
+    whatToDo:
+      'Submit fewer or smaller items, or raise the channel settings batch.maxTransactions and batch.preferredBytes.',
   },
   REPLY_TOO_LARGE: {
     status: 413,
@@ -275,6 +298,13 @@ const errorTable = {
     trueOfId: 'confirmed leader',
     meaning: 'The leader queue is full.',
     whatToDo: 'Wait retryAfterMs, then submit again under the same id, at a lower rate.',
+  },
+  ID_PENDING: {
+    status: 503,
+    retryAfterMs: 200,
+    trueOfId: 'never',
+    meaning: 'An id of this atomic batch belongs to a transaction that is still being ordered.',
+    whatToDo: 'Submit the same batch again. The client library does so until its timeout.',
   },
   STOPPING: {
     status: 503,

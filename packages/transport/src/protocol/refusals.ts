@@ -1,6 +1,6 @@
 /** Builds rejections, errors and exit codes from the error table. */
 import { type ErrorCode, errorRow, isErrorCode } from './error-table.ts';
-import type { Refusal, RefusalError } from './replies.ts';
+import type { BatchConflict, Refusal, RefusalError } from './replies.ts';
 
 export interface RefusalDetails {
   /** Overrides the table's generic message, for example to include the offending value. */
@@ -13,6 +13,8 @@ export interface RefusalDetails {
   readonly proposed?: boolean | undefined;
   /** The underlying error. For `OUTCOME_UNKNOWN`, the reason why this request was not ordered. */
   readonly cause?: ErrorCode | undefined;
+  readonly item?: number | undefined;
+  readonly conflicts?: readonly BatchConflict[] | undefined;
   readonly channel?: string | undefined;
   readonly channelId?: string | undefined;
   readonly id?: string | undefined;
@@ -43,7 +45,7 @@ const permanentCauses: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
 
 function refusalError(code: ErrorCode, details: RefusalDetails): RefusalError {
   const row = errorRow(code);
-  const { leader, height, cause } = details;
+  const { leader, height, cause, item, conflicts } = details;
   const retryable = row.retryable && !permanentCauses.has(cause);
   const retryAfterMs = retryable ? (details.retryAfterMs ?? row.retryAfterMs) : undefined;
   const proposed = details.proposed ?? (code === 'DEADLINE_PASSED' ? false : undefined);
@@ -52,7 +54,7 @@ function refusalError(code: ErrorCode, details: RefusalDetails): RefusalError {
     code,
     message,
     retryable,
-    ...definedFields({ retryAfterMs, leader, height, proposed, cause }),
+    ...definedFields({ retryAfterMs, leader, height, proposed, cause, item, conflicts }),
   };
 }
 
@@ -119,14 +121,20 @@ export class CairnError extends Error {
     return this.refusal.error.retryable;
   }
 
+  /** With `BATCH_CONFLICT`, the items whose ids are already committed. Otherwise, it is empty. */
+  get conflicts(): readonly BatchConflict[] {
+    return this.refusal.error.conflicts ?? [];
+  }
+
   toJSON(): object {
     const { name, code, refusal } = this;
     return { name, code, refusal };
   }
 }
 
+/** A newer orderer may report a cause that this release does not know. */
 const causeIn = ({ cause }: RefusalError): ErrorOptions | undefined =>
-  cause === undefined ? undefined : { cause: cairnError(cause) };
+  cause === undefined || !isErrorCode(cause) ? undefined : { cause: cairnError(cause) };
 
 export function cairnError(
   code: ErrorCode,

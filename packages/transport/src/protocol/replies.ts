@@ -56,6 +56,30 @@ export const receiptShape = object<Omit<Receipt, 'proof' | 'unproved'>>({
     .describe('True if the id was already known; the receipt is the original one.'),
 });
 
+/** An item of an atomic batch whose id is already committed. */
+export interface BatchConflict {
+  /** The item's zero-based position in the batch. */
+  readonly item: number;
+  /** The item's id. For a key, this is the version that the item would have created: `KEY@12`. */
+  readonly id: string;
+  /** The block of the committed transaction. */
+  readonly block: number;
+  /** The committed transaction's position in its block. */
+  readonly index: number;
+  readonly blockHash: string;
+  /** Whether the committed transaction has the same payload, author and signature as the item. */
+  readonly sameBytes: boolean;
+}
+
+export const batchConflictShape = object<BatchConflict>({
+  item: count.describe("The item's zero-based position in the batch."),
+  id: text,
+  block: count,
+  index: count,
+  blockHash: hash,
+  sameBytes: boolean.describe('True if the committed transaction is identical to the item.'),
+});
+
 export interface RefusalError {
   /** A stable code that applications can compare. `docs/reference/errors.md` lists all codes. */
   readonly code: ErrorCode;
@@ -73,6 +97,10 @@ export interface RefusalError {
   readonly proposed?: boolean;
   /** With `OUTCOME_UNKNOWN`, why this request was not ordered. An earlier one still may be. */
   readonly cause?: ErrorCode;
+  /** The zero-based position of the item because of which an atomic batch was rejected. */
+  readonly item?: number;
+  /** With `BATCH_CONFLICT`, the items whose ids are already committed, in batch order. */
+  readonly conflicts?: readonly BatchConflict[];
 }
 
 /** A failed request. The transaction is in no block, unless `error.code` is `OUTCOME_UNKNOWN`. */
@@ -107,6 +135,13 @@ export const refusalShape = object<Refusal>({
       .describe(
         'Why this request was not ordered. An earlier request with the same id may still be ordered.',
       ),
+    item: count
+      .optional()
+      .unchecked()
+      .describe('The zero-based position of the item that made an atomic batch fail.'),
+    conflicts: list(batchConflictShape)
+      .optional()
+      .describe('With `BATCH_CONFLICT`, the items whose ids are already committed.'),
   }),
 });
 

@@ -47,6 +47,17 @@ describe('a batch frame', () => {
     );
   });
 
+  test('lists the required ids before the transactions if it is atomic', () => {
+    const members = ['a', 'b'].map((id, at) => ({
+      transaction: { id: parseTxId(id), payload: utf8('xy'[at]!) },
+      bodyBytes: two[at]!.length,
+    }));
+    const bytes = frame(2, Uint8Array.of(0, 3), utf8('k@1'), ...two).with(0, 2);
+    expect(encodeBatch(members, [null, 'k@1'])).toEqual(bytes);
+    const bounds = Uint32Array.of(10, 10 + two[0]!.length, bytes.length);
+    expect(decodeBatch(bytes)).toEqual({ bytes, bounds, requiredIds: [null, 'k@1'] });
+  });
+
   test('decodes to its transactions', () => {
     const bytes = frame(2, ...two);
     expect(decodeBatch(bytes)).toEqual({
@@ -58,7 +69,21 @@ describe('a batch frame', () => {
   test.each<[string, Uint8Array, string]>([
     ['nothing', new Uint8Array(0), 'MALFORMED_REQUEST'],
     ['no transaction', frame(0), 'MALFORMED_REQUEST'],
-    ['another version', frame(2, ...two).with(0, 2), 'MALFORMED_REQUEST'],
+    ['another version', frame(2, ...two).with(0, 3), 'MALFORMED_REQUEST'],
+    ['an atomic version but no count', Uint8Array.of(2), 'MALFORMED_BATCH'],
+    ['a truncated required id', frame(1, Uint8Array.of(9, 97)).with(0, 2), 'MALFORMED_BATCH'],
+    [
+      'an invalid required id',
+      frame(1, Uint8Array.of(1, 32), two[0]!).with(0, 2),
+      'MALFORMED_BATCH',
+    ],
+    [
+      'too few required ids',
+      frame(2, ...two)
+        .with(0, 2)
+        .subarray(0, 6),
+      'MALFORMED_BATCH',
+    ],
     ['a wrong count', frame(3, ...two), 'MALFORMED_REQUEST'],
     ['bytes after it', frame(2, ...two, Uint8Array.of(0)), 'MALFORMED_REQUEST'],
     ['a missing byte', frame(2, ...two).subarray(0, -1), 'MALFORMED_REQUEST'],

@@ -1,0 +1,166 @@
+/**
+ * The leader's rules for an atomic batch, whose transactions commit consecutively in one block or
+ * not at all. The first row that applies decides:
+ *
+ *   situation                                         | answer                | function
+ *   ------------------------------------------------- | --------------------- | --------------
+ *   an item is malformed, or an id appears twice      | 400                   | #malformed
+ *   an id cannot be looked up                         | DATA_DAMAGED          | #judgeIds
+ *   all items are committed as this batch             | the original receipts | #judgeIds
+ *   any id is committed                               | 409 BATCH_CONFLICT    | #judgeIds
+ *   any id is queued or in the log's tail             | ID_PENDING            | #judgeIds
+ *   an id that an item requires does not exist        | 409 VERSION_CONFLICT  | #unmet
+ *   an item breaks a rule, or no block fits the batch | rejected              | brokenBatchRule
+ *
+ * `outcomes.ts` decides which of these rejections are final. `BATCH_CONFLICT` always is: a batch
+ * commits only as a whole, so no attempt can commit once one of its ids is used in any other way.
+ *
+ * Invariant: a batch never waits for another request, and no request waits for a queued batch. A
+ * waiter could otherwise keep one item in the queue after the others have expired.
+ */
+import { bodyBytesMax, utf8, type WriteRules } from '@cairn/ledger';
+import { type BatchConflict, errorRow } from '@cairn/transport';
+import { equalMarks, leafMarkOf } from '../blocks/leaf-mark.ts';
+import type { ChannelRecord } from '../record/record.ts';
+import { brokenRuleIn, faultIn } from './admission.ts';
+import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts';
+import type { SubmitRequest } from './request.ts';
+import type { Known } from './waiters.ts';
+
+/** About the time that a block takes to commit, after which the id's outcome is known. */
+const PENDING_RETRY_AFTER_MS = 10;
+const CONFLICTS_NAMED_MAX = 3;
+
+export type FindId = (bytes: Uint8Array, start: number, length: number) => Known | null;
+
+export class AtomicBatches {
+  readonly #channel: ChannelRecord;
+  readonly #outcomes: Outcomes;
+  readonly #find: FindId;
+
+  constructor(channel: ChannelRecord, outcomes: Outcomes, find: FindId) {
+    this.#channel = channel;
+    this.#outcomes = outcomes;
+    this.#find = find;
+  }
+
+  /** Answers the batch and returns true, unless it is well-formed, new, and has what it requires. */
+  answerUnlessNew(request: SubmitRequest): boolean {
+    const malformed = this.#malformed(request);
+    const refusal = malformed ?? this.#judgeIds(request);
+    // The first item of a malformed batch may have no valid id.
+    const first = malformed === null ? request.refTo(0) : { request, position: 0 };
+    if (refusal !== null) this.#outcomes.refuse(first, refusal.code, refusal.details);
+    return !request.open;
+  }
+
+  #malformed(request: SubmitRequest): TransactionRefusal | null {
+    const ids = new Set<string>();
+    for (let item = 0; item < request.count; item++) {
+      const fault = faultIn(request, item);
+      if (fault !== null) return ofItem(item, fault);
+      const id = request.idOf(item);
+      if (ids.has(id)) {
+        const message = `The id ${id} appears twice. Give each item its own id.`;
+        return ofItem(item, { code: 'MALFORMED_BATCH', details: { message } });
+      }
+      ids.add(id);
+    }
+    return null;
+  }
+
+  /** Returns null if the batch is new, or if it was a retry and now has its receipts. */
+  #judgeIds(request: SubmitRequest): TransactionRefusal | null {
+    const { crypto, counters } = this.#channel;
+    const conflicts: BatchConflict[] = [];
+    let pending: TransactionRefusal | null = null;
+    let timestampMs = 0;
+    for (let item = 0; item < request.count; item++) {
+      const found = this.#find(request.bytes, request.idStartOf(item), request.idLengthOf(item));
+      if (found === null) continue;
+      if (found.kind === 'unreadable') return { code: 'DATA_DAMAGED' };
+      const id = request.idOf(item);
+      if (found.kind === 'committed') {
+        const mark = leafMarkOf(crypto, request.bytes, request.startOf(item), request.endOf(item));
+        const sameBytes = equalMarks(mark, found.leafMark);
+        const { block, index, blockHash } = found;
+        conflicts.push({ item, id, block, index, blockHash, sameBytes });
+        timestampMs = found.timestampMs;
+      } else pending ??= idPending(id);
+    }
+    const [first] = conflicts;
+    if (first === undefined) return pending ?? this.#unmet(request);
+    const isRetry =
+      conflicts.length === request.count &&
+      conflicts.every(
+        ({ item, block, index, sameBytes }) =>
+          sameBytes && block === first.block && index === first.index + item,
+      );
+    if (!isRetry) return { code: 'BATCH_CONFLICT', details: describeConflicts(conflicts) };
+    counters.duplicates += request.count;
+    const isDuplicate = request.isFirstSentAfter(timestampMs);
+    request.endCommitted(0, request.count, { ...first, timestampMs }, isDuplicate);
+    return null;
+  }
+
+  /** A required id must be committed, or belong to an earlier item of the same batch. */
+  #unmet(request: SubmitRequest): TransactionRefusal | null {
+    const earlier = new Set<string>();
+    for (const [item, required] of request.requiredIds!.entries()) {
+      if (required !== null && !earlier.has(required)) {
+        const found = this.#find(utf8(required), 0, required.length);
+        if (found === null) {
+          const message = `${request.idOf(item)} must follow ${required}, which does not exist. Read the newest version of the key, and use that as "after".`;
+          return ofItem(item, { code: 'VERSION_CONFLICT', details: { message } });
+        }
+        if (found.kind === 'unreadable') return { code: 'DATA_DAMAGED' };
+        // A new leader's tail may hold a version that its predecessor has already acknowledged.
+        if (found.kind !== 'committed') return idPending(required);
+      }
+      earlier.add(request.idOf(item));
+    }
+    return null;
+  }
+}
+
+/** Checked at admission, and again when the block is cut, because the rules may have changed. */
+export function brokenBatchRule(
+  request: SubmitRequest,
+  rules: WriteRules,
+  authors: ChannelRecord['authors'],
+): TransactionRefusal | null {
+  for (let item = 0; item < request.count; item++) {
+    const broken = brokenRuleIn(request, item, rules, authors);
+    if (broken !== null) return broken.isClosed ? broken : ofItem(item, broken);
+  }
+  const { count, totalBytes } = request;
+  const { maxTransactions } = rules.batch;
+  const bytesMax = bodyBytesMax(rules.batch);
+  if (count <= maxTransactions && totalBytes <= bytesMax) return null;
+  const message = `The atomic batch has ${count} transactions and ${totalBytes} bytes, but a block of this channel holds at most ${maxTransactions} transactions (batch.maxTransactions) and ${bytesMax} bytes (batch.preferredBytes). Submit less, or raise the limit.`;
+  return { code: 'BATCH_EXCEEDS_BLOCK', details: { message } };
+}
+
+function ofItem(item: number, { code, details }: TransactionRefusal): TransactionRefusal {
+  const { meaning, whatToDo } = errorRow(code);
+  const message = `Item ${item} of the atomic batch: ${details?.message ?? `${meaning} ${whatToDo}`}`;
+  return { code, details: { message, item } };
+}
+
+function idPending(id: string): TransactionRefusal {
+  const message = `A transaction with the id ${id} is still being ordered.`;
+  return { code: 'ID_PENDING', details: { message, retryAfterMs: PENDING_RETRY_AFTER_MS } };
+}
+
+function describeConflicts(conflicts: readonly BatchConflict[]): RefusalReason {
+  const named = conflicts
+    .slice(0, CONFLICTS_NAMED_MAX)
+    .map(
+      ({ id, block, sameBytes }) =>
+        `${id} (block ${block}, ${sameBytes ? 'same' : 'different'} content)`,
+    );
+  const more = conflicts.length - named.length;
+  const list = `${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const message = `The atomic batch was not committed, because the channel already has ${list}. Read the existing transactions before you submit a new batch.`;
+  return { message, conflicts };
+}
