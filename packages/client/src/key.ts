@@ -16,8 +16,14 @@ import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
 import { findLast } from './search.ts';
 import { throwIfAborted } from './signals.ts';
+import {
+  checkKeyName,
+  eventIdIn,
+  requireEventId,
+  versionCheck,
+  versionId,
+} from './submit/versions.ts';
 import type { ChannelWriter } from './submit/writer.ts';
-import { checkKeyName, eventIdIn, requireEventId, versionCheck, versionId } from './versions.ts';
 
 export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
   /** The newest version of the key that the application has read, or 0 for a new key. */

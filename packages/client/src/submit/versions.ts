@@ -1,10 +1,10 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
 import { asBytes, isReservedId, utf8 } from '@cairn/ledger';
 import { cairnError, isCount } from '@cairn/transport';
-import { kindOf, malformed, must } from './checks.ts';
-import { KEY_PATTERN, VERSION_MAX } from './limits.ts';
-import { jsonOf } from './payload.ts';
-import { checkSubmission } from './submit/transactions.ts';
+import { kindOf, malformed, must } from '../checks.ts';
+import { KEY_PATTERN, VERSION_MAX } from '../limits.ts';
+import { jsonOf } from '../payload.ts';
+import { checkSubmission } from './transactions.ts';
 
 export const versionId = (key: string, version: number): string => `${key}@${version}`;
 
