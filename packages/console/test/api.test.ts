@@ -51,10 +51,13 @@ test.each([
   ['".."', '..', '..'],
   ['"payment-17"', '"payment-17"', '"payment-17"'],
   ['payment-17', 'payment-18', 'payment-17'],
-])('a lookup of %s that the gateway answers for %s has the id %s', async (asked, id, expected) => {
-  const { api } = await withReply({ id, state: 'committed', block: 1, index: 0 });
-  expect((await api.transactionPlace('mychannel', asked)).id).toBe(expected);
-});
+])(
+  'a lookup of %s, answered by the gateway with the id %s, returns the id %s',
+  async (asked, id, expected) => {
+    const { api } = await withReply({ id, state: 'committed', block: 1, index: 0 });
+    expect((await api.transactionPlace('mychannel', asked)).id).toBe(expected);
+  },
+);
 
 test.each([
   ['1969-01-01T00:00:00Z', '1970-01-01T00:00:00.000Z'],
@@ -66,7 +69,7 @@ test.each([
   expect(urls[0]?.searchParams.get('since')).toBe(expected);
 });
 
-test('a poll that times out while its body arrives is slow, not a failure', async () => {
+test('a poll that times out while its body arrives counts as slow, not as failed', async () => {
   vi.stubGlobal('sessionStorage', { getItem: () => null });
   const timeout = new AbortController();
   vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(timeout.signal);

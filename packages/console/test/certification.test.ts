@@ -20,7 +20,7 @@ async function compare(damaged: number, hashOf = 2) {
   return { ...found, proofs };
 }
 
-test('a corrupt proof is requested again, and is a fault only the third time', async () => {
+test('a corrupt proof is requested again, and is reported only after three attempts', async () => {
   expect(await compare(2)).toEqual({ fault: null, proofs: 3 });
   expect(await compare(3)).toEqual({
     fault: expect.stringContaining('failed verification'),
@@ -28,7 +28,7 @@ test('a corrupt proof is requested again, and is a fault only the third time', a
   });
 });
 
-test('a block that is not the certified one is a fault immediately', async () => {
+test('a block that differs from the certified block is reported immediately', async () => {
   expect(await compare(0, 3)).toEqual({
     fault: expect.stringContaining('a different block'),
     proofs: 1,

@@ -57,7 +57,7 @@ test('steps from several orderers become scenes in chronological order', () => {
   expect(replay.isOver).toBe(true);
 });
 
-test('steps that other orderers may still add to are not shown yet', () => {
+test('a step is not shown while reports from other orderers could still change it', () => {
   const replay = replayed();
   expect(replay.next(0)).toBeNull();
   expect(replay.next(5)?.text).toBe('old is no longer the leader');

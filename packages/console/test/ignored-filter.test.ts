@@ -14,6 +14,6 @@ test.each([
   ['/channels/a/keys/b?from=3', undefined],
   ['/channels/a/search?q=until', undefined],
   ['/channels/a', undefined],
-])('the filter that %s would ignore is %s', (address, name) => {
+])('in the URL %s, the ignored filter is %s', (address, name) => {
   expect(findIgnoredFilter(address)).toBe(name);
 });

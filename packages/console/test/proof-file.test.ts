@@ -61,7 +61,7 @@ test.each([
   ['%PDF-1.7\n%\u00e2\u00e3', 'no proof'],
   [proof.slice(0, proof.length / 2), 'damaged'],
   [proof.replace('extra A', 'extra B'), 'damaged'],
-])('%j is identified correctly', (text, kind) => {
+])('the kind of a file that contains %j is identified correctly', (text, kind) => {
   expect(judge(Buffer.from(text)).kind).toBe(kind);
 });
 
@@ -122,7 +122,7 @@ test('a damaged block 0 or an empty state is not blamed on the proof', () => {
   expect(checkProofFile(proof, { genesis, state: '' }).kind).toBe('unchecked');
 });
 
-test('a witness is reported if it signed, and required if its key is given', () => {
+test("a witness's signature is reported if present, and required if its key is given", () => {
   const [name, signer] = ['witness.example', signerOf(9)];
   const type = signatureTypes.cosignature;
   const witnesses = [formatNoteKey(crypto, { name, type, publicKey: signer.publicKey })];

@@ -54,7 +54,7 @@ test.each([
   [[], ''],
   [['a'], 'a'],
   [['a', 'b', 'c'], 'a, b and c'],
-])('%j are %j', (names, text) => expect(namesText(names)).toBe(text));
+])('the names %j are formatted as %j', (names, text) => expect(namesText(names)).toBe(text));
 
 describe('a URL path', () => {
   test.each([
