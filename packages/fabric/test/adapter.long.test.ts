@@ -213,7 +213,7 @@ describe('an adapter', () => {
     expect(blocks[0]?.data?.dataList).toHaveLength(1);
   });
 
-  test('validates the bytes that were ordered under an id, not those that it received', async () => {
+  test('validates the bytes that were ordered under an id, not the bytes it received', async () => {
     const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     const read = readEnvelope(bytes);
@@ -347,7 +347,7 @@ describe('an adapter', () => {
     await expect.poll(isTrusted).toBe(true);
   });
 
-  test('has the same chain as one that started later, and after a restart', async () => {
+  test('derives the same chain as an adapter that starts later, even after a restart', async () => {
     const one = await startJoined();
     await broadcast(one, ...Array.from({ length: 25 }, () => makeTransaction(client, 'trial')));
     log.configure();
@@ -389,7 +389,7 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, makeTransaction(client, 'trial', 3_000))).toEqual([400]);
   });
 
-  test('does not serve a Cairn channel that starts with anything else', async () => {
+  test('does not serve a Cairn channel that does not start with its Fabric chain', async () => {
     await log.client().channel('trial').submit('anything', { id: 'first' });
     const adapter = await start();
     await adapter.adapter.join(genesis);
@@ -398,7 +398,7 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
   });
 
-  test('orders nothing in maintenance mode, which must be entered and left without other changes', async () => {
+  test('enters maintenance mode only by a separate update, and then orders nothing', async () => {
     const adapter = await startJoined();
     const state = (group: ConfigGroup): ConfigGroup => {
       const consensus = consensusType.write({ type: 'etcdraft', state: 1 });
@@ -540,12 +540,12 @@ describe('an adapter', () => {
     expect(readFileSync(join(directory, 'one/trial/blocks'))).toHaveLength(2 * genesis.length);
   });
 
-  test('names the block file that it cannot join with', async () => {
+  test('names the block file if joining fails because the file is damaged', async () => {
     const damaged = start('one', joining('cut.block', genesis.subarray(0, 500)));
     await expect(damaged).rejects.toThrow('Cannot join cut.block: ');
   });
 
-  test('names the MSP id whose blocks peers would refuse', async () => {
+  test('refuses to start with an MSP id whose blocks peers would reject', async () => {
     const { orderer: member } = orderers.members;
     const signer = createSigner('OtherMSP', member.pem, pemOf(member));
     const adapter = start('one', { ...joining('trial.block', genesis), signer });
@@ -618,7 +618,7 @@ describe('in a channel with a writers policy, an adapter', () => {
   const allow = (...keys: string[]) =>
     log.configure({ config: { policies: { writers: { keys } } } });
 
-  test('without an author is unhealthy before its first transaction, and after a restart', async () => {
+  test('without an author is unhealthy even before it submits, and after a restart', async () => {
     const writer = await startJoined('writer', { authorKey: 'UWRITER' });
     allow('UWRITER');
     await broadcast(writer, makeTransaction(client, 'trial'));
@@ -685,13 +685,13 @@ describe('the capability V3_0', () => {
     log.configure({ config: { policies: { fabricAdapters: { rule, release } } } });
   const channelOf = ({ adapter }: RunningAdapter) => adapter.channels.get('trial')!;
 
-  test('takes effect only after the announcement, even on an adapter that returns later', async () => {
+  test('takes effect only after rule 2 is announced, even on a restarted adapter', async () => {
     const one = await startJoined();
     const two = await startJoined('two');
     await broadcast(one, makeTransaction(client, 'trial'));
     await expect.poll(() => channelOf(two).height).toBe(2);
     await running.pop()!.close();
-    // Submit around the adapter's check, as a writer of the Cairn channel could.
+    // Bypass the adapter's check, as any writer of the Cairn channel could.
     const lastUpdate = envelope.read(update(admins, withV3(root)));
     const config = applyUpdate(channelOf(one).configuration!, lastUpdate);
     const data = configEnvelope.write({ config, lastUpdate });
@@ -723,7 +723,7 @@ describe('the capability V3_0', () => {
     return createSigner('OrdererMSP', pem, pemOf({ key }));
   };
 
-  test('is required of an adapter that restarts with an Ed25519 key, which signs nothing', async () => {
+  test('must be enabled before an adapter restarted with an Ed25519 key signs blocks', async () => {
     const other = await startJoined('other');
     const one = await startJoined();
     await broadcast(one, makeTransaction(client, 'trial'));
@@ -736,7 +736,7 @@ describe('the capability V3_0', () => {
     expect(channelOf(again).height).toBe(2);
   });
 
-  test('lets an Ed25519 adapter continue from copied blocks, until it is disabled', async () => {
+  test('lets an Ed25519 adapter continue from copied blocks until V3_0 is disabled', async () => {
     const one = await startJoined();
     announce(2, '0.6.0');
     await expect.poll(() => broadcast(one, update(admins, withV3(root)))).toEqual([200]);
@@ -755,7 +755,7 @@ describe('the capability V3_0', () => {
     expect(channelOf(two).height).toBe(3);
   });
 
-  test('is followed by a rule that stops this adapter, which names the release it needs', async () => {
+  test('can give way to a newer rule, which stops the adapter until it is upgraded', async () => {
     const adapter = await startJoined();
     await broadcast(adapter, makeTransaction(client, 'trial'));
     await expect.poll(() => channelOf(adapter).height).toBe(2);

@@ -3,7 +3,7 @@ import { Batcher, blockEndMs } from '../src/adapter/batching.ts';
 
 describe('the batcher', () => {
   let gathering: Batcher;
-  /** The transactions that were sent, by time. */
+  /** The transactions that were sent, keyed by the time of sending. */
   let left: Map<number, number[]>;
   let count: number;
 
@@ -28,7 +28,7 @@ describe('the batcher', () => {
     expect([...left.keys()]).toEqual([0, 3, 6]);
   });
 
-  test('under load, sends ten times a second, in order and in step with other adapters', () => {
+  test('under load, sends ten batches a second, in order and in step with other adapters', () => {
     vi.advanceTimersByTime(37);
     for (let round = 0; round < 500; round++) {
       add(30);
@@ -54,7 +54,7 @@ describe('the batcher', () => {
   });
 });
 
-describe('the end of a block', () => {
+describe('a block is cut', () => {
   /** Assumes that transactions arrive evenly from the end of the previous block. */
   function lengthMs(perSecond: number, batchTimeoutMs: number): number {
     const everyMs = 1_000 / perSecond;
@@ -66,21 +66,21 @@ describe('the end of a block', () => {
     }
   }
 
-  test('comes immediately for a lone transaction', () => {
+  test('immediately for a lone transaction', () => {
     const block = { transactions: 1, previousAtMs: 0, firstAtMs: 400, lastAtMs: 400 };
     expect(blockEndMs(block, 2_000)).toBeLessThanOrEqual(400);
   });
 
-  test('comes later as the load grows', () => {
+  test('later as the load grows', () => {
     expect(lengthMs(100, 2_000) / 250).toBeCloseTo(1, 1);
     expect(lengthMs(400, 2_000) / 1_000).toBeCloseTo(1, 1);
   });
 
-  test('is never later than BatchTimeout after the first transaction', () => {
+  test('no later than BatchTimeout after its first transaction', () => {
     expect(lengthMs(1_000, 300)).toBe(301);
   });
 
-  test('comes early if all clients are waiting for it', () => {
+  test('early if all clients are waiting for it', () => {
     const block = { transactions: 400, previousAtMs: 0, firstAtMs: 50, lastAtMs: 100 };
     expect(blockEndMs(block, 2_000)).toBe(225);
   });

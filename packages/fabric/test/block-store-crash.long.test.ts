@@ -113,7 +113,7 @@ const writer = (directory: string, height: number): string[] => [
 
 const lastNumberIn = (output: string): number => Number(/(\d+)\n\d*$/.exec(output)?.[1] ?? 0);
 
-test('kills lose no block that was appended', async () => {
+test('killing the process loses no appended block', async () => {
   const directory = temporaryFolder();
   let height = 0;
   for (let kill = 0; kill < 10; kill++) {

@@ -61,7 +61,7 @@ test('a damaged block is not served', () => {
   store.close();
 });
 
-test('a zero-filled index entry costs no block', () => {
+test('no block is lost if the index ends with a zero-filled entry', () => {
   fill();
   appendFileSync(join(directory, 'index'), Buffer.alloc(64));
   const store = new BlockStore(directory);

@@ -114,7 +114,7 @@ async function submit(bytes: Buffer, itsPort = port): Promise<Answer> {
 const pay = (): Promise<Answer> => submit(makeTransaction(organization.members.client, 'trial'));
 const accepted = { status: 200 };
 
-test.skipIf(!canTrace)('syncs the blocks that it cannot derive before it serves', async () => {
+test.skipIf(!canTrace)('non-derivable blocks are synced before serving starts', async () => {
   const [root, trace] = [realpathSync(cluster.directory), inside('trace.log')];
   const parameters = [...words(), '--blocks-dir', join(root, 'new/blocks')];
   const { serving } = await serve(parameters, ['strace', ...traceOptions(trace)]);
@@ -155,7 +155,7 @@ test('only adapters can write to the Cairn channel', async () => {
   expect(await submit(bytes)).toMatchObject(accepted);
 });
 
-test('an adapter without an author reports it', async () => {
+test('an adapter without an author tells the client that --author is required', async () => {
   const unsigned = words().filter((word) => word !== '--author' && word !== 'front1');
   const { serving, itsPort } = await serve([...unsigned, '--blocks-dir', inside('unsigned')]);
   const bytes = makeTransaction(organization.members.client, 'trial');
@@ -227,7 +227,7 @@ test('a channel without a Fabric chain is not upgraded', async () => {
   expect(config.policies.fabricAdapters).toBeUndefined();
 });
 
-test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 stops', async ({
+test('V3_0 can be enabled after an upgrade, which stops clients of release 0.5', async ({
   skip,
 }) => {
   const library = pathToFileURL(await releasedCode('0.5.0', 'library', skip));
@@ -248,7 +248,7 @@ test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 s
   await expect.poll(enable).toMatchObject(accepted);
   expect(await pay()).toMatchObject(accepted);
 
-  // An adapter of 0.5 derives only from the blocks that this library yields.
+  // A release 0.5 adapter derives its chain only from the blocks that this library yields.
   const { connect }: typeof import('@cairn/client') = await import(library.href);
   const old = await connect({
     servers: cluster.natsUrl,

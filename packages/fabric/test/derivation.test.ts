@@ -35,14 +35,14 @@ if (process.env.UPDATE_VECTORS === '1') {
 }
 const { beginnings, chains }: Vectors = JSON.parse(readFileSync(path, 'utf8'));
 
-describe('rule 1 derives', () => {
-  test.each(scenarios())('$name', ({ first, events, taken, blocks }) => {
+describe('rule 1 derives the expected chain', () => {
+  test.each(scenarios())('from the scenario: $name', ({ first, events, taken, blocks }) => {
     const played = play(first, events);
     expect(played.taken).toEqual(taken);
     expect(played.blocks.map(({ count }) => count)).toEqual(blocks);
   });
 
-  test.each(chains)('permanently: $name', ({ beginning, events, taken, blocks }) => {
+  test.each(chains)('from the saved vector: $name', ({ beginning, events, taken, blocks }) => {
     const read = events.map(
       (event): Event =>
         'bytes' in event ? { id: event.id, bytes: Buffer.from(event.bytes, 'base64') } : event,
@@ -51,7 +51,7 @@ describe('rule 1 derives', () => {
   });
 });
 
-test('a second chain start is not a transaction', () => {
+test('a repeated start-of-chain record is not accepted as a transaction', () => {
   const first = Buffer.from(beginnings[0]!, 'base64');
   expect(play(first, [{ id: 'second', bytes: first }])).toEqual({ taken: [false], blocks: [] });
 });

@@ -72,7 +72,7 @@ async function ask(stream: ClientHttp2Stream, text: string): Promise<string> {
   return `${value}`;
 }
 
-test('a peer that cancels more streams than Node.js allows loses none', async () => {
+test('a peer loses no stream even if it cancels more streams than Node.js allows', async () => {
   const peer = new Peer(await serve());
   const lasting = peer.open();
   for (let sent = 0; sent < 1_200; sent += 50) {

@@ -39,7 +39,7 @@ afterAll(() => {
 });
 
 test.each(vectors.updates)(
-  'is accepted or rejected as by a real orderer: $name',
+  'an update is accepted or rejected just as a real orderer does: $name',
   ({ update, isAccepted }) => {
     const sent = envelope.read(Buffer.from(update, 'base64'));
     const next = parseUpdatedConfiguration(current, applyUpdate(current, sent));
@@ -52,7 +52,7 @@ test.each(vectors.updates)(
   },
 );
 
-test('the consenters cannot be removed, because Fabric orderers would accept the update and then stop', () => {
+test('removing all consenters is rejected, because Fabric orderers would then stop', () => {
   const root = channelGroup({ orderers: [makeOrganization('OrdererMSP')], applications: [] });
   const ordered = (metadata: Buffer): ChannelConfiguration => {
     const consensus = value(consensusType.write({ type: 'etcdraft', metadata }));

@@ -8,7 +8,7 @@ const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex
 
 test.each([
   ['an unknown field', '48 01'],
-  ['a field twice', '08 01 08 01'],
+  ['a repeated field', '08 01 08 01'],
   ['a field of another type', '0a 01 00'],
   ['a number longer than necessary', '08 81 00'],
   ['a number above 2^64', '08 ff ff ff ff ff ff ff ff ff 02'],

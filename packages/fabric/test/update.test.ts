@@ -42,7 +42,7 @@ describe('the configuration that results from an update', () => {
     expect(found && sha256(config.write(found.config)).toString('hex')).toBe(result);
   });
 
-  test('is valid or rejected with a message, whatever is changed', () => {
+  test('is either valid or rejected with a message, for any random update', () => {
     const random = seeded(1);
     const cast = makeCast();
     const [orderers, ...applications] = cast.organizations;
@@ -61,7 +61,7 @@ describe('the configuration that results from an update', () => {
   });
 });
 
-test('does not copy an update for each signature that has no known creator', () => {
+test('an update is not copied in memory for each signature with an unknown creator', () => {
   const { channel: channelId } = vectors;
   const writeSet = group({ values: new Map([['Large', value(Buffer.alloc(100_000))]]) });
   const update = configUpdate.write({ channelId, writeSet });

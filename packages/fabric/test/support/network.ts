@@ -271,7 +271,10 @@ export function signedEnvelope(member: Member, { data, ...content }: Content): B
   return envelope.write({ payload: bytes, signature: signWith(member, bytes) });
 }
 
-/** An endorsed transaction with `size` bytes of content. Peers would find it invalid, but order it. */
+/**
+ * An endorsed transaction with `size` bytes of content. Orderers accept it, although peers would
+ * find it invalid.
+ */
 export function makeTransaction(member: Member, channelId: string, size = 10): Buffer {
   const endorsed = { proposal: Buffer.alloc(0), endorsed: randomBytes(size) };
   const action = { header: Buffer.alloc(0), payload: endorsed };

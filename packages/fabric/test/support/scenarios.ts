@@ -116,7 +116,9 @@ interface Change {
   readonly signers?: readonly Member[];
   readonly sequence?: bigint;
   readonly edit: (root: ConfigGroup) => ConfigGroup;
-  /** Different signatures for the same update, placed in the CONFIG that the first ones produce. */
+  /**
+   * Members whose signatures replace the original ones in the CONFIG, after it has been computed.
+   */
   readonly later?: readonly Member[];
   readonly damage?: (update: Buffer) => Buffer;
   readonly epoch?: bigint;
@@ -148,8 +150,8 @@ const state = (now: number) => (root: ConfigGroup) =>
   );
 
 /**
- * A policy that b and c satisfy, but a, b and c do not, because the first rule then consumes all
- * signatures.
+ * A policy that signers b and c satisfy, but that fails if a signs too, because the first rule then
+ * consumes all the signatures.
  */
 function usedUp(): ConfigGroup {
   const wide = channelGroup({ ...usual, applications: [first, second, third] });
