@@ -1,4 +1,4 @@
-/** What a database crash may and may not lose. */
+/** Tests which data survives a database crash. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';

@@ -45,7 +45,7 @@ test.each([
   ],
   ['without TLS', (socket: Socket) => void socket.write('N'), /the server does not speak TLS\.$/],
   ['that ends each connection', (socket: Socket) => void socket.destroy(), /connection/],
-])('a server %s', async (_, answer, cause) => {
+])('the error states the cause for a server %s', async (_, answer, cause) => {
   const error = await errorAt(await serverThat(answer));
   expect(isTransient(error)).toBe(true);
   expect(explained(error)).toMatchObject({
@@ -55,7 +55,7 @@ test.each([
   });
 });
 
-test('a server that is down, at a host name with two addresses', async () => {
+test('the error states the cause if a server with two addresses is down', async () => {
   const free = await new Promise<number>((resolve) => {
     const other = createServer().listen(0, '127.0.0.1', () => {
       const { port: found } = other.address() as AddressInfo;

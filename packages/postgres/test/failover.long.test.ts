@@ -38,7 +38,7 @@ describe.skipIf(findPostgres() === null)('after a failover to a replica that lac
   });
   afterAll(() => setting?.close());
 
-  test('the table fills up again, a join finds what is missing, and nothing is paid twice', async () => {
+  test('the table is refilled, a join finds lost payments, and nothing is paid twice', async () => {
     const keeper = await setting.working({ schema: 'cairn' });
     sql('CREATE TABLE paid (id text)');
     await pay('kept');
@@ -69,7 +69,7 @@ describe.skipIf(findPostgres() === null)('after a failover to a replica that lac
     const numbers = () => sql('SELECT count(*), max(number) + 1 FROM cairn.blocks').split('|');
     const isWhole = () => numbers()[0] === numbers()[1];
     restore(1);
-    // Blocks that arrive before the command has checked must not hide the missing ones.
+    // Blocks that arrive before the command has checked the table must not hide the missing blocks.
     await pay('after-restore');
     await copied('after-restore');
     expect(isWhole()).toBe(true);

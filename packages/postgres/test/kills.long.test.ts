@@ -124,7 +124,7 @@ describe.skipIf(findPostgres() === null || !hasPgBouncer())('under kills', () =>
       await delay(Math.random() * 1_000);
       const chosen = disturbances[Math.floor(Math.random() * disturbances.length)]!;
       const other = disturbances[Math.floor(Math.random() * disturbances.length)]!;
-      // Sometimes kill two at once, but never the same one.
+      // Sometimes kill two processes at once, but never the same process twice.
       const both = kill % 3 === 2 && other !== chosen ? [chosen(), other()] : [chosen()];
       await Promise.all(both);
       kill += both.length - 1;

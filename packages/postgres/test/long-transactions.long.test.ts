@@ -8,7 +8,7 @@ import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
-/** `ROWS=1000000` for a million. */
+/** Set `ROWS=1000000` to test with a million rows. */
 const rows = Number(process.env.ROWS ?? 100_000);
 /** Longer than the connector's own timeouts and the interval at which it samples transaction ids. */
 const OPEN_MS = 12_000;
@@ -22,7 +22,7 @@ describe.skipIf(findPostgres() === null)('a long transaction', () => {
   });
   afterAll(() => setting?.close());
 
-  test('is ordered soon after its COMMIT, and delays no other', async () => {
+  test('is ordered soon after its COMMIT, and does not delay other transactions', async () => {
     await setting.working({ schema: 'slow' });
     const [slow, quick] = [await setting.connect(), await setting.connect()];
     await slow.query('BEGIN');

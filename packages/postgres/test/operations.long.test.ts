@@ -54,7 +54,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     expect((await fetch(`${url}/metrics`, { method: 'POST' })).status).toBe(405);
   });
 
-  test('without the orderers, reports how many rows are waiting', async () => {
+  test('reports how many rows are waiting while the orderers are down', async () => {
     const { cluster, server } = setting;
     await cluster.kill('orderer1');
     server.sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('waits', 'x'), ('too', 'y')`);
@@ -64,7 +64,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
   });
 
-  test('without the database, reports that it is not working, and why', async () => {
+  test('reports a failure and its cause while the database is down', async () => {
     await setting.server.kill();
     await untilTold({ working: 0 });
     const [status, text] = await asked('/readyz');

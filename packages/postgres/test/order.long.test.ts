@@ -1,7 +1,6 @@
 /**
- * Database transactions that locked the same row reach the ledger in commit order.
- *
- * `KILLS=20` kills for longer.
+ * Database transactions that locked the same row reach the ledger in commit order. Set `KILLS=20`
+ * for a longer run.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';

@@ -35,7 +35,7 @@ const histories = fc
     rows.map(([delay, commits], at) => ({ position: at + 1, end: at + 1 + delay, commits })),
   );
 
-test('every row is read once, after all rows that committed before it got its position', () => {
+test('each row is read once, after all rows that committed before it got a position', () => {
   const [limits, paces] = [fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 9 })];
   const play = fc.property(histories, limits, paces, (rows, limit, pace) => {
     const cursor = new OutboxCursor();

@@ -102,7 +102,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     expect(() => sql(`SELECT pay(${values})`)).toThrow(reason);
   });
 
-  test('has a reference whose indexes can be created', () => {
+  test('has a reference page whose example indexes can be created', () => {
     const reference = readFileSync(
       new URL('../../../docs/reference/postgres.md', import.meta.url),
       'utf8',
@@ -116,7 +116,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     ['php', 'php', 'payment-20', hasPhp],
   ] as const;
   test.each(programs)(
-    'has a shop in %s, which pays once however often it retries',
+    'has an example shop in %s, which pays only once however often it retries',
     async (language, program, id, isThere) => {
       if (!isThere) return expect(isThere).toBe(false);
       const [text = ''] = blocksOf(language);
@@ -152,7 +152,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     expect(as('reports', 'SELECT count(*) > 0 FROM cairn.transactions').trim()).toBe('t');
   });
 
-  test('rows stay proved after the voters change', async () => {
+  test('has rows that can still be proved after the voters change', async () => {
     // The remaining voter is not a majority of the voters in block 0.
     await here('member', 'remove', 'orderer2,orderer3', '-c', 'mychannel');
     sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('after-exchange', 'x')`);

@@ -177,7 +177,7 @@ describe.skipIf(findPostgres() === null)(
       expect(messages[0]).toMatch(new RegExp(cause.source.replace('THIS', name)));
     });
 
-    test('and its status report hidden rows, until the policy is removed', async () => {
+    test('reports hidden rows in its status until the row security policy is removed', async () => {
       const { name, options, run, isCopied, insert, status } = await createShop();
       await setting.working(options);
       await run(forceRowSecurity('outbox'));
@@ -220,10 +220,10 @@ describe.skipIf(findPostgres() === null)(
       await until('the row is ordered', () => isCopied(name));
     });
 
-    test('is replaced by a standby if its machine vanishes before a COMMIT, and survives that', async () => {
+    test('hands over to a standby if it is cut off before a COMMIT, and survives', async () => {
       const { name, options, isCopied, createTables, insert } = await createShop();
       await createTables();
-      // The network goes silent after the copy has locked the table ledger.
+      // The network goes silent after the connector has locked the `ledger` table.
       let network: 'up' | 'armed' | 'down' = 'up';
       const sockets: Socket[] = [];
       const proxy = createServer((client) => {

@@ -51,7 +51,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     );
   });
 
-  test('a transaction is always in one of the two tables, in commit order', async () => {
+  test('a row is always in exactly one of the two tables, and rows keep commit order', async () => {
     await setting.working({ schema: 'moving' });
     const program = await setting.connect();
     const watcher = await setting.connect();
@@ -138,7 +138,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     ).toBe('2');
   });
 
-  test('a smaller number that commits later is ordered soon', async () => {
+  test('a row is ordered promptly even if a row inserted after it commits first', async () => {
     await setting.working({ schema: 'late' });
     const [slow, quick] = [await setting.connect(), await setting.connect()];
     await slow.query('BEGIN');
@@ -180,7 +180,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(order.split('\n').map(Number)).toEqual(Array.from({ length: 5000 }, (_, at) => at + 1));
   });
 
-  test('only a refusal of the transaction itself marks a row; channel-wide refusals make it wait', async () => {
+  test('a row is marked as refused only if it is at fault; otherwise it waits', async () => {
     const words = ['writer', 'add', 'billing', '-c', 'signed', '--dir', setting.cluster.directory];
     expect((await cairn(words)).exitCode).toBe(0);
     const client = await setting.cluster.sdk();
@@ -205,7 +205,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   });
 
   test.skipIf(!hasPgBouncer())(
-    'only one of two commands is active, also behind PgBouncer',
+    'only one of two connectors is active, even behind PgBouncer',
     async () => {
       await setting.server.startBouncer();
       const first = await setting.working({ schema: 'shared', bouncer: true });
@@ -230,7 +230,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(statements.filter((text) => ofSession.test(text))).toEqual([]);
   });
 
-  test('data holds every reasonable JSON payload, with any stack size', async () => {
+  test('the data column holds every reasonable JSON payload, with any stack size', async () => {
     await setting.working({ schema: 'json' });
     const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
     /** Each payload, and the value of its data column. */
@@ -300,7 +300,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(sql('SELECT count(*) FROM twins.ledger')).toBe('1');
   });
 
-  test('a row that an application inserted into transactions stops the command, with a remedy', async () => {
+  test('a row inserted directly into `transactions` stops the command with a remedy', async () => {
     const keeper = await setting.working({ schema: 'stray' });
     await change(`INSERT INTO stray.transactions (block, index, time, id, payload)
       VALUES (1000000, 0, now(), 'stray', 'x')`);

@@ -40,7 +40,7 @@ describe.skipIf(findPostgres() === null)('a schema of release 0.5', () => {
       CREATE VIEW public.report AS SELECT sum((data->>'pay')::numeric) FROM cairn.transactions;
       CREATE USER shop; GRANT USAGE ON SCHEMA cairn TO shop; GRANT INSERT (id, payload) ON cairn.outbox TO shop;
       ALTER ROLE cairn SET max_stack_depth = '100kB'`);
-    // With this stack, the old function no longer returns the data that it stored.
+    // With this stack size, the old function no longer returns the data that it stored.
     expect(await setting.verify('postgres')).toMatchObject({ faults: [], withoutData: 2 });
     expect(sql('TABLE report')).toBe('7');
 

@@ -4,7 +4,7 @@ import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
-describe.skipIf(findPostgres() === null)('the rows', () => {
+describe.skipIf(findPostgres() === null)('verifying the rows', () => {
   let setting: Setting;
   /** Each change is made in its own copy of this database. */
   const original = 'postgres';
@@ -20,7 +20,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
   });
   afterAll(() => setting?.close());
 
-  test('can be verified at any time during the first copy, and afterwards', async () => {
+  test('succeeds at any time during the initial copy, and afterwards', async () => {
     const payload = new Uint8Array(20_000).fill(0x20);
     const rows = Array.from({ length: 500 }, () => ({ payload }));
     for await (const _ of setting.channel.submitMany(rows));
@@ -43,8 +43,8 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
   });
 
   /**
-   * Blocks 1 to 10 have at least one transaction each. `block` and `index` of the first ones are
-   * the same in every run.
+   * Blocks 1 to 10 have at least one transaction each, so the first transactions have the same
+   * `block` and `index` in every run.
    */
   const changes: readonly (readonly [string, string, RegExp])[] = [
     [
@@ -174,7 +174,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
   ];
 
   let copies = 0;
-  test.each(changes)('reveal which position was altered: %s', async (_, change, expected) => {
+  test.each(changes)('reveals which position was altered: %s', async (_, change, expected) => {
     // Each case gets its own database, because the previous case's session may still be closing.
     const copy = `changed${++copies}`;
     setting.server.sql(`CREATE DATABASE ${copy} TEMPLATE ${original}`);
@@ -183,7 +183,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     expect(faults.map(({ block, message }) => `${block} ${message}`).join('; ')).toMatch(expected);
   });
 
-  test('are the same after a dump and a restore', async () => {
+  test('gives the same result after a dump and a restore', async () => {
     const dump = setting.server.run('pg_dump', ['-n', 'cairn', original]);
     setting.server.sql('CREATE DATABASE restored');
     setting.server.sql(dump, 'restored');
