@@ -32,7 +32,7 @@ test('a JSON integer is an id with all its digits', async () => {
   expect(await idsIn(text, 'Nr')).toEqual(['1790000000000000001', '1790000000000000002', '17']);
 });
 
-test('any text in a column is a valid id, and is the same in each Unicode form', async () => {
+test('any text in a column yields a valid id, regardless of Unicode normalization', async () => {
   const [id = ''] = await idsIn('Nr,a\nBüro 17,b\n', 'Nr');
   expect(id).toMatch(/^sha256-/);
   expect(await idsIn('Nr,a\n Bu\u0308ro 17\u200b,b\n', 'Nr')).toEqual([id]);
@@ -66,7 +66,7 @@ test('an unknown column is rejected with a list of the existing ones', async () 
   await expect(ColumnIds.of('Number', input)).rejects.toThrow(/its columns are "Nr", "Name"/);
 });
 
-test('a row of units below the header is not a record, and the advice skips it', async () => {
+test('a row of units below the header causes advice to skip it with --header-rows', async () => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Amount\n-,EUR\n17,12.50\n');
   await expect(openLines(path, { columnName: 'Nr' })).rejects.toThrow(

@@ -30,7 +30,7 @@ describe('a multi-line record', () => {
     expect(await severalLinesIn(text)).toBe(line);
   });
 
-  test('is not searched for in a line that is too long for any transaction', async () => {
+  test('is not detected in a line that is too long for any transaction', async () => {
     expect(await severalLinesIn(`"${'""a"":1,'.repeat(5_000_000)}"\n5\n`)).toBeNull();
   });
 
@@ -53,7 +53,7 @@ describe('a multi-line record', () => {
     expect(await recordsIn(text.replaceAll('\n', '\r\n'))).toEqual(expected);
   });
 
-  test('round-trips for any table', async () => {
+  test('is read back unchanged from any generated table', async () => {
     const cell = fc.string({ unit: fc.constantFrom('a', '"', ',', '\n', ';', ' ') });
     const quoted = (text: string) => `"${text.replaceAll('"', '""')}"`;
     await fc.assert(

@@ -58,11 +58,11 @@ const text = 'pay 1\npay 2\n\npay 2\npay 3\n';
 
 describe.each(Object.keys(releases))('a file that release %s imported', (release) => {
   test.each([
-    ['as it was', text],
-    ['with the line ends of Windows', text.replaceAll('\n', '\r\n')],
-    ['without a last line end', text.trimEnd()],
+    ['unchanged', text],
+    ['with Windows line endings', text.replaceAll('\n', '\r\n')],
+    ['without a final newline', text.trimEnd()],
     ['with a byte order mark', `\ufeff${text}`],
-  ])('is not ordered again, %s', async (_, file) => {
+  ])('is not ordered again if it was saved %s', async (_, file) => {
     const ledger = new Ledger();
     ledger.imported(release, file);
     expect(await newLinesOf(ledger, file)).toEqual([]);
@@ -85,7 +85,7 @@ describe.each(Object.keys(releases))('a file that release %s imported', (release
     expect(await newLinesOf(ledger, file)).toEqual([1, 2, 3, 4, 6, 7, 8, 9]);
   });
 
-  test('several times while it grew has each line ordered once', async () => {
+  test('several times while it was growing has each line ordered only once', async () => {
     const ledger = new Ledger();
     ledger.imported(release, text);
     ledger.imported(release, `${text}pay 4\npay 5\n`, (line) => line < 3 || line === 7);

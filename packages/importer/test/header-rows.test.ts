@@ -27,7 +27,7 @@ describe('header rows', () => {
     expect(titleRowsOf(text, false)).toBe(0);
   });
 
-  test('are assumed in a table of only words, but only if the file name indicates a table', () => {
+  test('are assumed in a table without numbers only if the file name indicates a table', () => {
     expect(titleRowsOf('name,city\nalice,Paris\n', false)).toBe(0);
     expect(titleRowsOf('name,city\nalice,Paris\n', true)).toBe(1);
     expect(titleRowsOf('amount\n5\n6\n', true)).toBe(1);
@@ -51,18 +51,22 @@ describe('header rows in spreadsheets from several countries', () => {
     ['the separator for Excel', 'sep=;\nKunde;Betrag\nWeber;12,50\n', 2],
     ['the type that Export-Csv writes', '#TYPE Order\n"Kunde","Betrag"\n"Weber","12.50"\n', 2],
     ['a report with a date above', 'Stand;23.12.2026;\n;;\nKunde;Betrag;Notiz\nWeber;12,50;x\n', 3],
-    ['groups above', 'Details,Values,\ncustomer,amount,note\nWeber,12.50,two\nKaya,7.25,\n', 2],
-    ['units below', 'customer,amount,note\n,$,\nWeber,12.50,two\nKaya,7.25,\n', 2],
+    [
+      'group headings above the header',
+      'Details,Values,\ncustomer,amount,note\nWeber,12.50,two\nKaya,7.25,\n',
+      2,
+    ],
+    ['units below the header', 'customer,amount,note\n,$,\nWeber,12.50,two\nKaya,7.25,\n', 2],
     ['units and dashes', 'no,customer,amount\n-,,$\n1,Weber,12.50\n2,Kaya,7.25\n', 2],
-    ['dashes below', 'no,amount\n--,------\n1,12.50\n2,7.25\n', 2],
-    ['years as titles', 'Customer,2025,2026\nWeber,12.50,13\nKaya,7.25,8\n', 1],
+    ['dashes below the header', 'no,amount\n--,------\n1,12.50\n2,7.25\n', 2],
+    ['years as column names', 'Customer,2025,2026\nWeber,12.50,13\nKaya,7.25,8\n', 1],
     ['an empty cell in the first record', 'name,note\nalice,\nbob,5\n', 1],
     ['an unknown value in the first record', 'name,phone\nalice,unknown\nbob,555\n', 1],
   ])('%s', (_, text, count) => {
     expect(titleRowsOf(text, true)).toBe(count);
   });
 
-  test('a record without a value among other records is not a header row', () => {
+  test('a record that lacks a number is not mistaken for a header row', () => {
     expect(titleRowsOf('alice,5\nbob,unknown\ncarol,7\ndave,8\n', true)).toBe(0);
   });
 });

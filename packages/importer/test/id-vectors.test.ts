@@ -31,7 +31,7 @@ test.each([
   expect(contentId(text)).toBe(id);
 });
 
-test('the alternative series are those of release 0.5', () => {
+test('the id series for other date and decimal formats match those of release 0.5', () => {
   expect(dayFirstSeries(Buffer.from('03/11/2026,5'))).toBe('line-vuBvm7ueqxMYtXfXC8zGSQ');
   expect(decimalMarkSeries(seriesOf('Nowak;1300,00'), Buffer.from('Nowak;1300,00'))).toBe(
     'line-BaD9HSBAKtZY2HmwX3nbIg,',
@@ -52,6 +52,6 @@ test.each([
   ['{"v":"1.10", "a":1.50}', false, 'exact-zGpgo6m6Y-LXu-jj9u2__g'],
   ['"api";1.10;03/11/2026;23.12.2026;', false, 'exact-sRey6i8p9-yRHp4kQbcvZQ'],
   ['"api";1.10', true, 'exact-6Mrv68wOMCBkHuIiTH6K4Q'],
-])('the exact series of %j does not change', (text, isVerbatim, series) => {
+])('the id series for the exact values of %j does not change', (text, isVerbatim, series) => {
   expect(exactSeries(seriesOf(text), exactValuesOf(Buffer.from(text), isVerbatim))).toBe(series);
 });

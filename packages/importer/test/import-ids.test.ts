@@ -73,7 +73,7 @@ function countsOf(records: Iterable<string>): Map<string, number> {
   return counts;
 }
 
-test('after any edits and saves, the ledger has each record as often as some version of the file had it', async () => {
+test('after any edits, the ledger has each record as often as the file ever had it', async () => {
   const versions = fc.array(fc.tuple(edit, fc.constantFrom(...Object.values(saves))), {
     maxLength: 8,
   });
@@ -98,7 +98,7 @@ test('after any edits and saves, the ledger has each record as often as some ver
   );
 });
 
-describe('records share a content id', () => {
+describe('the content id', () => {
   test.each([
     ['17,two boxes', '"17";"two boxes"'],
     ['Weber;12,50;x', 'Weber,"12,50",x'],
@@ -122,7 +122,7 @@ describe('records share a content id', () => {
     ['pay 5 to\u00a0bob ', 'pay 5 to bob'],
     ['{"to":"the gate"}', '{"to":" the\u00a0gate "}'],
     ['{"a":1.50,"b":"\\u00fc"}', '{ "b": "ü", "a": 1.5 }'],
-  ])('%j and %j', (one, other) => {
+  ])('is the same for %j and %j', (one, other) => {
     expect(normalizeRecord(Buffer.from(one))).toBe(normalizeRecord(Buffer.from(other)));
   });
 
@@ -140,11 +140,11 @@ describe('records share a content id', () => {
     ['{"a":[1,2]}', '{"a":[2,1]}'],
     ['{"a":12345678901234567890}', '{"a":12345678901234567891}'],
     ['{"a":{"b":1},"c":2}', '{"a":{"b":1,"c":2}}'],
-  ])('%j differs from %j', (one, other) => {
+  ])('differs between %j and %j', (one, other) => {
     expect(normalizeRecord(Buffer.from(one))).not.toBe(normalizeRecord(Buffer.from(other)));
   });
 
-  test('at any depth of JSON nesting', () => {
+  test('can be computed at any depth of JSON nesting', () => {
     const deep = Buffer.from('['.repeat(100_000));
     expect(normalizeRecord(deep)).toHaveLength(100_000);
   });

@@ -66,7 +66,7 @@ describe('a line', () => {
     ['  {', 'part'],
     ['{"a":1},', 'part'],
     ['[{"a":1},{"a":2}]', 'array'],
-  ])('%j is %s', (line, kind) => {
+  ])('%j is classified as %s', (line, kind) => {
     expect(classifyJson(Buffer.from(line))).toBe(kind);
   });
 });

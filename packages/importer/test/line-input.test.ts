@@ -21,7 +21,7 @@ async function idsOf(input: Awaited<ReturnType<typeof openLines>>): Promise<stri
   return found;
 }
 
-test('a file can be read repeatedly, and its records have the same ids in any other file', async () => {
+test('a file can be read repeatedly, and a copy of it yields the same ids', async () => {
   const folder = temporaryFolder();
   const [path, copy] = [join(folder, 'a'), join(folder, 'b')];
   for (const each of [path, copy]) writeFileSync(each, 'same\nsame\n\nlast');
@@ -79,7 +79,7 @@ describe('a file saved by Windows, a spreadsheet or an editor', () => {
     expect(await textsOf(input)).toEqual(['1 {"pay":"5 €"}', '2 {"pay":6}']);
   });
 
-  test('in another encoding is rejected by name before any line is read', async () => {
+  test('in another encoding is rejected before any line is read, naming the bad byte', async () => {
     const path = join(temporaryFolder(), 'orders.txt');
     writeFileSync(path, Buffer.from(`${'{"pay":5}\n'.repeat(20_000)}Gr\u00fc\u00dfe\n`, 'latin1'));
     await expect(open(path)).rejects.toMatchObject({
@@ -104,7 +104,7 @@ describe('a file saved by Windows, a spreadsheet or an editor', () => {
     expect(found.size).toBe(1);
   });
 
-  test('spaces are part of a line, but a line of spaces is blank', async () => {
+  test('keeps the spaces in a line, but a line of only spaces counts as blank', async () => {
     const path = join(temporaryFolder(), 'orders.txt');
     writeFileSync(path, ' a \t\n \t\nb\n  ');
     expect(await textsOf(await open(path))).toEqual(['1  a \t', '3 b']);
@@ -119,7 +119,7 @@ describe('a table without a specified record format', () => {
     return path;
   };
 
-  test('is rejected before any line is read, with the options that specify it', async () => {
+  test('is rejected before any line is read, and the error lists the options to use', async () => {
     const path = fileWith(table);
     await expect(open(path)).rejects.toMatchObject({
       code: 'USAGE',
@@ -172,7 +172,7 @@ describe('a table without a specified record format', () => {
     await expect(open(path, { records: 'csv' })).rejects.toThrow(/on line 30001 .*closing quote/);
   });
 
-  test('in a pipe is rejected at the first such record, and the earlier ones are reported', async () => {
+  test('in a pipe is rejected when the first multi-line record is reached', async () => {
     const read = async (path: string) => {
       const texts: string[] = [];
       const input = await openLines(path, { headerRows: 0 });

@@ -82,7 +82,7 @@ describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (option
     ['03/11/2026,5', '3/11/2026,5'],
     ['Mu\u0308ller,5', 'M\u00fcller,5'],
     ['{"a":1.50,"b":"\\u00fc"}', '{ "b": "ü", "a": 1.50 }'],
-  ])('after %j, %j is skipped without a receipt', async (first, second) => {
+  ])('after importing %j, the record %j is skipped without a receipt', async (first, second) => {
     const ledger = new Ledger();
     await ledger.import(first, options);
     const { added, outcomes } = await ledger.import(second, options);
@@ -105,7 +105,7 @@ describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (option
     ['a,b c', 'a,b  c'],
     ['{"a":1.5}', '{"a":1.50}'],
     ['{"a":5}', '{"a":"5"}'],
-  ])('after %j, the user decides about %j', async (first, second) => {
+  ])('after importing %j, the user must decide whether %j is new', async (first, second) => {
     const ledger = new Ledger();
     await ledger.import(first, options);
     const asked = ledger.import(`${second}\n[0]`, options);
@@ -125,16 +125,19 @@ test.each([
   ['{"v":"a b"}', '{"v":"a  b"}'],
   ['{"v":"2026-11-03"}', '{"v":"03/11/2026"}'],
   ['Nowak,1300.00', 'Nowak;1300,00'],
-])('after %j, %j is a new record, or a conflict under a chosen id', async (first, second) => {
-  const [ledger, chosen] = [new Ledger(), new Ledger()];
-  for (const file of [first, second, second, `${second}\n${first}`]) await ledger.import(file);
-  expect(ledger.payloads).toEqual([first, second]);
-  await chosen.import(first, { idPrefix: 'may' });
-  const { run } = await chosen.import(second, { idPrefix: 'may', similar: 'skip' });
-  expect([run.rejected, run.ordered, run.exitCode]).toEqual([1, 0, 1]);
-});
+])(
+  'after importing %j, %j is a new record, or a conflict if --id-prefix is used',
+  async (first, second) => {
+    const [ledger, chosen] = [new Ledger(), new Ledger()];
+    for (const file of [first, second, second, `${second}\n${first}`]) await ledger.import(file);
+    expect(ledger.payloads).toEqual([first, second]);
+    await chosen.import(first, { idPrefix: 'may' });
+    const { run } = await chosen.import(second, { idPrefix: 'may', similar: 'skip' });
+    expect([run.rejected, run.ordered, run.exitCode]).toEqual([1, 0, 1]);
+  },
+);
 
-test('with --records lines, separators and quotes are content', async () => {
+test('with --records lines, separators and quotes are treated as content', async () => {
   const ledger = new Ledger();
   await ledger.import('x=1,y=2', { records: 'lines' });
   await expect(ledger.import('x=1;y=2', { records: 'lines' })).rejects.toThrow(ASKS);
@@ -176,7 +179,7 @@ describe('a column of ids', () => {
   });
 });
 
-describe('for any two files', () => {
+describe('importing any two files in turn', () => {
   /** The values of a record. They are chosen so that most records share a content id. */
   const values = fc.tuple(
     fc.constantFrom('api', 'api', 'a,b'),
@@ -218,7 +221,7 @@ describe('for any two files', () => {
     killAfter: fc.integer({ min: 1, max: 8 }),
   });
 
-  test('each record of the second is in the ledger, up to format, or the import fails', async () => {
+  test('orders each record of the second file, ignoring formatting, or fails', async () => {
     const folder = temporaryFolder();
     const seen = { asked: 0, rejected: 0, skipped: 0, complete: 0 };
     const property = fc.asyncProperty(scenario, async ({ styles, files, idPrefix, killAfter }) => {

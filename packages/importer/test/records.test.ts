@@ -1,4 +1,7 @@
-/** Model-labelled samples: tables and JSON as people save them, with the orders that their authors mean. */
+/**
+ * Model-labelled samples: tables and JSON as people save them, with the records that their authors
+ * intended.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -143,15 +146,15 @@ describe('JSON', () => {
   const lines = orders.map((order) => JSON.stringify(order));
 
   test.each([
-    ['for people', JSON.stringify(orders, null, 2)],
+    ['an indented array', JSON.stringify(orders, null, 2)],
     [
-      'one value after another, for people',
+      'a sequence of indented values',
       orders.map((each) => JSON.stringify(each, null, 2)).join('\n'),
     ],
-    ['one order a line in an array', `[\n${lines.join(',\n')}\n]\n`],
-    ['in one line', JSON.stringify(orders)],
-    ['one order a line', lines.join('\n')],
-    ['one order a line, with commas', lines.join(',\n')],
+    ['an array with one record per line', `[\n${lines.join(',\n')}\n]\n`],
+    ['an array on one line', JSON.stringify(orders)],
+    ['one record per line', lines.join('\n')],
+    ['one record per line, with commas,', lines.join(',\n')],
   ])('%s yields complete records if the user follows the advice', async (_, text) => {
     const path = join(temporaryFolder(), 'orders.json');
     for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
