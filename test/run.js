@@ -156,7 +156,7 @@ function reportFailed(firstFiles, finalFiles) {
 }
 
 /**
- * Exits when npm does, because SIGKILL or a timeout that ends npm is meant to stop the tests too.
+ * Exits when npm exits, because a SIGKILL or timeout that stops npm is meant to stop the tests too.
  */
 function endWithNpm() {
   if (process.env.npm_lifecycle_event === undefined) return;

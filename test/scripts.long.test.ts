@@ -45,7 +45,7 @@ describe.each(Object.entries<string>(scripts))('npm run %s', (_name, script) => 
   });
 });
 
-test('npm start explains what to install if the compiler is missing, as after NODE_ENV=production npm ci', () => {
+test('npm start explains what to install if the compiler is missing, for example after NODE_ENV=production npm ci', () => {
   const copy = mkdtempSync(join(tmpdir(), 'cairn-production-'));
   try {
     cpSync(join(checkout, 'deploy', 'local'), join(copy, 'deploy', 'local'), { recursive: true });

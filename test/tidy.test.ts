@@ -114,7 +114,7 @@ describe('source files', () => {
   });
 });
 
-test('every exception is for a file that exists', () => {
+test('every listed exception is for a file that exists', () => {
   const { doubleCasts, startedByName } = exceptions;
   const listed = [doubleCasts, startedByName].flatMap(Object.keys);
   expect(listed.filter((path) => !allFiles.includes(path))).toEqual([]);
@@ -127,7 +127,7 @@ describe('packages', () => {
   const cairnPackagesIn = (specifiers: readonly string[]): string[] =>
     [...new Set(specifiers.flatMap((specifier) => packageOf(specifier) ?? []))].sort();
 
-  test.each(packageNames)('%s declares its imports, and they follow the layers', (name) => {
+  test.each(packageNames)('declare their imports and follow the layers: %s', (name) => {
     const imported = cairnPackagesIn(sourcesOf(name).flatMap(specifiersIn));
     const allowed = allowedImports(name);
     expect(imported.filter((target) => !allowed.includes(target))).toEqual([]);
@@ -186,7 +186,7 @@ describe('packages', () => {
     /^(setTimeout|setInterval|setImmediate|queueMicrotask|performance|process|require)$/;
 
   test.each(['ledger', 'raft'])(
-    '%s is pure: it uses no clock, randomness, timers or I/O',
+    'use no clock, randomness, timers or I/O if they must be pure: %s',
     (packageName) => {
       const own = sourcesOf(packageName);
       const imported = own.flatMap(specifiersIn).filter((specifier) => /^node:/.test(specifier));
@@ -275,7 +275,7 @@ describe('the documentation', () => {
   const headingsOf = (page: string): string[] =>
     [...textOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => slugOf(heading));
 
-  test.each(pages)('%s has no broken links', (page) => {
+  test.each(pages)('has no broken links in %s', (page) => {
     const links = [...textOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
     const dead = links.filter((link) => {
       if (/^https?:/.test(link)) return false;

@@ -5,7 +5,8 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
-// Exit if `npm test` is killed. The guards of the processes that tests started then stop those.
+// Exit if `npm test` is killed. The guards of the processes that tests started then stop those
+// processes.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 process.channel?.unref();
 

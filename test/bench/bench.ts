@@ -12,7 +12,7 @@ export function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Prints a progress line that the next one overwrites. It prints only to a terminal. */
+/** Prints a progress line, which the next progress line overwrites. Prints only to a terminal. */
 export function sayMeanwhile(line: string): void {
   if (process.stdout.isTTY) process.stdout.write(`\r\u001b[2K${line}\r`);
 }

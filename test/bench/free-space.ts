@@ -101,7 +101,10 @@ class Workload {
     }
   }
 
-  /** Returns the median of five rounds of small commits, each after blocks that fit no gap. */
+  /**
+   * Returns the median of five rounds of small commits. Each round follows a commit of blocks that
+   * are too large for any gap.
+   */
   async measureCommitMs(): Promise<number> {
     const rounds: number[] = [];
     for (let round = 0; round < 5; round++) {

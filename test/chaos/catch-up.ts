@@ -20,7 +20,10 @@ export interface CatchUpResult {
   readonly kills: number;
   /** The time from the command that adds the orderer until it becomes a voter. */
   readonly joinedAfterMs: number;
-  /** The peak memory of any of its processes, without and with the mapped data file. */
+  /**
+   * The peak memory of any of the orderer's processes, excluding and including the mapped data
+   * file.
+   */
   readonly allocatedMb: number;
   readonly residentMb: number;
   readonly submittedMeanwhile: number;

@@ -30,7 +30,10 @@ describe('Killing leaders for fifteen seconds', () => {
 
 const keys = generateKeyPairSync('ed25519');
 
-/** A valid history: three acknowledged, one unknown but committed, one unknown and one rejected. */
+/**
+ * A valid history of six submissions: three are acknowledged, two have an unknown outcome (one of
+ * which is committed), and one is rejected.
+ */
 function soundEvidence(): Evidence & { readonly chains: Map<string, Buffer[]> } {
   const chain = sampleChain(
     keys,

@@ -62,7 +62,10 @@ const HEAL_TIMEOUT_MS = 120_000;
 const HANG_MS = 13_000;
 /** A wiped orderer is paused once it has received this many blocks. */
 const HANG_AT_HEIGHT = 500;
-/** An orderer increments its start count a minute after starting, which exposes older copies. */
+/**
+ * An orderer increments its start count a minute after starting. Only then can an older copy of its
+ * data directory be detected.
+ */
 const RAISED_AFTER_MS = 65_000;
 
 export class FaultInjector {
@@ -222,8 +225,8 @@ export class FaultInjector {
   }
 
   /**
-   * Copies each data directory, every other one while in use. Resolves once the copies are
-   * outdated.
+   * Copies each data directory, half of them while their orderer is running. Resolves when the
+   * copies are outdated.
    */
   async #copyAll(): Promise<void> {
     const cluster = this.#cluster;

@@ -248,7 +248,8 @@ async function medianCost(
     await send(trial);
     await sleep(TRIAL_MS);
     const after = cluster.names.map((name) => mainThreadMs(cluster.process(name)));
-    // An orderer that had already exited is ignored. One that exits now has an infinite cost.
+    // An orderer that had already exited is ignored. An orderer that exits during the measurement
+    // is assigned an infinite cost.
     costs.push(
       Math.max(0, ...after.map((ms, at) => ms - before[at]!).filter((ms) => !Number.isNaN(ms))),
     );

@@ -14,7 +14,10 @@ import type { Acknowledged, History } from './history.ts';
 
 const PAUSE_MS = 5;
 const TIMEOUT_MS = 3_000;
-/** How many of the latest receipts to query, because a lagging orderer lacks the newest blocks. */
+/**
+ * How many of the latest receipts to query. Recent receipts are used because a lagging orderer
+ * lacks the newest blocks.
+ */
 const NEWEST = 50;
 
 type Json = Readonly<Record<string, unknown>>;

@@ -49,7 +49,7 @@ async function withdraw(account: string, event: WalletEvent, errors: string[]) {
 
 for (let count = 1; Date.now() < Number(endMs); count++) {
   const account = accounts[randomInt(accounts.length)]!;
-  // The first client also deposits, but less than all clients try to withdraw.
+  // The first client also makes deposits, which total less than the clients try to withdraw.
   const amount = name === 'client0' && count % 2 === 0 ? 60 : -5;
   const event = { eventId: `${name}-${count}`, amount };
   const errors: string[] = [];

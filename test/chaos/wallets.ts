@@ -20,7 +20,7 @@ export interface WalletOptions {
   readonly seconds: number;
   readonly orderers: number;
   readonly everySeconds: number;
-  /** The CLI of another release, which runs every other orderer. */
+  /** The CLI of another release, which runs every second orderer. */
   readonly program?: string;
 }
 

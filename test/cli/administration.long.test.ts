@@ -158,7 +158,7 @@ test('changes can be restricted to listed administrators, and an administrator c
 }, 60_000);
 
 describe('a removed orderer', () => {
-  test('deletes its blocks only when instructed to', async () => {
+  test('deletes its blocks only on request', async () => {
     const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', '--timeout-ms', '1000'];
     const refused = await here(...member);
     expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/is a member of/) });
@@ -185,7 +185,7 @@ describe('a removed orderer', () => {
     expect(await done('member', 'leave', 'orderer1', '-c', 'mychannel')).toMatch(
       /has deleted mychannel/,
     );
-    // It has lost its votes, so it rejoins as a new node.
+    // The orderer has lost its record of its votes, so it rejoins as a new node.
     await done('member', 'add', 'orderer1', '-c', 'mychannel');
     expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
     await done('member', 'remove', 'orderer1', '-c', 'mychannel');
@@ -211,7 +211,7 @@ describe('settings', () => {
     expect(await done('channel', 'config', 'sign', '-f', file)).toMatch(/has 1 signature\.$/m);
     expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(line);
     expect(await done('channel', 'info', '-c', 'mychannel')).toMatch(/after 42 ms/);
-    // Once applied, a change that is based on the previous settings is outdated.
+    // After the change is applied, another change based on the previous settings is outdated.
     writeFileSync(file, text);
     const stale = await here('channel', 'config', 'apply', '-f', file);
     expect(stale).toMatchObject({
@@ -240,7 +240,7 @@ describe('settings', () => {
     expect(readFileSync(join(dir, 'cluster.json'), 'utf8')).toContain('orderer5');
   });
 
-  test('are edited in the editor, and need signatures once there is a policy', async () => {
+  test('can be changed in an editor, and need signatures after a policy is set', async () => {
     const editor = join(directory.path, 'editor.sh');
     const edit = async (expression: string) => {
       writeFileSync(editor, `#!/bin/sh\nsed -i "${expression}" "$1"\n`, { mode: 0o755 });
@@ -278,7 +278,7 @@ describe('settings', () => {
     expect(await done('channel', 'config', 'sign', '-f', elsewhere, '--sign-with', others)).toMatch(
       /timeoutMs: 43 -> 44.*has 2 signatures/s,
     );
-    // A signature must not be carried over to content that others have written since.
+    // A signature must not be carried over to content that someone else changed after signing.
     const signed = readFileSync(elsewhere, 'utf8');
     writeFileSync(elsewhere, signed.replace('timeoutMs: 44', 'timeoutMs: 45'));
     expect(await here('channel', 'config', 'apply', '-f', elsewhere)).toMatchObject({
@@ -296,12 +296,13 @@ describe('settings', () => {
 });
 
 describe('an orderer', () => {
-  test('can be removed from the cluster once no channel uses it, and the cluster restarts with the same members', async () => {
+  test('can be removed from the cluster when no channel uses it, and the cluster restarts with the same members', async () => {
     expect(await here('orderer', 'remove', 'orderer5')).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining('cairn member remove orderer5 -c mychannel'),
     });
-    // It created the channel and was replaced earlier, but is still a member of "audit".
+    // This orderer created the channel and was replaced in an earlier test, but is still a member
+    // of "audit".
     expect(await here('orderer', 'remove', 'orderer1')).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining('cairn member remove orderer1 -c audit'),
@@ -460,7 +461,7 @@ describe('a channel', () => {
     expect(await done('channel', 'list')).not.toContain('brief');
   }, 60_000);
 
-  test('that "up" creates while other orderers run is also checked by doctor', async () => {
+  test('that is created by "up" while other orderers are running is also checked by doctor', async () => {
     const later = join(directory.path, 'later');
     mkdirSync(later);
     writeFileSync(join(later, 'later.yaml'), 'channel: later\nmembers: [orderer2]\n');

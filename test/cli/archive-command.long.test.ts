@@ -145,7 +145,8 @@ function contents(): Record<string, string> {
 }
 
 test('an archive resumes across a replacement of all voters, and verifies from block 0', async () => {
-  // This note alerts an operator who expected an existing archive that its file system is missing.
+  // This note alerts an operator who expected an existing archive, but whose file system is not
+  // mounted.
   const note = `${join(folder.path, 'archive')} is a new archive.`;
   expect(await archive()).toMatchObject({ exitCode: 0, text: expect.stringContaining(note) });
   expect(Object.keys(contents())).toContain('/blocks/001.p/24');
@@ -301,7 +302,7 @@ test('an archiver waits while the file system of its directory is not mounted', 
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });
 
-test('valid blocks of a different history stop the archiver, and are not overwritten', async () => {
+test('the archiver stops at valid blocks from a different history, and does not overwrite them', async () => {
   channel = history(' to mallory');
   channel.grow(10);
   expect(await archive()).toMatchObject({ exitCode: 0 });

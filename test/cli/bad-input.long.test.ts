@@ -85,7 +85,7 @@ test.each([
   'channel config set batch.maxTransactions=7 -c mychannel --dry-run --sign-with @{}',
   'writer add @{} -c mychannel --dry-run',
   'archive -c mychannel --once --to @{}/x',
-])('cairn %s, with any file', async (template) => {
+])('cairn %s has no internal error with any file', async (template) => {
   expect(await internalErrorsOf(template, [...Object.keys(contents), ...otherPaths])).toEqual([]);
 });
 
@@ -108,11 +108,11 @@ test.each([
   'member add {} -c mychannel --dry-run --timeout-ms 200',
   'admin add {} -c mychannel --dry-run',
   'user remove {}',
-])('cairn %s, with any word', async (template) => {
+])('cairn %s has no internal error with any argument', async (template) => {
   expect(await internalErrorsOf(template, words)).toEqual([]);
 });
 
-test('a NATS address with any password or port', async () => {
+test('no password or port in a NATS address causes an internal error', async () => {
   const { host } = new URL(cluster.clusterJson().nats);
   const addresses = [
     ...['50%', '%zz', 'a#b', 'a?b', 'a@b', 'a:b', '['].map((word) => `nats://me:${word}@${host}`),
@@ -128,7 +128,7 @@ interface Operation {
   readonly parameters?: readonly { readonly name: string; readonly in: string }[];
 }
 
-test('every parameter of every route, with any word', async () => {
+test('no value of any route parameter causes an internal error', async () => {
   const base = cluster.clusterJson().orderers[0]!.http;
   const { paths } = (await (await fetch(`${base}/openapi.json`)).json()) as {
     paths: Record<string, Record<string, Operation>>;

@@ -101,7 +101,7 @@ test('every change that a command reports takes effect', async () => {
   const failed = all.filter((_, at) => ends[at]!.exitCode !== 0);
   const lost = all.filter((each) => !failed.includes(each) && !each.isThere(after));
   expect(lost.map(({ words }) => words.join(' '))).toEqual([]);
-  // On a busy machine, some commands fail to log in, and report it.
+  // On a busy machine, some commands fail to log in, and report that failure.
   const why = ends.map(({ stderr }) => stderr).join('');
   expect(failed.length, why).toBeLessThan(all.length / 2);
 }, 300_000);

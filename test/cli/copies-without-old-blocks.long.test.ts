@@ -71,7 +71,7 @@ test('pruned data verifies without an archive', async () => {
   await submit(10, 'new');
 }, 120_000);
 
-test('a backup lacks the same blocks, and an orderer votes again after restoring it', async () => {
+test('a backup of pruned data lacks the pruned blocks, and an orderer votes again after restoring it', async () => {
   const { path } = JSON.parse(await done('backup', 'orderer2', '--json'));
   expect(await done('verify', '--data', path)).toMatch(/small: .* by their hashes/);
   await done('stop', 'orderer2', '--force');

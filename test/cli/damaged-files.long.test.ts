@@ -1,6 +1,7 @@
 /**
  * Empties, zero-fills and deletes each file that a command writes, and fills the disk during each
- * write. The next command must work or name the file, and access must never widen.
+ * write. The next command must either work or report the damaged file, and nobody may gain
+ * additional access.
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -57,8 +58,8 @@ function stoppedCopy() {
   return { dir, ...commandsIn(dir) };
 }
 
-describe.each(damages)('a file that is %s', (_, damage) => {
-  test('in the cluster directory is named, opens nothing, and is not replaced silently', async () => {
+describe.each(damages)('when a file is %s,', (_, damage) => {
+  test('init works or reports the file, grants no access, and does not replace it silently', async () => {
     for (const file of filesIn(cluster.dir)) {
       const { dir, here } = stoppedCopy();
       damage(join(dir, file));
@@ -74,7 +75,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
     }
   }, 300_000);
 
-  test('does not prevent the removal of a user', async () => {
+  test('a user can still be removed', async () => {
     for (const file of filesIn(cluster.dir)) {
       const { dir, here } = stoppedCopy();
       damage(join(dir, file));
@@ -94,7 +95,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
     }
   }, 300_000);
 
-  test("is named when it is a user's key or token, and the user is added again", async () => {
+  test("adding a user again reports the user's damaged key or token", async () => {
     for (const file of ['billing.nk', 'billing.signing.nk', 'web.token']) {
       const { dir, here } = stoppedCopy();
       damage(join(dir, 'keys', file));
@@ -103,7 +104,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
     }
   });
 
-  test('is named by init when it is the console key or the signing seed of the administrator', async () => {
+  test('init reports a damaged console key or administrator signing seed', async () => {
     for (const file of ['console.key', 'admin.signing.nk']) {
       const { dir, here } = stoppedCopy();
       damage(join(dir, 'keys', file));
@@ -111,7 +112,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
     }
   });
 
-  test('in an archive is repaired or named', async () => {
+  test('the archiver repairs or reports the damaged archive file', async () => {
     const archive = temporaryFolder();
     const words = ['archive', ...channel, '--to', archive, '--once', '--check'];
     expect(await cluster.run(words)).toMatchObject({ exitCode: 0 });
@@ -126,7 +127,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
     }
   });
 
-  test('of a witness never gives it another key', async () => {
+  test('a witness never switches to another key', async () => {
     const data = temporaryFolder();
     await runWitness(data);
     const vkey = textOf(join(data, 'witness.vkey'));
@@ -142,7 +143,7 @@ describe.each(damages)('a file that is %s', (_, damage) => {
     }
   });
 
-  test('as the journal of a key rotation is named, and no key is replaced', async () => {
+  test('a key rotation reports its damaged journal, and replaces no key', async () => {
     const key = join(cluster.dir, 'keys/orderer1.signing.nk');
     const before = textOf(key);
     for (const [file, target] of [
@@ -153,14 +154,14 @@ describe.each(damages)('a file that is %s', (_, damage) => {
       fs.writeFileSync(journal, '{"first":null,"left":["orderer1"]}\n');
       damage(journal);
       const { exitCode, stderr } = await cluster.run(['orderer', 'rotate-key', target]);
-      // Without a journal, a new rotation begins, and is refused because there is only one voter.
+      // Without a journal, a new rotation begins, and is rejected because there is only one voter.
       expect(stderr).toContain(fs.existsSync(journal) ? file : 'is the only voter');
       expect([exitCode === 0, textOf(key)]).toEqual([false, before]);
       fs.rmSync(journal, { force: true });
     }
   });
 
-  test('in a backup is named by restore', async () => {
+  test('restore reports the damaged file in a backup', async () => {
     const { done, here } = commandsIn(cluster.dir);
     const { path } = JSON.parse(await done('orderer', 'backup', 'orderer1', '--json'));
     damage(join(path, 'data.mdb'));
@@ -182,7 +183,7 @@ async function runWitness(data: string): Promise<CommandResult> {
   return await running;
 }
 
-describe('a disk that fills up', () => {
+describe('a full disk', () => {
   const named = {
     exitCode: 1,
     stderr: expect.stringMatching(/Cannot write \/.*: the disk is full/),
@@ -205,7 +206,7 @@ describe('a disk that fills up', () => {
       expect(result, `write ${at}`).toMatchObject(named);
       expect(filesIn(dir).filter((name) => name.endsWith('.tmp'))).toEqual([]);
       await done('user', 'list');
-      // A removal whose pending copy was written is completed by the next command.
+      // If the pending copy was written, the next command completes the removal.
       const { exitCode, stderr } = await here(...words);
       expect(words[1] === 'remove' ? [0, 3] : [0], stderr).toContain(exitCode);
       const users = await done('user', 'list');
@@ -310,7 +311,7 @@ test.each<[string, number, Fault]>([
   ['the disk is full', 0, (work) => withFullDisk(1, work, { canOverwrite: true })],
   ['no file can be synced', 1, (work) => withFailingSync('file', work)],
   ['no directory can be synced', 1, (work) => withFailingSync('directory', work)],
-])('a user is cut off if %s, and the command exits with %i', async (_, exitCode, withFault) => {
+])('a user loses access if %s, and the command exits with %i', async (_, exitCode, withFault) => {
   const { done, here } = commandsIn(cluster.dir);
   await done('user', 'add', 'leaver');
   await done('user', 'add', 'caller', '--http');
@@ -394,7 +395,7 @@ describe.runIf(process.getuid?.() === 0)("root, in another user's data directory
     },
   );
 
-  test('works through a link to the directory, and gives away only what it creates', async () => {
+  test('works through a link to the directory, and changes the owner only of files that it creates', async () => {
     const { folder, data } = prepare();
     fs.symlinkSync(join(folder, 'private'), join(data, 'backups'));
     fs.writeFileSync(join(data, 'notes'), 'of root');
@@ -409,19 +410,22 @@ describe.runIf(process.getuid?.() === 0)("root, in another user's data directory
   });
 });
 
-test.each(damages)('a removed user is cut off if the record of NATS is %s', async (_, damage) => {
-  const { done } = commandsIn(cluster.dir);
-  const record = join(cluster.dir, 'run/nats-server.json');
-  const intact = fs.readFileSync(record);
-  onTestFinished(() => fs.writeFileSync(record, intact));
-  await done('user', 'add', 'leaver');
-  const seed = join(temporaryFolder(), 'leaver.nk');
-  fs.copyFileSync(join(cluster.dir, 'keys/leaver.nk'), seed);
-  damage(record);
-  await done('user', 'remove', 'leaver');
-  const words = ['submit', ...channel, '--user', 'leaver', '--nkey', seed, 'hello'];
-  expect((await cluster.run(words)).stderr).toContain('refuses this login');
-});
+test.each(damages)(
+  'a removed user loses access if the NATS process record is %s',
+  async (_, damage) => {
+    const { done } = commandsIn(cluster.dir);
+    const record = join(cluster.dir, 'run/nats-server.json');
+    const intact = fs.readFileSync(record);
+    onTestFinished(() => fs.writeFileSync(record, intact));
+    await done('user', 'add', 'leaver');
+    const seed = join(temporaryFolder(), 'leaver.nk');
+    fs.copyFileSync(join(cluster.dir, 'keys/leaver.nk'), seed);
+    damage(record);
+    await done('user', 'remove', 'leaver');
+    const words = ['submit', ...channel, '--user', 'leaver', '--nkey', seed, 'hello'];
+    expect((await cluster.run(words)).stderr).toContain('refuses this login');
+  },
+);
 
 test.runIf(process.getuid?.() === 0)(
   "root does not read its file through a user's link",

@@ -1,4 +1,7 @@
-/** A backup whose id index is damaged is enough to continue a channel that has lost every member. */
+/**
+ * A channel that has lost every member can be recovered from a backup, even if the backup's id
+ * index is damaged.
+ */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { openLmdbDisk } from '@cairn/store';

@@ -43,7 +43,8 @@ function isAccepted(file: Uint8Array): boolean {
 
 test('10,000 flipped bits are rejected', { timeout: 300_000 }, () => {
   expect(isAccepted(whole)).toBe(true);
-  // The final newline is tested separately, because a DOS end-of-file mark there is equivalent.
+  // The final newline is tested separately, because replacing it with a DOS end-of-file mark leaves
+  // the proof valid.
   const bits = fc.uniqueArray(fc.nat((whole.length - 1) * 8 - 1), {
     minLength: 10_000,
     maxLength: 10_000,
@@ -52,7 +53,7 @@ test('10,000 flipped bits are rejected', { timeout: 300_000 }, () => {
   expect(flipped.filter((bit) => isAccepted(withFlipped(bit)))).toEqual([]);
 });
 
-test('the CLI rejects each flipped bit in the final newline, unless the result is equivalent', async () => {
+test('the CLI rejects each flipped bit in the final newline, unless the result is an equivalent line ending', async () => {
   const directory = makeGuardedDirectory('cairn-damaged-');
   const [proof, first] = ['one.tlog-proof', 'genesis'].map((name) => join(directory.path, name));
   writeFileSync(first!, genesis);
@@ -64,7 +65,7 @@ test('the CLI rejects each flipped bit in the final newline, unless the result i
   expect(await verify(whole)).toBe(0);
   for (let bit = (whole.length - 1) * 8; bit < whole.length * 8; bit++) {
     const file = withFlipped(bit);
-    // The DOS end-of-file mark is equivalent.
+    // A DOS end-of-file mark is equivalent to the final newline.
     expect((await verify(file)) === 0, `${bit}`).toBe(file.at(-1) === 0x1a);
   }
   await directory.remove();

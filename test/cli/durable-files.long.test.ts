@@ -87,7 +87,8 @@ describe.skipIf(!canTrace)('with strace', { timeout: 300_000 }, () => {
       url: `data:application/gzip;base64,${archive.toString('base64')}`,
       sha256: createHash('sha256').update(archive).digest('hex'),
     };
-    // The commands download the server only on a machine without one, so call the function.
+    // The commands download the server only if none is installed, so call the download function
+    // directly.
     const module = new URL(
       '../../packages/cluster/dist/lifecycle/nats-download.js',
       import.meta.url,

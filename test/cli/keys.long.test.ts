@@ -65,7 +65,10 @@ async function create(channel: string, voters: number): Promise<void> {
   await done('channel', 'create', '-f', definition, '--members', names.slice(0, voters).join(','));
 }
 
-/** An orderer that is still receiving blocks keeps them and reports it, so retry the command. */
+/**
+ * An orderer that is still receiving blocks keeps its data and reports that it did, so retry the
+ * command.
+ */
 const remove = (channel: string) =>
   until(
     `${channel} is removed`,

@@ -33,7 +33,7 @@ import { type LocalCluster, startLocalCluster } from './support.ts';
 if (!hasPython) process.stderr.write('SKIPPED: the example in Python needs python3-nacl\n');
 if (!hasGo) process.stderr.write('SKIPPED: the example in Go needs golang-go\n');
 
-describe('a program in another language', () => {
+describe('an example program', () => {
   let cluster: LocalCluster;
   let words: string[];
   beforeAll(async () => {
@@ -120,7 +120,8 @@ describe('a program in another language rejects', () => {
   const [genesis, ...others] = chain as [Uint8Array, ...Uint8Array[]];
   const changedGenesis = Buffer.from(genesis);
   changedGenesis[400]! ^= 1;
-  // A broker without a channel key signs with its own, and puts that key into a fake configuration.
+  // A broker that has none of the channel's keys signs with its own key, and puts that key into a
+  // fake configuration.
   const broker = nodeCrypto.createSigner(nodeCrypto.sha256(utf8('broker')));
   const signedByBroker = (configNumber: number): Uint8Array => {
     const { header, hash } = orThrow(decodeBlock(nodeCrypto, chain[configNumber]!));
@@ -184,7 +185,7 @@ describe('a program in another language rejects', () => {
     await orderer.close();
   });
 
-  test('only invalid blocks', async () => {
+  test('no valid block', async () => {
     const orderer = await answerWith(server.url, chain, channelId);
     const refusal = expect.objectContaining({
       stderr: expect.stringMatching(/another transaction/),

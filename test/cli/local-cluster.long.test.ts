@@ -256,7 +256,7 @@ describe('application users', () => {
       denied: [...submitting, ...elsewhere, 'cairn.audit.events'],
     },
   ])(
-    'may do what $flags allow, and nothing reserved for members and administrators',
+    'can do what $flags allow, but nothing that is reserved for members and administrators',
     async ({ name, flags, denied }) => {
       const { seedFile } = await json(['user', 'add', name, ...flags]);
       const own = (subjects: string[]) => subjects.map((each) => each.replace('NAME', name));
@@ -266,7 +266,7 @@ describe('application users', () => {
     },
   );
 
-  test('a removed user is disconnected immediately, and its key is revoked permanently', async () => {
+  test('are disconnected immediately when they are removed, and their keys are revoked permanently', async () => {
     const { seedFile, nkey } = await json(['user', 'add', 'leaving']);
     const connection = await connect({
       servers: cluster.clusterJson().nats,
@@ -389,7 +389,7 @@ describe('submitting and reading', () => {
     expect(transaction).toMatchObject({ id: 'a-1', block, timestampMs });
   });
 
-  test('a number that is an id but not a block number points to its transaction', async () => {
+  test('fetching a number that is a transaction id but not a block number suggests --id', async () => {
     await json(['submit', '-c', 'mychannel', 'pay 6', '--id', '700123']);
     const { exitCode, stderr } = await cluster.run(['fetch', '700123', '-c', 'mychannel']);
     expect(exitCode).toBe(3);

@@ -1,6 +1,7 @@
 /**
- * Disk failures as an operator meets them: a restored backup, an old copy that was put back by hand,
- * and flipped bits in a data file. The orderer becomes a voter again and never serves wrong data.
+ * Tests disk failures that an operator encounters: a restored backup, an old copy that was put back
+ * by hand, and flipped bits in a data file. The orderer becomes a voter again and never serves
+ * wrong data.
  */
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -108,8 +109,9 @@ test('a channel that has lost its majority continues with the remaining orderer'
   for (const orderer of ['orderer1', 'orderer2']) await done('start', orderer);
   await expectWhole();
 
-  // An administrator has approved the recovery, so readers follow it. A proof still needs a state that vouches for the voters
-  // that are left, because no signature leads to them from block 0.
+  // An administrator has approved the recovery, so readers follow it. A proof still needs a trusted
+  // state that lists the remaining voters, because no chain of signatures leads to them from block
+  // 0.
   expect((await here('fetch', 'newest', '-c', 'mychannel')).stderr).toBe('');
   await done('submit', '-c', 'mychannel', 'x', '--id', 'late');
   const [state, proof] = ['state', 'proof'].map((name) => join(directory.path, name)) as [

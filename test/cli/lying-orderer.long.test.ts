@@ -1,6 +1,7 @@
 /**
- * Tests the worst case, in which the only responding orderer lies. No reader may believe it. The
- * gateway in front of the console and the witness verifies nothing, because they do so themselves.
+ * Tests the worst case, in which the only responding orderer lies. No reader must believe it. The
+ * gateway in front of the console and the witness verifies nothing, because the console and the
+ * witness verify the data themselves.
  */
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -166,7 +167,7 @@ async function open(path: string): Promise<Page> {
 const honestRoot = honest.checkpoint().text.split('\n')[2];
 
 describe('the library', () => {
-  test('rejects forged blocks, and proves the genuine one', async () => {
+  test('rejects forged blocks, and proves the genuine block', async () => {
     story = lies['forged blocks'];
     const channel = reader();
     await expect(channel.block(7)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
@@ -216,7 +217,7 @@ describe('the library', () => {
 });
 
 describe('the CLI', () => {
-  test('detects forged blocks, and proves the genuine one', async () => {
+  test('detects forged blocks, and proves the genuine block', async () => {
     story = lies['forged blocks'];
     const verified = await cairn('verify');
     expect(verified).toMatchObject({

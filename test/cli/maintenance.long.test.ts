@@ -158,7 +158,7 @@ test('a restored orderer handles channels that were removed or recreated since t
   expect(await done('verify', '-c', 'again')).toMatch(/orderer3/);
 }, 300_000);
 
-test('an orderer on a separate disk is removed, while a removed member keeps old blocks', async () => {
+test('an orderer on a separate disk can be removed, and a removed member keeps its old blocks', async () => {
   const { done, up, dir, submit } = await startedCluster(1);
   // Use a different file system, like a mounted disk.
   const disk = mkdtempSync('/dev/shm/cairn-data-');

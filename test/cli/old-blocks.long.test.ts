@@ -147,7 +147,7 @@ test.skipIf(findPostgres() === null)(
   },
 );
 
-test('removing the channel prompts the operator to archive its latest blocks first', async () => {
+test('removing the channel prompts the operator to archive the latest blocks first', async () => {
   const { exitCode, stderr } = await cluster.run(['channel', 'remove', '-c', 'mychannel']);
   expect(exitCode).toBe(2);
   expect(stderr).toMatch(/archive -c mychannel --to DIRECTORY --once/);

@@ -12,7 +12,7 @@ beforeAll(async () => {
 }, 90_000);
 afterAll(() => cluster?.close(), 60_000);
 
-test('piped input warns that a rerun would order it again, and suggests a prefix that prevents it', async () => {
+test('piping input prints a warning that a rerun would order it again, and suggests a prefix that prevents this', async () => {
   const submit = (...more: readonly string[]) =>
     cluster.run(['submit', '-c', 'mychannel', '--lines', '-', ...more], { input: 'a\nb\n' });
   const first = await submit();
@@ -24,7 +24,7 @@ test('piped input warns that a rerun would order it again, and suggests a prefix
   expect(again.stderr).not.toMatch(/creates duplicates/);
 });
 
-test('piped input gets no receipt for a record that differs from the one under its id', async () => {
+test('a piped record gets no receipt if it differs from the record already ordered under its id', async () => {
   const submit = (input: string, ...more: readonly string[]) =>
     cluster.run(['submit', '-c', 'mychannel', '--lines', '-', '--id-prefix', 'p', ...more], {
       input,
@@ -44,21 +44,21 @@ test('a payload that is too long for a file name is submitted', async () => {
   expect((await cluster.run(['submit', '-c', 'mychannel', payload])).exitCode).toBe(0);
 });
 
-test('a payload that the terminal passed in another encoding is not ordered with characters missing', async () => {
+test('a payload that the terminal passes in another encoding is never ordered with characters missing', async () => {
   // This is how Node.js decodes "café" in Latin-1.
   const { exitCode, stderr } = await cluster.run(['submit', '-c', 'mychannel', 'caf\ufffd']);
   expect(stderr).toMatch(/not valid UTF-8.*nothing was submitted.*standard input/);
   expect(exitCode).toBe(2);
 });
 
-describe('a file', () => {
+describe('importing a file', () => {
   const submit = (file: string | Buffer, ...more: readonly string[]) => {
     const path = join(cluster.dir, 'orders.txt');
     writeFileSync(path, file);
     return cluster.run(['submit', '-c', 'mychannel', '--lines', path, ...more]);
   };
 
-  test('that was extended, edited, sorted and saved by a spreadsheet has only its new records ordered', async () => {
+  test('that was extended, edited, sorted and saved by a spreadsheet orders only its new records', async () => {
     const expected = async (file: string | Buffer, ordered: number, known: number) => {
       const { stdout, stderr } = await submit(file);
       const before = known === 0 ? '' : `, ${known} of them by an earlier attempt`;
@@ -76,7 +76,7 @@ describe('a file', () => {
     expect(stderr).toMatch(/^Skipped without a receipt, .*: 1 record \(line 1\)/);
   });
 
-  test('with a JSON string that only resembles an earlier one is ordered', async () => {
+  test('orders a JSON string that only resembles an earlier one', async () => {
     await submit('{"released":"api","version":"1.1"}\n');
     const { stdout } = await submit('{"released":"api","version":"1.10"}\n');
     expect(stdout).toMatch(/^1 transaction ordered in block \d+; 0 rejected\.\n$/);
@@ -86,7 +86,7 @@ describe('a file', () => {
     expect(edited.stderr).toMatch(/^line 1: .*"3\.10"\}>, but the ledger has .*"3\.1"/);
   });
 
-  test('with a respelled number waits for a decision, and a dry run submits nothing', async () => {
+  test('in which a number is written differently requires a decision, and a dry run submits nothing', async () => {
     await submit('web,2.1\ncli,7\ndb,8\n');
     const file = 'web,2.10\ncli,7\ndb;8\nnew,9\n';
     const preview = await submit(file, '--dry-run');
@@ -113,7 +113,7 @@ describe('a file', () => {
     ).toEqual([true, [200, true], true, [200, false]]);
   });
 
-  test('that only shares some records with another is not mistaken for a newer version of it', async () => {
+  test('that shares only some records with another file does not treat it as a newer version', async () => {
     const ofMonth = (month: string) => `sell ${month}\nrent 500\nbuy ${month}\nwages ${month}\n`;
     expect((await submit(ofMonth('may'))).exitCode).toBe(0);
     const { exitCode, stdout, stderr } = await submit(ofMonth('june'));
@@ -125,7 +125,7 @@ describe('a file', () => {
     expect(newer.stdout).toMatch(/^4 transactions ordered .*, 1 of them by an earlier attempt/);
   });
 
-  test('in another locale is ordered completely, and a later one that overlaps it is rejected', async () => {
+  test('in another locale orders all its records, and a later overlapping file is rejected', async () => {
     const inUs = 'Weber,12.60,two boxes\nKaya,7.35,\nNowak,1400.00,\nBauer,89.00,call before\n';
     const inGermany = (no: number) => `Weber;12,6${no};\nNowak;1400,00;\nBauer;89,0${no};am Tor\n`;
     expect((await submit(inUs)).stdout).toMatch(/^4 transactions ordered in blocks? [\d to]+; /);
@@ -137,7 +137,7 @@ describe('a file', () => {
     expect(next.stderr).toMatch(/has 1 of the 3 records .*see line 2/);
   });
 
-  test('reports which of its records count as ordered, and how to order them anyway', async () => {
+  test('reports which records count as already ordered, and how to order them anyway', async () => {
     expect((await submit('rent 700\nwages 900\nbuy 1\n')).exitCode).toBe(0);
     const { stdout, stderr } = await submit('rent 700\nbuy 2\nwages 900\n');
     expect(stdout).toMatch(/^3 transactions .*, 2 of them by an earlier attempt/);
@@ -146,7 +146,7 @@ describe('a file', () => {
     );
   });
 
-  test('that release 0.4 has imported has only its new records ordered', async () => {
+  test('that release 0.4 has already imported orders only its new records', async () => {
     const text = 'old 1\nold 2\nold 3\n';
     const prefix = createHash('sha256').update(text).digest('hex').slice(0, 20);
     expect((await submit(text, '--id-prefix', prefix)).exitCode).toBe(0);
@@ -157,7 +157,7 @@ describe('a file', () => {
     expect(stderr).toMatch(/3 records .* by an earlier release .* up to 3 stay unchanged/);
   });
 
-  test('takes its ids from a column, and a different record under an existing id is rejected', async () => {
+  test('can take ids from a column, and rejects a different record under an existing id', async () => {
     const first = await submit('Nr,Pay\n901,5.50\n902,6.00\n', '--id-column', 'Nr');
     expect(first.stdout).toMatch(/^2 transactions ordered/);
     const again = await submit('Nr;Pay\r\n901;5.50\r\n902;7\r\n903;8\r\n', '--id-column', 'Nr');
@@ -187,7 +187,7 @@ describe('a table', () => {
   });
 
   test.each(['csv', 'lines'])(
-    'once submitted with --records %s cannot be resubmitted in the other mode',
+    'that was submitted with --records %s cannot be resubmitted in the other mode',
     async (first) => {
       const text = `item,note\n1,${first}\n17,"two\n${first}"\n18,${first}\n`;
       const other = first === 'csv' ? 'lines' : 'csv';

@@ -114,7 +114,7 @@ describe('submit --lines', () => {
     expect(await payloadsOf('audit', 'begun')).toEqual(['begun 2', 'begun 3']);
   });
 
-  test('completes a run that rejected a line once the file is fixed, even with a prefix', async () => {
+  test('completes an import after its rejected line is fixed, even with a prefix', async () => {
     const long = 'x'.repeat(2 ** 20);
     for (const prefix of [[], ['--id-prefix', 'edited']]) {
       const word = `edited${prefix.length}`;

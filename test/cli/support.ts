@@ -91,7 +91,8 @@ export function isAlive(pid: number | null): boolean {
   if (pid === null) return false;
   try {
     process.kill(pid, 0);
-    // A zombie accepts signals too. Only Linux has /proc, and a slim container has no `ps`.
+    // A zombie also accepts signals, so a signal does not show that a process is alive. Only Linux
+    // has /proc, and a slim container has no `ps`.
     const state =
       process.platform === 'linux'
         ? readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)

@@ -1,6 +1,6 @@
 /**
- * Flips bits in the data file of a real orderer, which must return to full strength at its next
- * start without an operator. CAIRN_CAMPAIGN=full adds 100 seeded trials to the known cases.
+ * Flips bits in the data file of a real orderer, which must recover fully at its next start without
+ * an operator's help. CAIRN_CAMPAIGN=full adds 100 seeded trials to the known cases.
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -80,7 +80,10 @@ describe.each<{ orderers: number; cases: Case[] }>([
   const fetchBlock = (number: number) =>
     ask<{ block?: { hash: string }; error?: { code: string } }>('fetch', `${number}`);
 
-  /** Returns why the orderer is not yet a healthy leader, or null. Throws at a false answer. */
+  /**
+   * Returns the reason why the orderer is not yet a healthy leader, or null. Throws if the orderer
+   * returns wrong data.
+   */
   async function findProblem(): Promise<string | null> {
     expect(cluster.isRunning(VICTIM), cluster.outputTail(VICTIM)).toBe(true);
     const readiness = await cluster.readiness(VICTIM);

@@ -33,10 +33,10 @@ async function msUntilNextReceipt(): Promise<number> {
   return performance.now() - startMs;
 }
 
-test('with a small max_payload every transaction of a bulk load gets its receipt', {
+test('with a small max_payload, every transaction of a bulk load gets its receipt', {
   timeout: 90_000,
 }, async () => {
-  // The client reconnects before the orderers do, and waits for a channel that it knows exists.
+  // The client reconnects before the orderers do. It knows that the channel exists, so it waits.
   await channel.submit('before the restart');
   await cluster.stopNats();
   await cluster.startNats('max_payload: 131072');

@@ -49,7 +49,7 @@ describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', 
 
   afterAll(() => cluster?.close());
 
-  /** Submits a transaction, and returns the error of its block's timestamp. */
+  /** Submits a transaction, and returns how far its block's timestamp is from the true time. */
   async function offMs(): Promise<number> {
     const channel = client.channel('mychannel');
     const receipt = await channel.submit('one more');
@@ -75,28 +75,25 @@ describe.skipIf(preload === undefined).sequential('orderers with wrong clocks', 
     ['the leader', '-400d', -400],
     ['a follower', '+400d', 400],
     ['a follower', '-400d', -400],
-  ])(
-    'if one of three (%s) is off by %s, no timestamp is more than 10 s off',
-    async (who, ahead, days) => {
-      const leader = await cluster.waitForLeader();
-      const name = who === 'the leader' ? leader : cluster.names.find((each) => each !== leader)!;
-      setClock(name, ahead);
-      for (let block = 0; block < 20; block++) {
-        expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-      }
-      await untilClockIs(name, days * DAY_MS);
+  ])('keep timestamps within 10 s if one of three (%s) is off by %s', async (who, ahead, days) => {
+    const leader = await cluster.waitForLeader();
+    const name = who === 'the leader' ? leader : cluster.names.find((each) => each !== leader)!;
+    setClock(name, ahead);
+    for (let block = 0; block < 20; block++) {
       expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-      const { problems } = await status();
-      expect(problems).toEqual([
-        { code: 'CLOCK_OFF', message: expect.stringContaining(`The clock of ${name} is 400 days`) },
-      ]);
-      setClock(name, '+0');
-      await untilClockIs(name, 0);
-      expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-    },
-  );
+    }
+    await untilClockIs(name, days * DAY_MS);
+    expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+    const { problems } = await status();
+    expect(problems).toEqual([
+      { code: 'CLOCK_OFF', message: expect.stringContaining(`The clock of ${name} is 400 days`) },
+    ]);
+    setClock(name, '+0');
+    await untilClockIs(name, 0);
+    expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+  });
 
-  test('if two of three are ahead, ordering continues and status reports it', async () => {
+  test('continue ordering if two of three are ahead, and status reports the offset', async () => {
     for (const name of cluster.names.slice(0, 2)) setClock(name, '+400d');
     await until('a block is dated ahead', async () => (await offMs()) > 399 * DAY_MS);
     const codes = async () =>

@@ -137,14 +137,14 @@ describe('The submit endpoint', () => {
     expectRefusal(await submit('x', fields), 400, 'BAD_HEADER');
   });
 
-  test("of a specific follower returns 503 and the leader's name", async () => {
+  test("returns 503 and the leader's name if the request is addressed to a follower", async () => {
     const answer = await askAnswered(nats, `cairn.mychannel.submit.${follower}`, 'x');
     expectRefusal(answer, 503, 'NOT_LEADER');
     expect(answer.json.error).toMatchObject({ leader, retryable: true });
     expect(answer.json.error.retryAfterMs).toEqual(expect.any(Number));
   });
 
-  test('of the leader accepts a submission that is addressed to it by name', async () => {
+  test('accepts a submission that is addressed to the leader by name', async () => {
     const answer = await askAnswered(nats, `cairn.mychannel.submit.${leader}`, 'x');
     expect(answer.json).toMatchObject({ status: 200, channelId });
   });

@@ -114,7 +114,7 @@ describe.sequential('Leader failover', () => {
   });
 
   test.each(endings)(
-    'after the leader gets %s, another orderer leads and the first rejoins without an election',
+    'after the leader gets %s, another orderer leads, and the old leader rejoins without an election',
     async (signal) => {
       const leader = await cluster.waitForLeader();
       const before = await status();

@@ -15,7 +15,7 @@ test('one variable lets the orderer, the CLI and the doctor use handshake_first'
   await cluster.startNats();
   const { caFile, certify } = makeAuthority(cluster.directory);
   const { certFile, keyFile } = certify('nats', 'IP:127.0.0.1');
-  // nats-server 2.9 has no handshake_first, so a proxy terminates TLS and amends the greeting.
+  // nats-server 2.9 has no handshake_first, so a proxy terminates TLS and modifies the greeting.
   const files = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
   const proxy = createServer(files, (client) => {
     const server = connect(Number(new URL(cluster.natsUrl).port), '127.0.0.1');

@@ -353,7 +353,10 @@ describe('The operations listener', () => {
     ).toBe(400);
   });
 
-  /** All cases share one scrape, because another would wait for a new page. */
+  /**
+   * All cases share one scrape, because each further scrape would have to wait for the metrics page
+   * to be regenerated.
+   */
   let page: Promise<string> | undefined;
 
   test.each([

@@ -36,7 +36,7 @@ async function follow(connection: NatsConnection, user: string, reply: string): 
   });
   const subject = `cairn.mychannel.deliver.any.${user}`;
   connection.publish(subject, '{"start":"next"}', { reply });
-  // Requests of one connection are handled in order.
+  // The requests on one connection are handled in order.
   await ask(connection, `cairn.mychannel.info.orderer1.${user}`);
   subscription.unsubscribe();
   return ended;

@@ -24,7 +24,7 @@ function expectNoSecret(text: string): void {
   expect(text).not.toContain('home@');
 }
 
-test('the orderer does not show it over HTTP or in its log', async () => {
+test('the orderer does not show the NATS password over HTTP or in its log', async () => {
   const place = cluster.place('orderer1');
   const answer = await fetch(`${place.http}/v1/cluster`);
   expect(answer.status).toBe(200);
@@ -40,7 +40,7 @@ const commands = [
   ],
 ];
 
-test.each(commands)('the command %s %s does not show it', async (...words) => {
+test.each(commands)('the command %s %s does not show the NATS password', async (...words) => {
   const nowhere = server.replace(/\d+$/, '1');
   const run = (address: string, more: string[] = []): Promise<CommandResult> =>
     cairnHere([...words, '--dir', cluster.directory, '--server', address, ...more], {

@@ -35,7 +35,7 @@ describe.skipIf(!hasCompiler || process.platform !== 'linux')('a stalled disk', 
 
   afterAll(() => cluster?.close());
 
-  test('pauses ordering briefly, and stops its own process', async () => {
+  test('pauses ordering briefly, and makes the affected orderer exit', async () => {
     const leader = await cluster.waitForLeader();
     const channel = (await cluster.sdk()).channel('mychannel');
     await channel.submit('before');

@@ -56,7 +56,7 @@ async function submitted(options: ConnectOptions): Promise<number | string> {
 }
 
 describe('with certificates from a private CA', () => {
-  test('the CLI accepts them as options', async () => {
+  test('the CLI accepts the certificates as options', async () => {
     const { certFile, keyFile } = client;
     const files = ['--tls-cert-file', certFile, '--tls-key-file', keyFile];
     const words = ['submit', '-c', 'mychannel', 'x', '--dir', cluster.directory, ...files];
@@ -64,7 +64,7 @@ describe('with certificates from a private CA', () => {
     expect([exitCode, stdout]).toEqual([0, expect.stringContaining('✓')]);
   });
 
-  test('the library accepts them as options, or from a context of the nats tool', async () => {
+  test('the library accepts the certificates as options, or from a context of the nats CLI', async () => {
     const tls = { caFile: authority.caFile, ...client };
     expect(await submitted({ servers, tls })).toBe(200);
     mkdirSync(inside('nats', 'context'));
@@ -76,7 +76,7 @@ describe('with certificates from a private CA', () => {
     expect([found.exitCode, found.stdout]).toEqual([0, expect.stringContaining('orderer1')]);
   });
 
-  test('the gateway accepts them from environment variables', async () => {
+  test('the gateway accepts the certificates from environment variables', async () => {
     const outputFile = inside('logs', 'gateway.log');
     const gateway = await startGuarded({
       command: process.execPath,
@@ -138,7 +138,7 @@ describe('a failed connection reports its cause', () => {
     expect(await submitted({ servers, ...options() })).toMatch(sentence);
   });
 
-  test('including a client that requires TLS from a server without it', async () => {
+  test('when the client requires TLS and the server does not support it', async () => {
     await cluster.stopNats();
     await cluster.startNats();
     expect(await submitted({ servers })).toMatch(/^NATS_NOT_TRUSTED: .*the server offers no TLS/);

@@ -82,7 +82,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
   const health = (page: Page, text: string) =>
     page.getByRole('status').filter({ hasText: text }).first().waitFor();
 
-  test('ten windows stay live without holding any of the six connections to a host', async () => {
+  test('stays live in ten windows without holding any of the six connections that a browser allows per host', async () => {
     const context = await newContext();
     const begun = new Map<object, number>();
     let longestMs = 0;
@@ -106,7 +106,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     expect(longestMs).toBeLessThan(REQUEST_MS_MAX);
   }, 240_000);
 
-  test('without any storage, keys are remembered while navigating between pages', async () => {
+  test('remembers keys across pages even if no storage is available', async () => {
     const context = await newContext();
     await context.addInitScript(withoutMemory);
     const key = readFileSync(join(cluster.dir, 'keys', 'console.key'), 'utf8').trim();
@@ -121,7 +121,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     expect(complaints).toEqual([]);
   }, 120_000);
 
-  test('without any storage, a user enters the token once', async () => {
+  test('asks for the token only once even if no storage is available', async () => {
     const context = await newContext();
     await context.addInitScript(withoutMemory);
     await context.route('**/v1/**', async (route) => {
@@ -176,7 +176,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     120_000,
   );
 
-  test('other elements keep updating after some are removed', async () => {
+  test('keeps updating the remaining elements after some are removed', async () => {
     const { page, complaints } = await open(await newContext(), '/channels/mychannel/cluster');
     await health(page, '3 of 3 up');
     await page.evaluate(
@@ -192,7 +192,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     ...['/', '/channels', '/channels/mychannel/cluster', '/channels/mychannel/proof'],
     ...['/channels/mychannel/settings', '/channels/mychannel/blocks/1', '/channels/a/nowhere'],
   ])(
-    '%s fits on a phone',
+    'fits %s on a phone screen',
     async (path) => {
       const context = await newContext({ viewport: { width: 390, height: 844 }, isMobile: true });
       const { page } = await open(context, path);

@@ -94,7 +94,8 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.goto(`${relay.url}/channels/mychannel/cluster`);
     const well = page.getByText('3 of 3 up').first();
     await well.waitFor();
-    // While other requests occupy the open connections, a poll would get a new, working one.
+    // If other requests were occupying the open connections, a poll would open a new connection,
+    // which would work.
     await page.getByText('certified by a majority').waitFor();
     await page.locator('.block.verified a[href$="/blocks/0"]').waitFor({ state: 'attached' });
     relay.hold();

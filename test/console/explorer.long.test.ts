@@ -73,7 +73,7 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     expect.poll(() => column(page, 2), POLL).toEqual(ids);
 
   test.each(['mychannel', 'mychannel/keys/account-7'])(
-    '%s pages through its transactions, and each page has a URL',
+    'paginates the transactions of %s, and gives each page a URL',
     async (path) => {
       const page = await open(path);
       await expectIds(page, versions(60, 36));
@@ -93,7 +93,7 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     90_000,
   );
 
-  test('jumps to a time in the zone of the browser, and to the history of a key', async () => {
+  test("jumps to a time in the browser's time zone, and to the history of a key", async () => {
     const page = await open('mychannel');
     const jump = async (local: string): Promise<void> => {
       await page.getByLabel('Date and time').fill(local);
@@ -164,7 +164,7 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     60_000,
   );
 
-  test('does not show a page whose URL has a filter that the page would ignore', async () => {
+  test('does not show a page if its URL has an unsupported filter', async () => {
     const page = await open('mychannel/keys/account-7?until=2001-01-01T00:00:00Z');
     await page.getByText('This page cannot apply until').waitFor();
     expect(await column(page, 2)).toEqual([]);

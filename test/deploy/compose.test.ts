@@ -109,11 +109,11 @@ describe('the compose file', () => {
     expect(NO_PROXY).toBe(new URL(PROMETHEUS_URL).hostname);
   });
 
-  test('does not run an orderer as process 1, which ignores its own SIGKILL', () => {
+  test('does not run an orderer as process 1, because that process cannot send SIGKILL to itself', () => {
     for (const name of ordererNames) expect(services[name]?.init).toBe(true);
   });
 
-  test('has no project name, which would detach the volumes of existing deployments', () => {
+  test('sets no project name, because a name would detach the volumes of existing deployments', () => {
     expect(readFileSync(composeFile, 'utf8')).not.toMatch(/^name:/m);
   });
 

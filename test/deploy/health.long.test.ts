@@ -70,7 +70,7 @@ test.each([
   ['an orderer', () => cluster.process('orderer1')],
   ['a gateway', () => gateway],
   ['a Fabric adapter', () => adapter],
-])('%s is healthy until it no longer responds', async (_what, find) => {
+])('%s is reported as healthy until it stops responding', async (_what, find) => {
   const { pid, signal } = find();
   expect(await isHealthy(pid)).toBe(true);
   await until('its listener is found', async () => {

@@ -256,7 +256,7 @@ describe.each([
     expect(count).toBeGreaterThanOrEqual(3);
   });
 
-  test('restarts no orderer automatically, because that could stop a majority', () => {
+  test('never restarts an orderer automatically, because that could stop a majority', () => {
     expect(find('StatefulSet', 'orderer').spec).toMatchObject({
       podManagementPolicy: 'Parallel',
       updateStrategy: { type: 'OnDelete' },

@@ -97,7 +97,7 @@ async function connectThroughRoute(login: string) {
 const routePassword = (): string => readFileSync(join(options.generated, 'route.password'), 'utf8');
 
 describe('three clustered servers with the configuration that compose uses', () => {
-  test('carry a submission on one server to a block on another', async () => {
+  test('turn a submission on one server into a block on another', async () => {
     const first = await connectAt(1, 'client');
     const receipt = await ask(first.nats, 'cairn.mychannel.submit', 'hello');
     expect(receipt).toMatchObject({ json: { status: 200 } });
@@ -161,7 +161,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     }
   });
 
-  test("let no client subscribe to the orderers' subjects", async () => {
+  test("do not let clients subscribe to the orderers' subjects", async () => {
     for (const subject of ['cairn.*.raft.>', 'cairn.heartbeat.>', 'cairn.mychannel.submit', '>']) {
       const refused = await refusedTo('client', (nats) => void nats.subscribe(subject));
       expect(refused).toEqual([`subscription ${subject}`]);

@@ -49,7 +49,7 @@ test.each(['start', 'watch'])('npm run %s prints its help without a build', (nam
   expect(help).toMatch(new RegExp(`^\`?npm (run )?${name}\\b`));
 });
 
-test('on Windows, each script that needs a POSIX shell first stops with one sentence', () => {
+test('on Windows, each script that needs a POSIX shell stops immediately with a one-sentence error', () => {
   const guard = 'deploy/local/require-posix.js';
   const needShell = Object.values<string>(scripts).filter((script) => /\bexec /.test(script));
   expect(needShell).toContain(scripts.start);
@@ -66,7 +66,7 @@ test.each(['build', 'pack', 'prepare'])('npm run %s needs no shell syntax', (nam
   expect(scripts[name]).toMatch(/^node [\w/.]+$/);
 });
 
-test('the lock file pins the contents of every package, and aliases none to another project', () => {
+test('the lock file pins the contents of every package, and has no alias to another project', () => {
   const lock = JSON.parse(readFileSync(join(checkout, 'package-lock.json'), 'utf8'));
   const installed = Object.entries<Record<string, string>>(lock.packages).filter(
     ([path, { link }]) => path.includes('node_modules/') && !link,

@@ -121,8 +121,8 @@ test('each package has a software bill of materials', () => {
 
 describe('in an empty project', () => {
   test.each(snippets.map(({ name }, i) => [name, i] as const))('%s runs', (_name, i) => {
-    // A program that follows a channel stops on Ctrl-C. Without `--foreground`, a second one may
-    // kill it.
+    // A program that follows a channel stops on Ctrl-C. Without `--foreground`, it can receive a
+    // second signal, which kills it.
     const isEndless = snippets[i]!.code.includes('SIGINT');
     const program = [process.execPath, `snippet${i}.js`];
     const [command, ...words] = isEndless

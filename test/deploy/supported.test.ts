@@ -22,11 +22,11 @@ function lookOn(today: string) {
   return { status, stdout };
 }
 
-test('all pins match the table, and were supported on the day it was checked', () => {
+test('all pinned versions match the table, and were supported on the day the table was checked', () => {
   expect(lookOn(table.checked)).toEqual({ status: 0, stdout: '' });
 });
 
-test('an unsupported program blocks a release, and is reported with its source and pins', () => {
+test('an unsupported program blocks a release, and is reported with its source and pinned versions', () => {
   const { status, stdout } = lookOn('2099-01-01');
   expect(status).toBe(1);
   const lines = stdout.trim().split('\n');

@@ -35,7 +35,7 @@ const played = play
 const isElsewhere = (command: string): boolean =>
   elsewhere.some(({ commands }) => commands.some((pattern) => pattern.test(command)));
 
-test('every shell command in the manual and in --help is tested, or has a listed reason why not', () => {
+test('every shell command in the manual and in --help is tested, or is listed with a reason for not testing it', () => {
   expect(shown.size).toBeGreaterThan(100);
   const nowhere = [...shown].filter(
     (command) => !played.includes(command) && !isElsewhere(command),
@@ -43,7 +43,7 @@ test('every shell command in the manual and in --help is tested, or has a listed
   expect(nowhere).toEqual([]);
 });
 
-test('the list of tested commands has none that the manual no longer shows', () => {
+test('the list of tested commands contains only commands that the manual still shows', () => {
   expect(played.filter((command) => !shown.has(command))).toEqual([]);
   const unused = elsewhere
     .flatMap(({ commands }) => commands)

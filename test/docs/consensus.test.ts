@@ -19,7 +19,7 @@ test('docs/internals/consensus.md shows at least one trace per chapter', () => {
   expect(chapters.filter((text) => !text.includes('<!-- test/stories'))).toEqual([]);
 });
 
-test('an excerpt of a command that is not in the story is an error', () => {
+test('requesting an excerpt for a command that is not in the story is an error', () => {
   const page = '<!-- test/stories/any.txt: fly -->\n```text\n```\n';
   expect(() => withExcerpts(page, () => '> start\n')).toThrow('"fly" occurs 0 times');
 });

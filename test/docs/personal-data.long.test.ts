@@ -87,7 +87,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     await Promise.all([cluster?.close(), server?.close()]);
   });
 
-  test('to keys appends a version through the outbox', async () => {
+  test('on keys appends a version through the outbox', async () => {
     const [append = '', history = ''] = fencesIn('keys.md', 'sql');
     sql(append);
     await expect.poll(() => sql(history)).toMatch(/^1\|.*deposit-1/);

@@ -168,7 +168,10 @@ function cutRecords(): Samples {
   );
 }
 
-/** The id index with a merged run and its garbage, after blocks above the legacy mark were pruned. */
+/**
+ * The id index after blocks above the legacy mark were pruned. It has a merged run and the garbage
+ * left by the merge.
+ */
 function indexRecords(): Samples {
   const { disk, store, channel, done } = withBlocks(512);
   channel.cut(done);

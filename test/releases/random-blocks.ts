@@ -91,7 +91,7 @@ export class RandomBlocks {
     return rng.pick<Partial<HeaderFields>>([
       { timestampMs: timestampMs + rng.pick([DAY_MS, 400 * DAY_MS, 20_000 * DAY_MS]) },
       { timestampMs: timestampMs - 1 },
-      // The maximum timestamp is valid, but can be followed only by itself.
+      // The maximum timestamp is valid, but every later block must then have the same timestamp.
       { timestampMs: TIMESTAMP_MS_MAX + (rng.happens(0.05) ? 0 : 1) },
       { term: term + rng.pick([1, 2, 1_000, 2 ** 40]) },
       { term: Math.max(0, term - 1) },

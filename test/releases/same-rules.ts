@@ -60,7 +60,7 @@ export interface Comparison {
   readonly reasons: ReadonlySet<string>;
 }
 
-/** Members that do not know a field prevent it from being set (see `orderer/src/release.ts`). */
+/** A field cannot be set while any member does not support it (see `orderer/src/release.ts`). */
 const hasNewField = (then: ChainVerdict): boolean =>
   !then.ok && / has an unknown field /.test(then.message);
 

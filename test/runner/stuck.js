@@ -1,7 +1,8 @@
 /**
- * A reporter for vitest that ends a run in which one file never ends, and names it.
+ * A vitest reporter that aborts the run if a test file hangs, and reports that file.
  *
- * No time limit of vitest reaches a test that blocks its process: one that waits for a program without a limit, or a loop.
+ * The timeouts of vitest cannot interrupt a test that blocks its process, for example by looping
+ * forever or by waiting for a program without a timeout.
  */
 import { spawnSync } from 'node:child_process';
 import { relative } from 'node:path';

@@ -28,7 +28,10 @@ export const CHANNEL = 'mychannel';
 const SEED = 1;
 const TIMEOUT_MS = 15_000;
 const ANSWER_MS = 10_000;
-/** Added to the minimum election timeout of 10 ticks. Even the earliest lets all leases expire. */
+/**
+ * Added to the minimum election timeout of 10 ticks. Even the shortest resulting timeout lets all
+ * leases expire.
+ */
 const EARLY_TICKS = 2;
 const SECOND_TICKS = 5;
 const LATE_TICKS = 9;

@@ -52,7 +52,9 @@ export interface LogLine {
 
 const readyTimeoutMs = 60_000;
 
-/** The current CLI runs in this process, which is faster. Other releases need their own. */
+/**
+ * The current CLI runs in this process, which is faster. Other releases need a separate process.
+ */
 const commandOf = (program: string) => (words: readonly string[]) =>
   program === cairnProgram ? cairnHere(words) : cairn(words, { program });
 

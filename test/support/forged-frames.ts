@@ -46,7 +46,7 @@ export interface Owner {
 const KEPT = 300;
 /**
  * How far forged sequence numbers may run ahead. The orderer's own frames with those numbers are
- * dropped, so a larger lead would silence it until it restarts.
+ * dropped, so running further ahead would silence the orderer until it restarts.
  */
 const AHEAD_MAX = 20;
 

@@ -41,7 +41,7 @@ export const nextRelease: Release = {
  */
 export const NEW_BYTES_MAX = 200;
 
-/** The release after the next one, which no longer reads version 6. */
+/** The release after the next one. It no longer reads version 6. */
 export const releaseAfterNext: Release = {
   frames: [version7, { ...version7, number: 8 }],
   configFields: nextRelease.configFields,

@@ -86,7 +86,7 @@ export class PostgresServer {
     await until('PostgreSQL answers', async () => {
       if (!this.#server?.isRunning()) {
         const log = readFileSync(outputFile, 'utf8').slice(-2_000);
-        // A killed server's children take a moment to release its shared memory.
+        // A killed server's child processes take a moment to release the server's shared memory.
         if (!/pre-existing shared memory[^\n]*\n[^\n]*\s*$/.test(log)) throw new Error(log);
         this.#server = await startOnce();
       }

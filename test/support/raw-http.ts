@@ -2,8 +2,8 @@
 import { connect } from 'node:net';
 
 /**
- * Returns everything that the server sends until it closes the connection, which the request should
- * ask for.
+ * Returns everything that the server sends until it closes the connection. The request should ask
+ * the server to close it.
  */
 export function exchange(port: number, request: string | Uint8Array): Promise<string> {
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Finds, in the system calls of a process, the changes that a power failure could undo. */
+/** Analyzes a process's system calls to find the changes that a power failure could undo. */
 import { spawnSync } from 'node:child_process';
 import { dirname } from 'node:path';
 

@@ -320,8 +320,8 @@ const ofThieves = documentOf(withThieves);
 const short = JSON.stringify({ config: { nodes: withThieves.nodes } });
 
 /**
- * Builds a proof signed by thieves, after a block that makes them voters and that `signers`
- * certified.
+ * Builds a proof signed by thieves. It follows a block that makes the thieves voters, and that
+ * `signers` certified.
  */
 function forged(next: NextBlock, signers = firstVoters): string {
   const ledger = withBlock(young, next);

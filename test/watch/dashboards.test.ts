@@ -63,7 +63,7 @@ describe('metrics', () => {
     expect(all.flatMap(metricsIn).filter((name) => !exists(name))).toEqual([]);
   });
 
-  test('are extracted from an expression in any context', () => {
+  test('are extracted from an expression wherever they occur in it', () => {
     expect(
       metricsIn(
         'sum by (le, job) (rate(a_bucket{code="b c"}[$__rate_interval])) > 0 or b * on (x) c',
@@ -108,14 +108,14 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
   // The next tests state facts about code that @grafana/data does not contain. Each names its source.
 
   // Grafana: prepareTimelineFields in public/app/core/components/TimelineChart/utils.ts.
-  test('colors no timeline by thresholds, which makes Grafana ignore value mappings', () => {
+  test('does not color a timeline by thresholds, because Grafana would then ignore its value mappings', () => {
     const timelines = panels.filter(({ type }) => type === 'state-timeline');
     const modes = timelines.map(({ fieldConfig }) => fieldConfig?.defaults.color?.mode);
     expect(modes.filter((mode) => mode !== 'fixed')).toEqual([]);
   });
 
   // @grafana/ui: getTextValues in BigValueLayout.
-  test('has a fallback series for every stat that shows a name, which would otherwise be blank', () => {
+  test('has a fallback series for every stat that shows a name, because the stat would otherwise be blank', () => {
     for (const { options, targets = [], title } of panels) {
       if (options?.textMode !== 'name') continue;
       expect(targets[0]?.expr, title).toMatch(/ or on \(\) label_replace\(vector\(/);
@@ -123,7 +123,7 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
   });
 
   // Grafana: public/app/features/dashboard-scene/scene/DashboardLinksControls.tsx.
-  test('shows its links at the top, which requires that they have no placement', () => {
+  test('gives its links no placement, so that they appear at the top', () => {
     expect(dashboard.links.filter((link) => 'placement' in link)).toEqual([]);
   });
 
@@ -172,14 +172,14 @@ test('every selector in panels, annotations and variables is limited to one clus
   }
 });
 
-test('the overview shows alerts with any name, if they belong to this cluster or to none', () => {
+test('the overview shows alerts with any name, if they belong to this cluster or to no cluster', () => {
   const overview = dashboards.find(({ uid }) => uid === 'cairn-overview')!;
   const asked = expressionsOf(overview).filter((text) => text.includes('ALERTS'));
   expect(asked.length).toBeGreaterThan(3);
   for (const text of asked) expect(text).not.toMatch(/alertname=~/);
 });
 
-test('alerts are in the first view of the overview, critical ones first', () => {
+test('alerts are visible on the overview without scrolling, with critical ones first', () => {
   const overview = dashboards.find(({ uid }) => uid === 'cairn-overview')!;
   const alerts = panelsOf(overview).find(({ title }) => title === 'Alerts')!;
   expect(alerts.gridPos.y).toBeLessThan(10);

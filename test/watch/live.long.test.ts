@@ -109,7 +109,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   );
 
   const isOfAlerts = (expression: string): boolean => /^ALERTS/.test(expression);
-  /** These have values only with an archive, PostgreSQL, incompatible releases or TLS. */
+  /** These have values only if there is an archive, PostgreSQL, an incompatible release or TLS. */
   const absentHere = [
     'cairn_archive_',
     'cairn_postgres_',
@@ -210,8 +210,8 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
       ...['cairn kill', submit, 'cairn start', submit],
     ]);
     const timesSeen = (part: string): number => seen.filter((what) => what.includes(part)).length;
-    // Five writes at first. Then, twice: four while one is down, one when it returns, and five
-    // more.
+    // Five writes at first. Each of the two failovers then adds four while one orderer is down, one
+    // when it returns, and five more.
     expect(timesSeen('Writing block [#] (Raft index: #) to ledger')).toBe(25);
     expect(timesSeen('Created block [#], there are # blocks in flight')).toBe(5);
     expect(timesSeen('became leader at term #')).toBe(3);

@@ -39,7 +39,7 @@ test.each([
   expect(inOrder(election?.lines ?? [], patterns)).toHaveLength(patterns.length);
 });
 
-test('no election is found if another node won the term, or if it predates the log', () => {
+test('no election is found if another node won the term, or if the election predates the log', () => {
   expect(electionOf(byPreVotes(3, 1), 3, 7)).toBeNull();
   expect(electionOf(won(3, 9), 3, 9)).toBeNull();
   expect(electionOf([], 3, 9)).toBeNull();

@@ -60,7 +60,7 @@ describe('every rule has a test', () => {
 
 const page = readFileSync(join(checkout, 'docs', 'operations/alerts.md'), 'utf8');
 
-test('docs/operations/alerts.md has a section for every alert, and for no other', () => {
+test('docs/operations/alerts.md has a section for every alert, and none for an alert that does not exist', () => {
   const [, ...sections] = page.split('\n## ');
   const titles = sections.map((text) => text.slice(0, text.indexOf('\n')));
   expect(titles.toSorted()).toEqual(alerts.toSorted());

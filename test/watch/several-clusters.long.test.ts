@@ -30,7 +30,7 @@ type Labels = Readonly<Record<string, string>>;
 
 /** The labels that distinguish a healthy cluster from the faulty one, apart from its ledger ids. */
 const others: readonly Labels[] = [
-  // A custom label. A rule that handles this one also handles the usual labels.
+  // A custom label. A rule that handles a custom label also handles the usual labels.
   { site: 'other' },
   // This cluster differs only in its orderers' names.
   {},
@@ -62,7 +62,10 @@ function withLedgers(series: readonly Series[], ledger: string): readonly Series
   return [...series, ...[...told].map(([name, values]) => ({ series: name, values }))];
 }
 
-/** Returns a copy of the cluster with other labels, which lasts as long as any test. */
+/**
+ * Returns a copy of the cluster with different labels. The copy exists for the whole duration of
+ * any test.
+ */
 function besides(series: readonly Series[], labels: Labels, at: number): readonly Series[] {
   const moved = series.map((one) => {
     const metric = one.series.slice(0, one.series.indexOf('{'));

@@ -93,7 +93,7 @@ async function measurePictures(browser: Browser, values: ConsoleFlags): Promise<
     for (const { channel, blocks } of chains) {
       const reader = (await cluster.sdk()).channel(channel);
       const url = `${http}/channels/${channel}`;
-      // Each visit reads other blocks, so that the gateway has not cached them.
+      // Each visit reads different blocks, so that none of them is in the gateway's cache.
       const blockAt = (visit: number) => Math.ceil((blocks * (visit + 1)) / (values.visits + 1));
       await report(`${channel}: first page`, () => firstPicture(browser, url, ROW));
       await report(`${channel}: jump to a date`, async (visit) =>

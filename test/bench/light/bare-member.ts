@@ -44,7 +44,7 @@ function follow(): void {
   connection.subscribe(APPEND, { callback });
 }
 
-/** Replies when the transaction is on its own disk and on one follower's. */
+/** Replies when the transaction is on this member's disk and on one follower's disk. */
 function lead(): void {
   const open = new Map<number, { readonly submission: Msg; copies: number }>();
   let submitted = 0;

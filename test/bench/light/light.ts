@@ -31,7 +31,8 @@ const flags = {
 type LightFlags = Values<typeof flags>;
 
 /**
- * The wait before an idle measurement. Pending writes finish, and orderers start waking less often.
+ * The wait before an idle measurement, during which pending writes finish and orderers start to
+ * wake less often.
  */
 const SETTLE_MS = 10_000;
 const TITLE_WIDTH = 34;

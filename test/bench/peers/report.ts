@@ -69,7 +69,9 @@ function cell(row: Row, rounds: readonly Round[]): string {
   return Number.isNaN(spread.median) ? '-' : formatSpread(spread, row.digits);
 }
 
-/** Reports the ratio of the medians, and the ratios of paired rounds to show its reliability. */
+/**
+ * Reports the ratio of the medians. The ratios of paired rounds show how reliable that figure is.
+ */
 function ratioLine(rounds: readonly Round[]): string {
   const rates = (name: SystemName) =>
     roundsOf(rounds, name).map(({ transactionsPerSecond }) => transactionsPerSecond);

@@ -43,7 +43,10 @@ export async function measureColdStart(large: ScaleCluster, options: ScaleOption
   });
 }
 
-/** Adds missing data through a channel that only orderer1 stores, which saves two copies. */
+/**
+ * Adds the missing data through a channel that only orderer1 stores, which avoids writing two more
+ * copies.
+ */
 async function fill(cluster: ScaleCluster, targetBytes: number): Promise<void> {
   const { name, directory } = cluster.orderers[0]!;
   const missingBytes = targetBytes - diskBytes(directory);

@@ -23,7 +23,7 @@ const BATCH_IDS = 40_000;
 const LEAVES = new Uint8Array(32 * BATCH_IDS);
 const ID_STARTS = Uint32Array.from({ length: BATCH_IDS }, (_, at) => at * ID_BYTES);
 const ID_LENGTHS = new Uint8Array(BATCH_IDS).fill(ID_BYTES);
-/** The lookups of each round. Later rounds show how the page cache warms up. */
+/** The number of lookups in each round. Later rounds show how the page cache warms up. */
 const ROUNDS = [200, 2_000, 40_000, 40_000, 40_000];
 const SECTOR_BYTES = 512;
 

@@ -1,6 +1,7 @@
 /**
  * Kills orderers while they migrate, write and merge the id index, and submits old ids again
- * throughout. Fails if an id is ordered twice, or gets a receipt other than its first.
+ * throughout. Fails if an id is ordered twice, or gets a receipt that differs from its original
+ * one.
  *
  * The second run also flips a bit in the index of each killed orderer, except the last one, so that
  * one member can always answer.

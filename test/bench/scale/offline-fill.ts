@@ -34,8 +34,9 @@ export function rethrow(error: unknown): never {
 }
 
 /**
- * Adds random UUIDs to the orderers' only channel, whose log must end in the same indexed data block
- * on all of them. Returns the position of one id from each block. Its payload is the id.
+ * Adds random UUIDs to the orderers' only channel, whose log must end in the same indexed data
+ * block on all of them. Returns the position of one id from each block. Each transaction's payload
+ * is its id.
  */
 export async function fillOffline(
   orderers: readonly Orderer[],

@@ -119,7 +119,7 @@ async function measureNewMember(ledger: Ledger): Promise<void> {
   rmSync(learner.directory, { recursive: true });
 }
 
-/** Loses the only voter's disk, and recovers the channel from a backup. */
+/** Discards the only voter's data, and recovers the channel from a backup. */
 async function measureRestore(ledger: Ledger): Promise<void> {
   const { cluster, voter } = ledger;
   const backup = await measure(ledger, 'orderer backup', async () => {

@@ -1,5 +1,5 @@
 /**
- * Runs an orderer that prunes blocks as soon as they are archived, which settings do not allow.
+ * Runs an orderer that prunes blocks as soon as they are archived, which no setting can enable.
  * Takes the path of the configuration file and the URL of the archive.
  */
 

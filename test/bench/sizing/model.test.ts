@@ -8,7 +8,7 @@ const points = [
   { sizeBytes: 256, transactionsInBlock: 50 },
 ] as const;
 
-test('the coefficients can be recovered from their predictions', () => {
+test('the coefficients can be recovered from the costs that they predict', () => {
   const [a, b, c] = points.map((point) => predict(costs, point)) as [number, number, number];
   const found = coefficientsFrom(points, [a, b, c]);
   expect(found.transaction).toBeCloseTo(costs.transaction);
@@ -16,7 +16,7 @@ test('the coefficients can be recovered from their predictions', () => {
   expect(found.block).toBeCloseTo(costs.block);
 });
 
-test('ten times the load needs ten times the cores, besides idle channels', () => {
+test('ten times the load needs ten times the cores, excluding the cost of idle channels', () => {
   const all = {
     leader: costs,
     follower: costs,
@@ -46,7 +46,7 @@ test('the same load over more channels needs more cores, because their blocks ar
   expect(many.channelMax).toBe(few.channelMax);
 });
 
-test('the cost of a block among many channels can be recovered from its prediction', () => {
+test('the cost of a block with many busy channels can be recovered from the predicted cost', () => {
   const roles = { leader: costs, follower: costs, broker: costs };
   const shares = { orderers: 1_000, broker: 100 };
   const point = { sizeBytes: 256, transactionsInBlock: 70 };

@@ -83,7 +83,10 @@ export interface Load {
   readonly channels: number;
   readonly sizeBytes: number;
   readonly replicas: number;
-  /** The interval between a channel's blocks. A longer one spreads a block's cost more widely. */
+  /**
+   * The interval between a channel's blocks. A longer interval spreads a block's cost over more
+   * transactions.
+   */
   readonly blocksEveryMs: number;
 }
 

@@ -62,7 +62,8 @@ type Role = (typeof ROLES)[number];
 
 const IDLE_MS = 20_000;
 /**
- * Until then, leadership of new channels is still being balanced, and heartbeats are more frequent.
+ * Until this time has passed, leadership of new channels is still being balanced, and heartbeats
+ * are more frequent.
  */
 const SETTLED_MS = 60_000;
 
@@ -150,7 +151,7 @@ async function startWithChannels(count: number) {
 
 interface Busy {
   readonly channels: number;
-  /** The in-flight transactions per channel, which is also the block size. */
+  /** The number of in-flight transactions per channel, which is also the number per block. */
   readonly open: number;
 }
 

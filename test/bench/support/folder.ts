@@ -15,7 +15,7 @@ export interface Folder {
   remove(): Promise<void>;
 }
 
-/** The delay lets the other guards stop their processes first if the benchmark was killed. */
+/** If the benchmark was killed, the delay lets the other guards stop their processes first. */
 const guardScript = `
   trap '' INT TERM HUP
   cat > /dev/null

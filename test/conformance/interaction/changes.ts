@@ -9,9 +9,9 @@ import type { ConfChange, Entry } from '@cairn/raft';
 import { type EtcdOperation, parseOperations, toCoreOperation } from '../confchange.ts';
 
 /**
- * A configuration change of etcd, whose transitions the core does not have. `explicit` enters a
- * joint configuration. `implicit` also leaves it automatically. `auto` is a simple change if it has
- * one operation, and `implicit` otherwise.
+ * An etcd configuration change. The core has no equivalent of etcd's transitions. `explicit` enters
+ * a joint configuration. `implicit` also leaves it automatically. `auto` is a simple change if it
+ * has one operation, and `implicit` otherwise.
  */
 export interface EtcdChange {
   readonly transition: 'auto' | 'implicit' | 'explicit';

@@ -82,7 +82,10 @@ export class HarnessNode {
   #hard: HardState;
   #applied: number;
   #pendingChange = 0;
-  /** Whether the change that entered the current joint configuration also leaves it. */
+  /**
+   * Whether the current joint configuration is left automatically, as requested by the change that
+   * entered it.
+   */
   #autoLeave = false;
 
   constructor(settings: NodeSettings, onEvent: (event: RaftEvent) => void) {

@@ -166,7 +166,7 @@ function transformed(manifest: Manifest, kustomization: Kustomization): Manifest
   return changed;
 }
 
-/** RFC 6902, only `replace`, and `add` for the members of an object. */
+/** Implements part of RFC 6902: `replace`, and `add` for the members of an object. */
 function applyPatch(manifest: Manifest, patch: string): void {
   for (const { op, path, value } of patchSchema.parse(parse(patch))) {
     const steps = path.split('/').slice(1);

@@ -127,7 +127,7 @@ export class Clients {
     return this.requests.filter(({ outcome }) => outcome === 'open');
   }
 
-  /** Uses a counter, because it is evaluated after every event. */
+  /** Uses a counter for speed, because this is evaluated after every event. */
   get hasOpen(): boolean {
     return this.#openCount > 0;
   }

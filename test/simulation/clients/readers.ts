@@ -33,7 +33,10 @@ export class Readers {
     watch: {
       readonly observer: Observer;
       readonly verdict: Verdict;
-      /** Whether the node's data directory was wiped or rolled back, which exempts it. */
+      /**
+       * Whether the node's data directory was wiped or rolled back, which exempts the node from the
+       * check.
+       */
       readonly hasLostData: (node: string) => boolean;
     },
   ) {

@@ -1,4 +1,7 @@
-/** A client's request to commit one transaction under one id, and the outcome that it was given. */
+/**
+ * A client's request to commit one transaction under one id, and the outcome that the client
+ * received.
+ */
 export interface Place {
   readonly block: number;
   readonly index: number;

@@ -14,7 +14,7 @@ export class ExitChecker implements Partial<Observer> {
   readonly #verdict: Verdict;
   /** Nodes with an injected disk failure whose process has not exited yet. */
   readonly #failed = new Set<NodeName>();
-  /** Returns whether the node may have been removed from all its channels. */
+  /** Returns whether the node might have been removed from all its channels. */
   readonly #mayBeRemoved: (node: NodeName) => boolean;
 
   constructor(

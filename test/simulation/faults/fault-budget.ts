@@ -22,7 +22,7 @@ export class FaultBudget {
     return this.#damaged.has(node);
   }
 
-  /** Returns the node's share of the budget, because it lost no data after all. */
+  /** Gives the node's share of the budget back, because the node lost no data after all. */
   release(node: NodeName): void {
     this.#damaged.delete(node);
   }

@@ -28,7 +28,10 @@ const EVERY_MS = 60;
 const HUGE = 2 ** 53 - 2;
 const NO_BYTES = new Uint8Array(0);
 
-/** Shorter than any other log. A longer one could win votes for the real orderer in that term. */
+/**
+ * Shorter than any other log. Claiming a longer log could win votes for the real orderer in that
+ * term.
+ */
 const SHORTEST_LOG = { lastIndex: 1 as Index, lastTerm: 1 as Term };
 
 type Body = FramedMessage extends infer Each
@@ -123,7 +126,10 @@ export class HostileMember {
     return { lastIndex, lastTerm };
   }
 
-  /** Stays outside the receiver's log, so that none of its entries is committed or replaced. */
+  /**
+   * Uses only indexes beyond the receiver's log, so that none of the receiver's entries is
+   * committed or replaced.
+   */
   #append(term: Term, commit: Index): Body {
     const prevIndex = this.#rng.pick([0, 2 ** 40]) as Index;
     const count = prevIndex === 0 ? 0 : this.#rng.pick([0, 1, 5_000]);

@@ -26,7 +26,7 @@ const lie = { kind: 'lie', forMs: 60_000 } as const;
 const crash = { kind: 'crash', downMs: 500 } as const;
 const nodes = ['orderer1', 'orderer2', 'orderer3'] as const;
 
-describe('a disk that faked its syncs is detected after a crash', () => {
+describe('when a disk fakes its syncs', () => {
   test.each(nodes)(
     '%s is rejected by the leader to which it acknowledged the lost entries',
     (node) => {
@@ -44,7 +44,7 @@ describe('a disk that faked its syncs is detected after a crash', () => {
     },
   );
 
-  test('a leader with such a disk restarts only after another leader is elected', () => {
+  test('a leader with that disk restarts after a crash only when another leader has been elected', () => {
     const leader = 'leader' as const;
     const { failure, lines } = play([
       [4_000, { ...lie, node: leader }],
@@ -70,7 +70,7 @@ describe('a disk that faked its syncs is detected after a crash', () => {
   });
 });
 
-test('a restored older copy is rejected by the leader that knows of newer data', () => {
+test('a restored older copy is rejected by a leader that knows of newer data', () => {
   const { failure, marks } = play([
     [2_000, { kind: 'transfer', to: 'orderer1' }],
     [4_000, { kind: 'backUp', node: 'orderer2' }],

@@ -43,7 +43,10 @@ export class Nemesis implements Partial<Observer> {
   #hasFrozen = false;
   /** Nodes whose data was wiped, rolled back or discarded. */
   readonly nodesWithLostData = new Set<NodeName>();
-  /** The channels in which each node's removal was proposed, and so may have been committed. */
+  /**
+   * The channels in which each node's removal was proposed, and might therefore have been
+   * committed.
+   */
   readonly #removals = new Map<NodeName, Set<string>>();
 
   /** `flood` makes the clients send a burst of that many submissions. */
@@ -352,8 +355,8 @@ export class Nemesis implements Partial<Observer> {
   }
 
   /**
-   * Retries, because there may be no leader, the leader may be unable to change settings yet, or
-   * the freeze may commit later.
+   * Retries, because there might be no leader, the leader might be unable to change settings yet,
+   * or a pending freeze might commit later.
    */
   #thaw(times = THAWS): void {
     this.#freeze(false);

@@ -263,7 +263,10 @@ class Planner {
     return isOneWay ? out : [...out, ...out.map(([one, other]) => [other, one] as const)];
   }
 
-  /** Keeps one node connected to all others and cuts most other links, so quorums overlap in it. */
+  /**
+   * Keeps one node connected to all others and cuts most other links, so that quorums overlap in
+   * that node.
+   */
   #bridge(): (readonly [Target, Target])[] {
     const middle = this.#rng.pick(this.#names);
     const others = this.#names.filter((name) => name !== middle);

@@ -99,7 +99,10 @@ export interface Profile {
   readonly hasNeighbours?: boolean;
 }
 
-/** The fault families of each profile. `swarm` and `light` pick a random subset of theirs. */
+/**
+ * The fault families of each profile. `swarm` and `light` each pick a random subset of their
+ * families.
+ */
 const familiesOfProfile: Readonly<Record<string, readonly Family[]>> = {
   // Tests the replies to resubmissions after an unknown outcome.
   retries: [

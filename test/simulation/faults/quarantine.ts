@@ -1,7 +1,7 @@
 /**
  * Lets a node whose data directory was silently rolled back talk only to the current leader.
  *
- * Such a voter has forgotten its acknowledgements and votes without knowing it, which no consensus
+ * Such a voter is unaware that it has lost its acknowledgements and votes, which no consensus
  * protocol can tolerate. Only a leader that remembers its acknowledgements can detect the rollback
  * and stop it. The node therefore runs only while one node leads every channel in the highest term
  * so far, and is partitioned from all the others.

@@ -5,7 +5,7 @@
 
 /**
  * Returns a sublist for which `holds` is true, assuming that it is true for `parts`. No single
- * element can be removed from the result, unless `holds` starts rejecting everything, as it does
+ * element can be removed from the result, unless `holds` starts rejecting everything, which happens
  * when the time budget runs out.
  */
 export function shortest<Part>(

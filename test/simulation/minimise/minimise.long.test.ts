@@ -26,7 +26,7 @@ describe('delta debugging', () => {
     );
   });
 
-  test('returns the shortest list so far once the predicate rejects everything', () => {
+  test('returns the shortest list so far if the predicate starts to reject everything', () => {
     let asked = 0;
     const holds = (fewer: readonly number[]) => ++asked <= 5 && fewer.includes(8);
     expect(shortest([1, 2, 3, 4, 5, 6, 7, 8], holds)).toEqual([7, 8]);
@@ -120,7 +120,7 @@ describe('minimizing a failing plan', () => {
   });
 });
 
-test('reducing the node count leaves no reference to a missing node and no self-partition', () => {
+test('reducing the node count leaves no reference to a missing node, and no node partitioned from itself', () => {
   const actions: PlannedAction[] = [
     [
       1,

@@ -1,6 +1,6 @@
 /**
- * Runs a mutant with successive seeds, or with its scenario, until a trial fails that passes on the
- * original code.
+ * Runs a mutant with successive seeds, or with its scenario, until it fails a trial that the
+ * original code passes.
  */
 
 import type { Mutant } from './mutant.ts';
@@ -84,5 +84,5 @@ function isSound(order: Trial): boolean {
   return known;
 }
 
-/** A vacuous run says nothing about the code. */
+/** A run in which too little happened proves nothing about the code. */
 const isPass = (found: Detection | null): boolean => found === null || found.by === 'vacuity';

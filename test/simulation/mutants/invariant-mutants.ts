@@ -1,6 +1,7 @@
 /**
  * Mutants for the invariants that no mutant in the catalog violates. The catalog's bugs are modeled
- * on those of other systems, and a production assertion often stops them earlier.
+ * on those of other systems, and a production assertion often stops them before they violate an
+ * invariant.
  */
 import type { Mutant } from './mutant.ts';
 

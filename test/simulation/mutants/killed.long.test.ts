@@ -56,7 +56,7 @@ test('every mutant has a recorded kill', () => {
 const recordedTrials = (name: string): Trial[] =>
   known[name]?.kills.map(({ order }) => order) ?? [];
 
-/** Further trials, because a recorded kill may be due to a different invariant. */
+/** Additional trials, because a recorded kill might be due to a different invariant. */
 function extraTrials(name: string): Trial[] {
   const { scenario, profile = 'swarm' } = mutantNamed(name);
   return Array.from({ length: 20 }, (_, at) =>
@@ -70,7 +70,7 @@ const documented = readInvariantPage();
 
 describe.concurrent('the list of invariants', () => {
   test.for(documented)(
-    '$invariant ($name) is violated by the mutant $mutant',
+    'is right that the mutant $mutant violates $invariant ($name)',
     { timeout: 300_000 },
     async ({ invariant, mutant }, context) => {
       const trials = [...recordedTrials(mutant), ...extraTrials(mutant)].map((trial) => ({

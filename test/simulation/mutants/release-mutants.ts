@@ -20,7 +20,7 @@ export const releaseMutants: readonly Mutant[] = [
   },
 ];
 
-/** Correct changes, which no check may report. */
+/** Correct changes, which must pass every check. */
 export const soundReleases: readonly Mutant[] = [
   {
     ...shared,

@@ -9,11 +9,14 @@ import { WorkerHandle } from './worker-handle.ts';
 const worker = new WorkerHandle();
 afterAll(() => worker.end());
 
-test.each(soundReleases)('$name stops no channel of two releases', async ({ name, profile }) => {
-  const scenario = { kind: 'scenario', scenario: 'two releases', seed: 1 } as const;
-  expect(await worker.ask(name, scenario)).toBeNull();
-  for (const seed of [1, 2, 3]) {
-    const order = { kind: 'seed', seed, profile: profile!, safetyMs: 10_000 } as const;
-    expect(await worker.ask(name, order), `seed ${seed}`).toBeNull();
-  }
-});
+test.each(soundReleases)(
+  '$name does not stop a channel whose members run two releases',
+  async ({ name, profile }) => {
+    const scenario = { kind: 'scenario', scenario: 'two releases', seed: 1 } as const;
+    expect(await worker.ask(name, scenario)).toBeNull();
+    for (const seed of [1, 2, 3]) {
+      const order = { kind: 'seed', seed, profile: profile!, safetyMs: 10_000 } as const;
+      expect(await worker.ask(name, order), `seed ${seed}`).toBeNull();
+    }
+  },
+);

@@ -10,7 +10,7 @@ const folder = isBuilt
   ? import.meta.url
   : new URL('test/dist/simulation/mutants/', pathToFileURL(checkout));
 const workerScript = fileURLToPath(new URL('./trial-worker.js', folder));
-/** A trial takes a second or two, so this long indicates an infinite loop. */
+/** A trial takes a second or two, so one that takes this long is in an infinite loop. */
 const TIMEOUT_MS = 180_000;
 
 export class WorkerHandle {

@@ -32,8 +32,8 @@ test('a correct cluster violates no invariant', () => {
   expect(fixture.failures).toEqual([]);
 });
 
-describe('the commit index', () => {
-  test('I-9: a member applies an entry other than the committed one', () => {
+describe('the commit checker', () => {
+  test('reports I-9 if a member applies an entry other than the committed one', () => {
     const fixture = OracleFixture.led();
     for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     fixture.view(A, { last: 3, commit: 3 });
@@ -42,7 +42,7 @@ describe('the commit index', () => {
     expect(fixture.violated).toBe('I-9');
   });
 
-  test('I-9: a leader commits a conflicting chain', () => {
+  test('reports I-9 if a leader commits a conflicting chain', () => {
     const fixture = OracleFixture.led();
     for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     fixture.view(A, { last: 3, commit: 3 });
@@ -53,7 +53,7 @@ describe('the commit index', () => {
     expect(fixture.failures.map(({ invariant }) => invariant)).toContain('I-9');
   });
 
-  test('I-10: a leader commits an entry that only its own disk holds', () => {
+  test('reports I-10 if a leader commits an entry that only its own disk holds', () => {
     const fixture = OracleFixture.led();
     fixture.store(A, {}, [entry(3, 2, 'a')]);
     for (const node of [B, C]) fixture.write(node, {}, [entry(3, 2, 'a')]);
@@ -61,7 +61,7 @@ describe('the commit index', () => {
     expect(fixture.violated).toBe('I-10');
   });
 
-  test('I-10: a joint configuration needs a majority of both sets', () => {
+  test('reports I-10 if a joint configuration commits without a majority of both sets', () => {
     const fixture = OracleFixture.led();
     const config = configWith(3);
     const nodes = config.nodes.map((node) => ({ ...node, votes: node.id !== 1 }));
@@ -73,7 +73,7 @@ describe('the commit index', () => {
     expect(fixture.violated).toBe('I-10');
   });
 
-  test('I-11: a leader commits an entry from an earlier term by counting replicas', () => {
+  test('reports I-11 if a leader commits an entry from an earlier term by counting replicas', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.elect(B, 3, [C]);
     fixture.view(B, { commit: 3 });
@@ -81,18 +81,18 @@ describe('the commit index', () => {
   });
 
   test.each([
-    ['commit falls', { commit: 1 }],
-    ['applied falls', { applied: 1 }],
-    ['commit is beyond the log', { commit: 9 }],
-    ['applied is beyond commit', { applied: 3 }],
-    ['a follower commits what no leader has', { commit: 3, last: 3 }],
-  ])('I-12: %s', (_, change) => {
+    ['the commit index decreases', { commit: 1 }],
+    ['the applied index decreases', { applied: 1 }],
+    ['the commit index is beyond the log', { commit: 9 }],
+    ['the applied index is beyond the commit index', { applied: 3 }],
+    ['a follower commits an entry that no leader has committed', { commit: 3, last: 3 }],
+  ])('reports I-12 if %s', (_, change) => {
     const fixture = OracleFixture.led();
     fixture.view(B, change);
     expect(fixture.violated).toBe('I-12');
   });
 
-  test('I-12: a member applies an entry before it is on its own disk', () => {
+  test('reports I-12 if a member applies an entry before it is on its own disk', () => {
     const fixture = OracleFixture.led();
     for (const node of [A, C]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     fixture.view(A, { last: 3, commit: 3 });
@@ -101,13 +101,13 @@ describe('the commit index', () => {
     expect(fixture.violated).toBe('I-12');
   });
 
-  test('I-12: the commit index decreases on disk', () => {
+  test('reports I-12 if the commit index decreases on disk', () => {
     const fixture = OracleFixture.led();
     fixture.write(B, { commit: 1 });
     expect(fixture.violated).toBe('I-12');
   });
 
-  test('a deposed leader with a slow disk may still commit an entry that is already committed', () => {
+  test('allows a deposed leader with a slow disk to commit an entry that is already committed', () => {
     const fixture = OracleFixture.led();
     fixture.view(A, { last: 3 });
     for (const node of [B, C]) fixture.store(node, {}, [entry(3, 2, 'a')]);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, append, B, C, configWith, entry, OracleFixture, replicated, vote } from './fixture.ts';
 
-describe('configurations (I-14)', () => {
+describe('the configuration checker reports I-14 if', () => {
   test('a leader has two unapplied config entries', () => {
     const fixture = OracleFixture.led();
     fixture.configs.set('config 1', configWith(3)).set('config 2', configWith(3));
@@ -32,7 +32,7 @@ describe('configurations (I-14)', () => {
     expect(fixture.violated).toBe('I-14');
   });
 
-  test('the vote of a non-voter does not count', () => {
+  test('a majority depends on the vote of a non-voter', () => {
     const fixture = OracleFixture.led();
     const config = configWith(3);
     fixture.configs.set('config 1', { ...config, nodes: config.nodes.slice(0, 2) });

@@ -125,7 +125,7 @@ class Configuration implements Checker {
     const end = issued.entries[Math.min(commit, issued.last)];
     const begin = issued.entries[applied];
     if (end === undefined || begin === undefined || end.configCount === begin.configCount) return;
-    // With a slow disk, the in-memory log may have been replaced without a write being issued yet.
+    // With a slow disk, the in-memory log might have been replaced before any write was issued.
     if (this.#model.channel(channel).committed[end.index] !== end) return;
     const text = `${node} is ${role} in ${channel} with applied ${applied} and commit ${commit}`;
     this.#fail(`${text}, and configuration ${end.config!.index} between: apply it first`);

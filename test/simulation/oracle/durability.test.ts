@@ -13,22 +13,22 @@ import {
   vote,
 } from './fixture.ts';
 
-describe('durability', () => {
-  test('I-4: a vote is sent before it is on disk', () => {
+describe('the durability checker', () => {
+  test('reports I-4 if a vote is sent before it is on disk', () => {
     const fixture = OracleFixture.led();
     fixture.write(C, { term: 3, vote: 2 });
     fixture.send(C, B, grant(3));
     expect(fixture.violated).toBe('I-4');
   });
 
-  test("I-4: a vote request is sent before the candidate's own vote is on disk", () => {
+  test("reports I-4 if a vote request is sent before the candidate's own vote is on disk", () => {
     const fixture = OracleFixture.led();
     fixture.write(C, { term: 3, vote: 3 });
     fixture.send(C, B, vote(3, 2, 2));
     expect(fixture.violated).toBe('I-4');
   });
 
-  test('I-4: a candidate claims an entry that it does not hold', () => {
+  test('reports I-4 if a candidate claims an entry that it does not hold', () => {
     const fixture = OracleFixture.led();
     fixture.store(C, { term: 3, vote: 3 });
     fixture.view(C, { term: 3, role: 'candidate' });
@@ -36,14 +36,14 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-4');
   });
 
-  test('I-4: an acknowledgement is sent before its entry is on disk', () => {
+  test('reports I-4 if an acknowledgement is sent before its entry is on disk', () => {
     const fixture = OracleFixture.led();
     fixture.write(B, {}, [entry(3, 2, 'a')]);
     fixture.send(B, A, acknowledgement(2, 3));
     expect(fixture.violated).toBe('I-4');
   });
 
-  test("I-4: a follower acknowledges an entry that differs from the leader's", () => {
+  test("reports I-4 if a follower acknowledges an entry that differs from the leader's", () => {
     const fixture = OracleFixture.led();
     fixture.store(A, {}, [entry(3, 2, 'a')]);
     fixture.store(B, { term: 3 }, [entry(3, 1, 'b')]);
@@ -53,7 +53,7 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-4');
   });
 
-  test('a delayed message from an earlier term is not binding', () => {
+  test('ignores a delayed message from an earlier term', () => {
     const fixture = OracleFixture.led();
     fixture.store(C, { term: 4, vote: 0 });
     fixture.send(C, A, acknowledgement(2, 3));
@@ -61,7 +61,7 @@ describe('durability', () => {
     expect(fixture.violated).toBeNull();
   });
 
-  test("I-13: a leader's match index covers an entry that the member lacks", () => {
+  test("reports I-13 if a leader's match index covers an entry that the member lacks", () => {
     const fixture = OracleFixture.led();
     for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     const member = (node: string, match: number) => ({ id: memberOf(node), match });
@@ -71,7 +71,7 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-13');
   });
 
-  test('I-13: a heartbeat commits an entry that its receiver lacks', () => {
+  test('reports I-13 if a heartbeat commits an entry that its receiver lacks', () => {
     const fixture = OracleFixture.led();
     for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     fixture.send(A, C, { type: 'heartbeat', term: 2, commit: 2, probe: 0 });
@@ -80,7 +80,7 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-13');
   });
 
-  test('I-15: a restarted process has fewer entries than its disk', () => {
+  test('reports I-15 if a restarted process has fewer entries than its disk', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.crash(B);
     fixture.observer.life(B, { kind: 'started', life: 2 });
@@ -90,13 +90,13 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-15');
   });
 
-  test('I-15: a log is written with a gap', () => {
+  test('reports I-15 if a log is written with a gap', () => {
     const fixture = OracleFixture.led();
     fixture.write(B, {}, [entry(4, 2, 'b')]);
     expect(fixture.violated).toBe('I-15');
   });
 
-  test('I-15: a later write becomes durable before an earlier one', () => {
+  test('reports I-15 if a later write becomes durable before an earlier one', () => {
     const fixture = OracleFixture.led();
     fixture.write(B, {}, [entry(3, 2, 'a')]);
     const unknown = { seq: 999, resetChannels: [], operations: 1, channels: [{} as never] };
@@ -104,7 +104,7 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-15');
   });
 
-  test('a rolled-back disk is reread, and its earlier votes and entries are no longer binding', () => {
+  test('rereads a rolled-back disk, and disregards its earlier votes and entries', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.send(C, A, acknowledgement(2, 3));
     fixture.store(C, { term: 3, vote: 2 });
@@ -119,7 +119,7 @@ describe('durability', () => {
     expect(fixture.violated).toBe('I-4');
   });
 
-  test('flipped bits in a restored copy are not a violation', () => {
+  test('allows flipped bits in a restored copy', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.crash(C);
     const copy = [entry(1, 1, 'config 0'), entry(2, 2), entry(3, 2, 'flipped')];
@@ -130,7 +130,7 @@ describe('durability', () => {
   test.each([
     { where: 'in the middle', terms: [1, 130, 2] },
     { where: 'at the end', terms: [1, 2, 66] },
-  ])('a restored copy with a corrupted term $where keeps its original entries', ({ terms }) => {
+  ])('uses the original entries of a restored copy with a corrupted term $where', ({ terms }) => {
     const fixture = replicated(OracleFixture.led());
     fixture.crash(C);
     const copy = terms.map((term, at) => entry(at + 1, term, at === 0 ? 'config 0' : undefined));

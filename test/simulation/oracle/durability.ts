@@ -6,9 +6,9 @@
  *   I-15  A process starts with exactly the state that was last durable.
  *
  * A message that waited for a slow disk may be sent after its term has ended on that node, because
- * a later write, merged with its own, made a higher term durable. Such a message is harmless: if
- * the node votes in the higher term, it still held the entry when it did, and otherwise it is not
- * part of the quorum that elects a leader without the entry.
+ * a later write, merged with its own, made a higher term durable. Such a message is harmless. If
+ * the node voted in the higher term, it still held the entry when it voted. If it did not vote, it
+ * is not part of any quorum that elects a leader without the entry.
  *
  * I-10 also reads the disks, but is in `commit.ts`. The model reports gaps in a written log as
  * I-15.
@@ -57,7 +57,8 @@ class Durability implements Checker {
   }
 
   /**
-   * Returns the stored vote if it is for the receiver, which the sender may know by an older id.
+   * Returns the stored vote if it is for the receiver. The sender might know the receiver by an
+   * older id.
    */
   #voteFor({ from, to, channel, message }: SentMessage): number {
     const { vote } = this.#replica(from, channel).durable.hard;
@@ -123,7 +124,8 @@ class Durability implements Checker {
   }
 
   /**
-   * Returns undefined if the leader has not written the entry yet, and null if the leader is gone.
+   * Returns undefined if the leader has not written the entry yet, and null if the leader no longer
+   * exists.
    */
   #leaderEntry(channelName: string, term: number, index: number) {
     const channel = this.#model.channel(channelName);

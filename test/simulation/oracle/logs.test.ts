@@ -1,61 +1,61 @@
 import { describe, expect, test } from 'vitest';
 import { A, acknowledgement, B, C, entry, OracleFixture, replicated } from './fixture.ts';
 
-describe('logs', () => {
-  test('I-5: two entries with the same index and term have different payloads', () => {
+describe('the log checker', () => {
+  test('reports I-5 if two entries with the same index and term have different payloads', () => {
     const fixture = OracleFixture.led();
     fixture.write(A, {}, [entry(3, 2, 'a')]);
     fixture.write(B, {}, [entry(3, 2, 'another')]);
     expect(fixture.violated).toBe('I-5');
   });
 
-  test('I-5: two entries with the same index and term have different predecessors', () => {
+  test('reports I-5 if two entries with the same index and term have different predecessors', () => {
     const fixture = OracleFixture.led();
     fixture.write(A, { term: 4 }, [entry(3, 2, 'a'), entry(4, 4)]);
     fixture.write(B, { term: 4 }, [entry(3, 3, 'b'), entry(4, 4)]);
     expect(fixture.violated).toBe('I-5');
   });
 
-  test('I-5: terms decrease along a log', () => {
+  test('reports I-5 if terms decrease along a log', () => {
     const fixture = OracleFixture.led();
     fixture.write(B, {}, [entry(3, 1, 'b')]);
     expect(fixture.violated).toBe('I-5');
   });
 
-  test('I-6: a leader removes an entry from its log', () => {
+  test('reports I-6 if a leader removes an entry from its log', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.write(A, {}, [], { last: 2 as never });
     expect(fixture.violated).toBe('I-6');
   });
 
-  test('I-7: a follower truncates below its commit index', () => {
+  test('reports I-7 if a follower truncates below its commit index', () => {
     const fixture = OracleFixture.led();
     fixture.write(B, { term: 3 }, [entry(2, 3)]);
     expect(fixture.violated).toBe('I-7');
   });
 
-  test('I-7: a follower truncates an entry that it acknowledged in the current term', () => {
+  test('reports I-7 if a follower truncates an entry that it acknowledged in the current term', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.send(B, A, acknowledgement(2, 3));
     fixture.write(B, {}, [], { last: 2 as never });
     expect(fixture.violated).toBe('I-7');
   });
 
-  test('I-7: a follower truncates an entry that it does not know to be committed', () => {
+  test('reports I-7 if a follower truncates an entry without knowing that it is committed', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.view(A, { commit: 3 });
     fixture.write(B, { term: 3 }, [entry(3, 3)]);
     expect(fixture.violated).toBe('I-7');
   });
 
-  test('rewriting an identical entry is not a truncation', () => {
+  test('does not treat rewriting an identical entry as a truncation', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.send(B, A, acknowledgement(2, 3));
     fixture.write(B, {}, [entry(3, 2, 'a'), entry(4, 2, 'b')]);
     expect(fixture.violated).toBeNull();
   });
 
-  test('I-8: a new leader lacks a committed entry', () => {
+  test('reports I-8 if a new leader lacks a committed entry', () => {
     const fixture = OracleFixture.led();
     for (const node of [A, B]) fixture.store(node, {}, [entry(3, 2, 'a')]);
     fixture.view(A, { last: 3, commit: 3 });

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CHANNEL, entry, OracleFixture, replicated } from './fixture.ts';
 
-describe('replies to submissions and reads', () => {
+describe('the oracle', () => {
   const committed = { status: 200, code: null, duplicate: false } as const;
 
   test.each([
     ['a block that is not committed', { block: 2, index: 0, blockHash: 'hash of b' }],
     ['another hash', { block: 1, index: 0, blockHash: 'hash of b' }],
     ['another place', { block: 1, index: 1, blockHash: 'hash of a' }],
-  ])('I-16: a receipt names %s', (_, place) => {
+  ])('reports I-16 if a receipt names %s', (_, place) => {
     const fixture = OracleFixture.led();
     const submission = fixture.submit('a');
     replicated(fixture);
@@ -19,7 +19,7 @@ describe('replies to submissions and reads', () => {
 
   const place = { block: 1, index: 0, blockHash: 'hash of a' };
 
-  test('a leader that crashes while committing may have notified only its client', () => {
+  test('allows a leader that crashes while committing to have notified only its client', () => {
     const fixture = OracleFixture.led();
     const submission = fixture.submit('a');
     replicated(fixture);
@@ -28,7 +28,7 @@ describe('replies to submissions and reads', () => {
     expect(fixture.violated).toBeNull();
   });
 
-  test('I-16: a leader crashes after issuing a receipt for a block that only it holds', () => {
+  test('reports I-16 if a leader crashes after issuing a receipt for a block that only it holds', () => {
     const fixture = OracleFixture.led();
     const submission = fixture.submit('a');
     fixture.store(A, {}, [entry(3, 2, 'a')]);
@@ -37,7 +37,7 @@ describe('replies to submissions and reads', () => {
     expect(fixture.violated).toBe('I-16');
   });
 
-  test("I-16: a follower's crash does not excuse a receipt for an uncommitted block", () => {
+  test('reports I-16 for a receipt for an uncommitted block, even if a follower has crashed', () => {
     const fixture = OracleFixture.led();
     const submission = fixture.submit('a');
     replicated(fixture);
@@ -46,7 +46,7 @@ describe('replies to submissions and reads', () => {
     expect(fixture.violated).toBe('I-16');
   });
 
-  test('I-16: an id is committed twice', () => {
+  test('reports I-16 if an id is committed twice', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.commitEverywhere(3);
     for (const node of [A, B, C]) fixture.store(node, {}, [entry(4, 2, 'b a')]);
@@ -54,27 +54,27 @@ describe('replies to submissions and reads', () => {
     expect(fixture.violated).toBe('I-16');
   });
 
-  test('I-17: an uncommitted block is served', () => {
+  test('reports I-17 if an uncommitted block is served', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of a' });
     expect(fixture.violated).toBe('I-17');
   });
 
-  test('I-17: a block other than the committed one is served', () => {
+  test('reports I-17 if a block other than the committed one is served', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.commitEverywhere(3);
     fixture.observer.served({ node: B, channel: CHANNEL, number: 1, hash: 'hash of b' });
     expect(fixture.violated).toBe('I-17');
   });
 
-  test('I-17: a block is served before its commit index is on disk', () => {
+  test('reports I-17 if a block is served before its commit index is on disk', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.view(A, { commit: 3 });
     fixture.observer.served({ node: A, channel: CHANNEL, number: 1, hash: 'hash of a' });
     expect(fixture.violated).toBe('I-17');
   });
 
-  test('I-24: a rejected transaction is committed', () => {
+  test('reports I-24 if a rejected transaction is committed', () => {
     const fixture = OracleFixture.led();
     const refusal = { status: 503, code: 'NOT_LEADER', duplicate: false, place: null };
     fixture.observer.answered(fixture.submit('a'), refusal);
@@ -83,7 +83,7 @@ describe('replies to submissions and reads', () => {
     expect(fixture.violated).toBe('I-24');
   });
 
-  test('a transaction with an unknown outcome may be committed', () => {
+  test('allows a transaction with an unknown outcome to commit', () => {
     const fixture = OracleFixture.led();
     const unknown = { status: 504, code: 'OUTCOME_UNKNOWN', duplicate: false, place: null };
     fixture.observer.answered(fixture.submit('a'), unknown);

@@ -21,7 +21,7 @@ export interface SimulationOptions {
   readonly minimise: number | null;
   /** The CPU time allowed for minimizing. */
   readonly budgetMs: number;
-  /** The mutant to load (see mutants/register.ts). A saved plan records its name. */
+  /** The mutant to load (see mutants/register.ts). A saved plan records the mutant's name. */
   readonly mutant: string | null;
   /** The file for the totals or the minimized plan. */
   readonly out: string | null;

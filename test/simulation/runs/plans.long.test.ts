@@ -15,7 +15,7 @@ test('each saved plan records the invariant that it violated, and any mutant tha
 });
 
 test.each(kept)(
-  '$name, which once violated $showed.invariant, passes',
+  '$name, which used to violate $showed.invariant, passes',
   ({ plan }) => {
     expect(run({ ...plan, plan }).failure).toBeNull();
   },

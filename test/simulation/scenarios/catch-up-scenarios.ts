@@ -5,8 +5,8 @@ import type { Scenario } from './scenario.ts';
 
 const NEWCOMER = 'orderer3';
 /**
- * Enough data for several appends. After the first one, the new orderer's former node is still in
- * its configuration, so it answers each heartbeat twice in one frame.
+ * Enough data for several appends. After the first append, the new orderer's configuration still
+ * contains its former node, so the orderer answers each heartbeat twice in one frame.
  */
 const LARGE_BLOCKS = 32;
 const LARGE = new Uint8Array(60_000).fill(0x78);
@@ -26,7 +26,8 @@ export const catchUpScenarios: readonly Scenario[] = [
     options: { orderers: 4 },
     play(harness) {
       harness.begin();
-      // The new orderer will replay these membership changes long before the one that adds it.
+      // The new orderer will replay these membership changes long before it reaches the change that
+      // adds the orderer itself.
       harness.changeMembers('orderer1', { orderer4: 'learner' });
       harness.changeMembers('orderer1', { orderer4: 'voter' });
       for (let at = 0; at < LARGE_BLOCKS; at++) submitted(harness, `large-${at}`, LARGE);

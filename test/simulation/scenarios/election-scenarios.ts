@@ -213,7 +213,7 @@ export const electionScenarios: readonly Scenario[] = [
         from === 'orderer5' && message.type === 'voteResponse' && message.pre ? 'hold' : 'pass';
       const rest = ['orderer2', 'orderer3', 'orderer4', 'orderer5'];
       const leader = harness.untilLeader(rest);
-      // Until then, another candidate could still use the held vote to win.
+      // Until this point, another candidate could still use the held vote to win.
       const others = rest.filter((name) => name !== leader);
       harness.until('the others follow', () =>
         others.every((name) => harness.node(name).view(CHANNEL)?.role === 'follower'),

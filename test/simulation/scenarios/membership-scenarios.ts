@@ -357,7 +357,8 @@ const isSecondConfig = ({ message }: SentMessage): boolean =>
 
 /**
  * Starts a membership change and blocks its final step, so that all nodes stay in the joint
- * configuration. The leader is then crashed, unless it is `stays`. Returns the current leader.
+ * configuration. Then crashes the leader, unless the leader is the node `stays`. Returns the
+ * current leader.
  */
 function enterJoint(harness: Harness, roles: Parameters<Harness['change']>[1], stays = ''): string {
   const [first] = harness.names as [string];

@@ -120,8 +120,8 @@ export const removalScenarios: readonly Scenario[] = [
       const channel = harness.channel('orderer1');
       harness.change('orderer1', { orderer4: null });
       harness.until('the change is entered', () => channel.config.outgoing.length > 0, 2_000);
-      // The final entry now needs both other nodes, which store it before the leader knows that
-      // they have.
+      // The final entry now needs both other nodes. They store it before the leader learns that
+      // they have done so.
       harness.interceptor.rule = dropping(
         ({ from, to }) => from === 'orderer4' && to === 'orderer1',
       );

@@ -55,7 +55,7 @@ describe('a simulated disk', () => {
     expect([...kept].sort()).toEqual([0, 1, 2, 3]);
   });
 
-  test('that fakes syncs loses those writes in a crash, unless it resumes real syncs first', () => {
+  test('that fakes syncs loses the unsynced writes in a crash, unless it resumes real syncs first', () => {
     const { world, disk, open } = openDisk();
     const write = (text: string) => {
       open().commit([put(text, 'x')], () => {});

@@ -293,7 +293,8 @@ export class MemberNetwork {
 
   #dispatch(frame: Frame, sent: readonly SentMessage[]): void {
     const { corruptRate, misrouteRate, hostileRate } = this.#network.behaviour;
-    // Sent first: a receiver ignores the genuine frame once a modified body has used its MAC.
+    // The modified frame is sent first, because a receiver ignores the genuine frame after a
+    // modified body has used its MAC.
     if (hostileRate > 0 && this.#attack.happens(hostileRate)) this.#sendHostile(frame);
     if (this.#rng.happens(corruptRate)) {
       this.#carry({ ...frame, ...this.#corrupted(frame.payload) }, null);
@@ -330,7 +331,9 @@ export class MemberNetwork {
     return { ...frame, to, subject, garbage: 'misrouted', isAttack: true };
   }
 
-  /** Saves a frame for replay. One that was dropped before a handshake may be accepted later. */
+  /**
+   * Saves a frame for replay. A frame that was dropped before a handshake might be accepted later.
+   */
   #noteArrived(frame: Frame, hasCounted: boolean): void {
     if (!hasMacs(frame.payload)) return;
     const arrived: Frame = { ...frame, garbage: hasCounted ? 'damaged' : 'late' };
@@ -441,7 +444,8 @@ export class MemberNetwork {
   }
 
   /**
-   * Exempts multicast frames, late frames, and damaged blocks, which their channel counts instead.
+   * Exempts multicast frames, late frames and damaged blocks. Damaged blocks are counted by their
+   * channel instead.
    */
   #checkDropped(frame: Frame, endpoint: MemberEndpoint, before: number): void {
     const mayCount = frame.garbage === 'damagedBlock' || frame.garbage === 'late';
@@ -453,7 +457,9 @@ export class MemberNetwork {
     this.#observer?.garbageDelivered(to, subject, garbage);
   }
 
-  /** Delivers a frame to the wrong node. The subject stays, because brokers do not change it. */
+  /**
+   * Delivers a frame to the wrong node. The subject is unchanged, because brokers do not change it.
+   */
   #misrouted(frame: Frame): Frame {
     const others = [...this.#endpoints.keys()].filter((name) => name !== frame.to);
     return { ...frame, to: this.#rng.pick(others), garbage: 'misrouted' };

@@ -14,7 +14,10 @@ export interface NetworkBehaviour extends MessageFaultRates {
   latencyMs: { least: number; mean: number };
   corruptRate: number;
   misrouteRate: number;
-  /** Probability that an attacker without a signing key adds a frame to one between members. */
+  /**
+   * Probability that a frame between members is accompanied by a frame from an attacker without a
+   * signing key.
+   */
   hostileRate: number;
 }
 

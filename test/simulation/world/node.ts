@@ -332,7 +332,10 @@ export class SimulatedNode {
     this.operate(() => this.#process?.orderer?.drain(isDrained));
   }
 
-  /** Runs an administrative action as its own event, so its effects are not blamed on the next. */
+  /**
+   * Runs an administrative action as its own event, so that its effects are not attributed to the
+   * next event.
+   */
   operate(work: () => void): void {
     if (this.#process !== null) this.#run(this.#process, work);
   }

@@ -7,7 +7,7 @@ import { Network } from './network.ts';
 import { createRng } from './random.ts';
 import { World } from './world.ts';
 
-test('events at the same instant run in the order in which they were added, even revolutions ahead', () => {
+test('events at the same instant run in the order in which they were added, even if they are several wheel revolutions ahead', () => {
   const rng = createRng(3, 'wheel');
   const wheel = new EventWheel();
   const times = Array.from({ length: 500 }, () => rng.below(3) * 4096 + rng.below(40));
