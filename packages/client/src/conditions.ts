@@ -9,7 +9,10 @@ import { cairnError, isListOptionName, isVersionName } from '@cairn/transport/er
 import { findIntendedOption, lettersOf } from './typos.ts';
 
 const PINS = ['channelid', 'genesis'];
-/** The items of `submitMany` may be entries that were read, which have the other names as data. */
+/**
+ * The items of `submitMany` can be entries that were read earlier. In those entries, the other
+ * condition names are data, so only these names count as conditions.
+ */
 const VERSION_CONDITIONS = ['key', 'after', 'expectedversion', 'ifversion', 'ifmatch', 'dryrun'];
 const CONDITIONS = [
   ...[...PINS, ...VERSION_CONDITIONS, 'version', 'ifnonematch', 'settledby'],
@@ -55,7 +58,10 @@ function findCondition(name: string, conditions: readonly string[]): string | nu
   return spelled ?? findIntendedOption(name, words);
 }
 
-/** Common in an application's own settings, but close to `channelId` and `from`. */
+/**
+ * These names are common in an application's own settings, but would be taken for typos of
+ * `channelId` and `from`.
+ */
 const OWN_NAMES = ['channel', 'channels', 'format'];
 const LIST_CALLS = ['blocks', 'follow', 'followHeaders', 'firstBlockSince', 'newest'];
 
@@ -77,7 +83,7 @@ export function rejectCondition(
   if (value === undefined || value === null || value === false || OWN_NAMES.includes(name)) return;
   const condition = findCondition(name, namesByCall[call] ?? FILTERS);
   if (condition === null && !isRestCondition(call, name, value)) return;
-  // A wrapper may pass its own spelling along with the real option.
+  // A wrapper might pass its own spelling of an option along with the real option.
   const real = known.find((option) => lettersOf(option) === condition);
   if (real !== undefined && Reflect.get(options, real) === value) return;
   const advice =

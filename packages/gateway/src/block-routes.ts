@@ -46,7 +46,7 @@ export const blockRoutes: readonly Route[] = [
         'path',
         'block',
         'A block number, `newest`, `oldest`, or `config` (the latest config block).',
-        // Generators for languages without unions use the first alternative.
+        // Code generators use the first alternative for languages that have no union types.
         z.xor([z.string().regex(/^(newest|oldest|config|\d+)$/), blockNumber]),
       ),
       {
@@ -191,7 +191,8 @@ async function readPageSince(
   if (sinceMs === undefined) return readPage(channel, request, range);
   const { from, to } = range;
   const { height } = await channel.info(request.reading);
-  // The search includes the latest block, so that `readPage` reports a `from` that does not exist.
+  // The search always includes the latest block, so that `readPage` can report an error if block
+  // `from` does not exist.
   const bounds = { from: Math.min(from, height - 1), to: to ?? undefined };
   const first = await channel.firstBlockSince(new Date(sinceMs), { ...request.reading, ...bounds });
   if (first === null) return { texts: [], next: null, complete: to !== null && to < height };

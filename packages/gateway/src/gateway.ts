@@ -59,7 +59,7 @@ export const routes: readonly Route[] = [
   submitRoute,
   batchRoute,
   ...keyRoutes,
-  // Must precede the transaction status route, whose id parameter can contain a slash.
+  // This route must precede the transaction status route, whose id parameter can contain a slash.
   ...proofRoutes,
   ...infoRoutes,
   ...blockRoutes,
@@ -69,7 +69,9 @@ export const routes: readonly Route[] = [
 
 const SURVEY_TIMEOUT_MS = 1_000;
 
-/** The longest that a removed user keeps receiving events. New requests fail immediately. */
+/**
+ * The maximum time for which a removed user keeps receiving events. New requests fail immediately.
+ */
 const USERS_CHECKED_EVERY_MS = 500;
 
 export class Gateway {

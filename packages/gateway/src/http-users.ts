@@ -15,7 +15,10 @@ import { httpUsersSchema } from './settings.ts';
 /** A longer header cannot hold a valid token, so it is rejected without being hashed. */
 const HEADER_LENGTH_MAX = 200;
 
-/** File timestamps can be this coarse, which hides a second change within the same interval. */
+/**
+ * File timestamps can be this coarse, so a second change within the same interval might not change
+ * the timestamp.
+ */
 const MTIME_RESOLUTION_MS = 2_000;
 
 export interface HttpUsersEvents {

@@ -42,7 +42,7 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
   const unknown = request
     .queryNames()
     .filter((name) => !known.includes(name) && !repeatsPath(name));
-  // Cache busters such as `t` and `nonce` are one edit away from `to` and `once`.
+  // Cache busters such as `t` and `nonce` must not be taken for typos of `to` and `once`.
   const filters = known.filter((name) => name.length > 3 && isConditionName(name));
   const isDropped = (name: string): boolean =>
     isConditionName(name) ||

@@ -93,7 +93,8 @@ function componentSchemas(): Json {
   const named = Object.fromEntries(
     Object.entries(schemas).map(([id, { $schema: _, $id: __, ...schema }]) => [id, schema]),
   );
-  // In languages without unions, an outcome would be an empty class without these properties.
+  // Without these properties, languages that have no union types would generate an empty class for
+  // an outcome.
   const status = { type: 'integer' };
   const properties = { ...named.Receipt?.properties, ...named.Refusal?.properties, status };
   const fields = { type: 'object', properties, required: ['status'] };
@@ -121,6 +122,6 @@ function adaptForGenerators({ jsonSchema }: { readonly jsonSchema: JsonSchema })
     Object.assign(jsonSchema, value, { type: [value.type, 'null'] });
   }
   if (Number.isInteger(jsonSchema.const)) jsonSchema.type = 'integer';
-  // Without a format, integers have 32 bits, which is too few for a timestamp.
+  // Without a format, generated clients use 32-bit integers, which are too small for a timestamp.
   if ((jsonSchema.maximum ?? 0) >= 2 ** 31) jsonSchema.format = 'int64';
 }

@@ -95,7 +95,8 @@ const idDescriptions = {
 };
 
 /**
- * The transaction id parameter, either in the path or in the query, which proxies do not rewrite.
+ * The transaction id parameter. It is in the path, or in the query because proxies do not rewrite
+ * the query.
  */
 export const idParameter = (place: 'path' | 'query'): RouteParameter =>
   parameter(place, 'id', idDescriptions[place], z.string().min(1).max(64));

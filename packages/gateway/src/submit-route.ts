@@ -68,8 +68,8 @@ export const submitRoute: Route = {
     ...submissionHeaders,
   ],
   body: 'The payload: arbitrary bytes, not empty. It is stored exactly as sent, whatever its Content-Type.',
-  // Some generators take the body's type from the first entry, but always encode the body as JSON.
-  // If that type were a file, they would submit `{}`.
+  // Some code generators take the body's type from the first entry, but always encode the body as
+  // JSON. If that type were a file, the generated clients would submit `{}`.
   bodyContent: { [contentTypes.json]: jsonPayloadSchema, [contentTypes.bytes]: null },
   answer: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },

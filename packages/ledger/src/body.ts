@@ -157,8 +157,8 @@ export interface IdsInPlace {
 }
 
 /**
- * Detects duplicates while sorting. Any sort must compare each pair of ids that end up adjacent, so
- * the comparator sees every duplicate.
+ * Detects duplicates while sorting. Every sorting algorithm must compare each pair of ids that end
+ * up adjacent, so the comparator sees every duplicate.
  */
 export function areIdsDistinct(ids: IdsInPlace): boolean {
   if (areIdsAscending(ids)) return true;

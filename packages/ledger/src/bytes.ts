@@ -74,7 +74,10 @@ export function writeU32(target: Uint8Array, offset: number, value: number): voi
 
 const TWO_POW_32 = 0x1_0000_0000;
 
-/** Returns a plain `Uint8Array` view even of a Buffer, whose `subarray` is twice as slow. */
+/**
+ * Returns a plain `Uint8Array` view, even if the input is a Buffer. A Buffer's own `subarray` is
+ * twice as slow.
+ */
 export function viewOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   // Node Buffers share a memory pool, so an out-of-bounds view would expose unrelated bytes.
   assert(start >= 0 && start <= end && end <= bytes.length, 'a view must be within its buffer');

@@ -15,8 +15,8 @@ interface Optional<T> {
 export const optional = <T>(read: Read<T>): Optional<T> => ({ ifPresent: read });
 
 /**
- * Requires an `optional` reader for each optional field of the type. Without this check, adding a
- * field would invalidate every stored configuration and still compile.
+ * Requires an `optional` reader for each optional field of the type. Without this check, code that
+ * adds a field would compile, but would invalidate every stored configuration.
  */
 type Readers<T> = {
   readonly [Key in keyof T]-?: object extends Pick<T, Key>

@@ -79,7 +79,7 @@ export function directoryOfKey(key: string): number {
   return (view.getUint32(0) % 2 ** 21) * 2 ** 32 + view.getUint32(4) || 1;
 }
 
-/** Version 1 barely restricted Raft timing, so values are clamped to the current limits. */
+/** Version 1 placed few limits on Raft timing, so values are clamped to the current limits. */
 function clampTiming(raft: unknown): unknown {
   const { tickMs, electionTicks, heartbeatTicks, ...others } = Object(raft) as Fields;
   const isTiming = [tickMs, electionTicks, heartbeatTicks].every(

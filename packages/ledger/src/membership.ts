@@ -32,9 +32,15 @@ const invalidChange = errorsOf('CONFIG_CHANGE');
 export interface ConfigAt {
   readonly number: BlockNumber;
   readonly config: ChannelConfig;
-  /** The hash of the last block that changed the settings. Approvals of the next change sign it. */
+  /**
+   * The hash of the last block that changed the settings. Approvals of the next change sign this
+   * hash.
+   */
   readonly settledBy: Hash;
-  /** Present if the config block holds a version 1 document, in which case the next one may too. */
+  /**
+   * Present if the config block holds a version 1 document. The next config block is then allowed
+   * to hold one too.
+   */
   readonly isFirstVersion?: true;
 }
 
@@ -42,7 +48,7 @@ export const votersOf = ({ nodes }: ChannelConfig): Node[] => nodes.filter((node
 
 /**
  * Returns the outgoing voters if their keys differ from the new voters' keys, because a reader then
- * needs their certificate. Otherwise returns an empty list.
+ * needs a handover from the outgoing voters. Otherwise returns an empty list.
  */
 export function leavingVoters(config: ChannelConfig): readonly Node[] {
   const before = config.nodes.filter(({ id }) => config.outgoing.includes(id));
@@ -63,7 +69,7 @@ export function nodeNameOf({ nodes }: ChannelConfig, id: number): OrdererName | 
   return nodes.find((node) => node.id === id)?.name ?? null;
 }
 
-/** Returns the node that serves a member or is about to, or undefined if there is none. */
+/** Returns the node that serves a member or is about to serve it, or undefined if there is none. */
 export function nodeOf({ nodes }: ChannelConfig, name: string): Node | undefined {
   return nodes.findLast((node) => node.name === name);
 }

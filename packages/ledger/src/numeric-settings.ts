@@ -38,12 +38,15 @@ export type NumericSection = Readonly<Record<string, NumericSetting>>;
 /** The longest delay that a Node or browser timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** A busy process would miss shorter ticks between event loop iterations. */
+/** With a shorter tick, a busy process would miss ticks between event loop iterations. */
 const TICK_MS_MIN = 10;
 const TICK_MS_MAX = 5_000;
 /** With a shorter timeout, one slow write triggers an election and elections never settle. */
 const ELECTION_MS_MIN = 100;
-/** A hung leader blocks the channel for this long, including any change to the timeout itself. */
+/**
+ * A hung leader blocks the channel for this long. During that time, the timeout itself cannot be
+ * changed either.
+ */
 const ELECTION_MS_MAX = 60_000;
 const TICKS_MAX = ELECTION_MS_MAX / TICK_MS_MIN;
 

@@ -2,17 +2,23 @@
 
 const symbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '⇤' };
 
-/** Puts text on one line. Spaces would not show which column of a table is empty. */
+/**
+ * Puts text on one line by replacing separators with symbols. Spaces would not show which column of
+ * a table is empty.
+ */
 export const showSeparators = (text: string): string =>
   text.replaceAll(/[\t\n\r]/g, (separator) => symbols[separator]!);
 
 /** Includes the sign, the exponent, and decimal and thousands separators. */
 const NUMBER = /[-+−]?\p{Nd}(?:[.,'’_]?\p{Nd}|\s\d{3}|[eE][-+]?\d)*/gu;
 
-/** Enough characters after a cut to tell whether a number continues. */
+/** The number of characters after a cut that are needed to tell whether a number continues. */
 export const LOOKAHEAD_CHARACTERS = 4;
 
-/** Marks the omission with `…`. Never cuts a number, which would read as a different amount. */
+/**
+ * Marks the omission with `…`. Never cuts inside a number, because the result would read as a
+ * different amount.
+ */
 export function abbreviate(text: string, charactersMax: number): string {
   const end = [...text.slice(0, 2 * charactersMax)].slice(0, charactersMax).join('').length;
   if (end === text.length) return text;

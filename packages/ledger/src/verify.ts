@@ -196,7 +196,10 @@ function checkIds({ body }: Block): Verdict | null {
     : null;
 }
 
-/** Runs last because verifying authors is expensive. A body altered in transit fails earlier. */
+/**
+ * Runs last because verifying authors is expensive. A body that was altered in transit fails an
+ * earlier check.
+ */
 function checkWriteRules({ body }: Block, expected: BlockExpectations): Verdict | null {
   const { crypto, state } = expected;
   const isAuthentic =

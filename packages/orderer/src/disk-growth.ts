@@ -21,7 +21,7 @@ export interface DiskGrowthNeeds {
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const HOURS_MAX = 7 * 24;
-/** A shorter observation period is too little to extrapolate to a day. */
+/** A shorter observation period is not enough to extrapolate to a day. */
 const KNOWN_AFTER_MS = HOUR_MS;
 const STORE_EVERY_MS = 600_000;
 

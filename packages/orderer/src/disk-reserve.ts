@@ -100,7 +100,10 @@ export class DiskReserve {
 const isBelow = (freeBytes: number, limitBytes: number, wasBelow: boolean): boolean =>
   freeBytes < (wasBelow ? limitBytes * RECOVERY_SHARE : limitBytes);
 
-/** Logs a change of state. `sizeLimitMessage` explains a shortage that is not the disk's. */
+/**
+ * Logs a change of state. `sizeLimitMessage` explains a shortage that is caused by the data file's
+ * size limit rather than by the disk.
+ */
 export function logDiskState(
   logger: Logger,
   state: DiskState,

@@ -18,7 +18,8 @@ import type { Logger } from './telemetry.ts';
 const PAUSE_MS = 2_000;
 const LED_MS_MIN = 5_000;
 /**
- * The minimum imbalance. With a difference of one, the other orderer would hand the channel back.
+ * The minimum imbalance. If a difference of one triggered a transfer, the other orderer would hand
+ * the channel back.
  */
 const IMBALANCE_MIN = 2;
 

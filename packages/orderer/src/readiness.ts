@@ -90,7 +90,10 @@ export class Health {
     this.#facts = facts;
   }
 
-  /** Returns the current readiness. Every probe calls this, so that any success is remembered. */
+  /**
+   * Returns the current readiness. Every probe calls this, so that the orderer remembers if it has
+   * ever been ready.
+   */
   checkReadiness(facts = this.#facts()): Readiness {
     const readiness = readinessOf(facts);
     this.#hasBeenReady ||= readiness.ready;

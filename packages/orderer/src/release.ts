@@ -116,8 +116,8 @@ type OptionalField =
 
 /**
  * Every optional configuration field. An administrator can set a field once all members have
- * advertised support for it. Null marks a field that is known to every release that can run
- * alongside this release or the previous one.
+ * advertised support for it. Null marks a field that needs no advertising, because every release
+ * that can run alongside this release or the previous one supports it.
  */
 const optionalFields: Readonly<Record<OptionalField, ConfigField['isIn'] | null>> = {
   removed: null,

@@ -37,7 +37,10 @@ interface Beat {
   readonly everyMs: number;
   /** Advances in whole steps from the origin, so that steps neither drift nor repeat. */
   dueAtMs: number;
-  /** Returns how many steps an idle orderer may sleep through and replay at the following step. */
+  /**
+   * Returns how many steps an idle orderer may skip while it sleeps. It replays them at the
+   * following step.
+   */
   quietSteps(): number;
   /** Runs `steps` steps. `nextAtMs` is when the following step is due. */
   readonly work: (lateMs: number, steps: number, nextAtMs: number) => void;

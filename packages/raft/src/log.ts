@@ -273,7 +273,10 @@ export class RaftLog {
     this.#trim();
   }
 
-  /** Evicts durable entries from memory, except for a bounded number that the host takes next. */
+  /**
+   * Evicts durable entries from memory, except for a bounded number of entries that the host will
+   * take next.
+   */
   #trim(): void {
     const keepRecent = payloadBytes(this.#tail) <= tailBytesMax;
     const upTo = keepRecent ? lowerIndex(this.disk.durable, this.#handed) : this.disk.durable;

@@ -31,7 +31,9 @@ export function appliedTo(state: RaftState, index: Index): void {
   log.appliedTo(index);
 }
 
-/** Every member ignores an invalid change, which can be committed only if validation is off. */
+/**
+ * Every member ignores an invalid change. Such a change can be committed only if validation is off.
+ */
 function applyConfig(state: RaftState, entry: Entry): void {
   const { conf } = state.tracker;
   // Without this check, a new member that has no configuration would become a quorum of one.

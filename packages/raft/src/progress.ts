@@ -38,7 +38,7 @@ export class Progress {
   state: ProgressStatus['state'] = 'probe';
   match: Index = NO_INDEX;
   next: Index;
-  /** Nothing more is sent until the member answers. */
+  /** While this is set, nothing more is sent until the member answers. */
   isPaused = false;
   /** The last index and size of each append in flight, oldest first. */
   #appends: { readonly last: Index; readonly bytes: number }[] = [];

@@ -49,8 +49,8 @@ function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boo
 }
 
 /**
- * While the window is full, only empty appends are sent. If all appends in it were lost, the member
- * rejects an empty one, and the rejection clears the window.
+ * While the window is full, only empty appends are sent. If all appends in the window were lost,
+ * the member rejects the next empty append, and the rejection clears the window.
  */
 function entriesFor(state: RaftState, member: Progress): readonly Entry[] | null {
   if (member.state === 'replicate' && member.isWindowFull(state.log.commit)) return [];

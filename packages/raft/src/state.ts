@@ -32,14 +32,16 @@ export interface RaftState {
   term: Term;
   vote: MemberId;
   leader: MemberId;
-  /** Ticks since the last message from the leader; on a leader, since the last quorum check. */
+  /**
+   * Ticks since the last message from the leader. On a leader, ticks since the last quorum check.
+   */
   electionElapsed: number;
   heartbeatElapsed: number;
   /** The number of heartbeats that this leader has sent since it last appended an entry. */
   idleHeartbeats: number;
   /**
    * The heartbeat interval in ticks. It is changed only when a heartbeat is sent, because the host
-   * may still have skipped ticks to apply.
+   * might still have to apply ticks that it skipped.
    */
   heartbeatEvery: number;
   /** The last term in which the leader's lease was canceled. See `RaftCore.leaderExited`. */
@@ -71,7 +73,7 @@ export function setLeader(state: RaftState, leader: MemberId): void {
   state.leader = leader;
 }
 
-/** A voter may campaign, unless the host holds it back. */
+/** A voter may campaign, unless the host has disabled campaigning. */
 export function isPromotable(state: RaftState): boolean {
   const self = state.tracker.self;
   return self !== null && !self.learner && !state.isHeldBack;

@@ -7,7 +7,10 @@
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** Identifies a group member. Ids are allocated in the channel's log, never reused; 0 is none. */
+/**
+ * Identifies a group member. Ids are allocated in the channel's log, and are never reused. 0 means
+ * no member.
+ */
 export type MemberId = Branded<number, 'MemberId'>;
 export type Term = Branded<number, 'Term'>;
 export type Index = Branded<number, 'Index'>;
@@ -117,7 +120,10 @@ export interface Effects {
   /** Messages that can be sent immediately. */
   readonly send: readonly Message[];
   readonly write: Write | null;
-  /** Messages to send once `write` is on disk or, if it is null, once the last issued write is. */
+  /**
+   * Messages to send when `write` is on disk. If `write` is null, send them when the last issued
+   * write is on disk.
+   */
   readonly afterWrite: readonly Message[];
   /** Entries that are committed and on the local disk. Apply them in order, then call `applied`. */
   readonly commit: readonly Entry[];
@@ -215,8 +221,8 @@ export interface RaftOptions extends RaftTicks {
 export interface EntryReader {
   /**
    * Returns entries in [low, high): at least one, and as many more as fit in `bytesMax`. Returns
-   * null if the entry at `low` cannot be read. That is allowed only for applied entries, which are
-   * read only to replicate them.
+   * null if the entry at `low` cannot be read. Null is allowed only for applied entries, because
+   * those are read only for replication.
    */
   entries(low: Index, high: Index, bytesMax: number): readonly Entry[] | null;
 }

@@ -48,7 +48,7 @@ export function termsExplained(timeMs: number): number {
   return Math.min(Math.max(2 ** 32, timeMs), termsExplainedMax);
 }
 
-/** Corresponds to the year 2248, which even a badly wrong clock will not show. */
+/** This limit corresponds to the year 2248, which even a badly wrong clock will not show. */
 export const termsExplainedMax = 2 ** 43;
 
 /** Returns null if a correct member could have sent this. `termMax` is the highest valid term. */

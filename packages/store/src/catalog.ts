@@ -15,8 +15,8 @@ import {
 import type { ChannelPlace } from './types.ts';
 
 /**
- * Returns the writes that assign a new directory number, so that earlier votes do not bind the
- * store.
+ * Returns the writes that assign a new directory number, so that earlier votes no longer apply to
+ * the store.
  */
 export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
   if (isFirstFormat(disk)) {

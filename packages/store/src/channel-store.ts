@@ -196,7 +196,7 @@ export class StoredChannel implements ChannelPlace {
 
   /**
    * Returns true if the block is pruned: it is below `kept`, and is neither a config block nor the
-   * block before one.
+   * block before a config block.
    */
   isPruned(number: number): boolean {
     return (
@@ -346,9 +346,9 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /**
-   * Returns the number last passed to `markForked`, or null if no fork is recorded. A damaged record
-   * counts as none, and the fork is detected again. Reporting it as damage would make the orderer
-   * discard the channel, with the only copy of the forked blocks.
+   * Returns the number last passed to `markForked`, or null if no fork is recorded. A damaged
+   * record is treated as absent, and the fork is then detected again. Reporting the damage would
+   * make the orderer discard the channel, and with it the only copy of the forked blocks.
    */
   forkedAt(): number | null {
     const key = numberedKey(this.slot, TABLES.fork, 0);

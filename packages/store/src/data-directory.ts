@@ -10,7 +10,7 @@ import { DATA_FILE } from './lmdb-file.ts';
 export function prepareDirectory(directory: string, readOnly: boolean): void {
   try {
     rejectLockDirectory(resolve(directory));
-    // Rejects a link that root must not follow, before anything is read through it.
+    // Rejects a link that is unsafe for root to follow, before anything is read through it.
     resolveLinks(join(directory, DATA_FILE));
     if (readOnly) requireContent(directory);
     else makeDirectory(directory, 0o700);

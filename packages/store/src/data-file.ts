@@ -115,7 +115,10 @@ export function newestMeta(path: string, file: number): Meta {
   return newest;
 }
 
-/** One valid meta page identifies the file as ours. If the other one is invalid, that is damage. */
+/**
+ * One valid meta page identifies the file as Cairn's. If the other meta page is invalid, the file
+ * is damaged.
+ */
 function pageSizeOf(path: string, file: number): number {
   const first = readMetaPage(path, file, 0);
   const pageBytes =

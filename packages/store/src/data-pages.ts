@@ -60,8 +60,8 @@ export interface PageCheckOptions {
   readonly onProgress?: ByteProgress | undefined;
   readonly signal?: AbortSignal | undefined;
   /**
-   * Receives the leaves of the data tree, a batch at a time. That tree is then checked only for I3,
-   * which proves that no leaf is an outdated copy: those are in the free list.
+   * Receives the leaves of the data tree, a batch at a time. That tree is then checked only for I3.
+   * Outdated copies of a leaf are in the free list, so I3 proves that no leaf is outdated.
    */
   readonly salvageLeaves?: (leaves: readonly Buffer[]) => Promise<void>;
 }
@@ -404,8 +404,9 @@ function nodesOf(page: Buffer): number[] {
 
 /**
  * Returns the offsets of a damaged leaf's records. The unused space of a page can hold outdated
- * records, which a damaged offset or record count would expose. The page header specifies where that
- * space ends, and is overruled only by records that fill the end of the page exactly (I5).
+ * records, which a damaged offset or record count would expose. The page header specifies where
+ * that space ends. The header is disregarded only if the records fill the end of the page exactly
+ * (I5).
  */
 export function liveNodesOf(leaf: Buffer): number[] {
   const nodes = nodesOf(leaf).sort((a, b) => a - b);

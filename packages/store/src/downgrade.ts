@@ -34,7 +34,10 @@ import { removeUnfinished } from './unfinished.ts';
 const STEP_IDS = 20_000;
 /** Index pages that are sorted together: 256 MiB, which hold about four million UUIDs. */
 const SORTED_PAGES = 65_536;
-/** Space per byte of new records: one for sorting them, and two for half-full legacy pages. */
+/**
+ * The space needed per byte of new records: one byte for sorting, and two for half-full legacy
+ * pages.
+ */
 const SPACE_FACTOR = 3;
 /** The default disk reserve, which an orderer needs to accept transactions afterwards. */
 const RESERVE_BYTES = 64 * 1024 * 1024;
@@ -42,7 +45,7 @@ const RESERVE_BYTES = 64 * 1024 * 1024;
 const LEGACY_PAGE_BYTES = 3_900;
 
 export interface DowngradeStep {
-  /** Must be durable before the next step is taken. */
+  /** These writes must be durable before the next step is taken. */
   readonly operations: readonly DiskOperation[];
   /** The number of ids converted so far, including this step. `total` counts all ids to convert. */
   readonly converted: number;

@@ -82,7 +82,8 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
   if (configBlocks.length !== configCount) {
     throw damagedRecord(place, 'list of config blocks', null, 'missing');
   }
-  // An entry after the last one shows that the state is outdated, and so may be its vote.
+  // An entry after the last one shows that the state record is outdated, so its vote might be
+  // outdated too.
   const nextKey = numberedKey(slot, TABLES.log, core.last + 1);
   if (open(nextKey, disk.get(nextKey), FORMS.log) !== null) {
     throw damagedRecord(place, 'state', null, 'contradiction');

@@ -100,7 +100,10 @@ async function copyChecked(
   }
 }
 
-/** Copies the intact records of a damaged file. Returns false if any but an index's are lost. */
+/**
+ * Copies the intact records of a damaged file. Returns false if any record is lost that does not
+ * belong to an id index.
+ */
 async function salvageAllButIndexes(from: string, directory: string): Promise<boolean> {
   if (!(await salvageRecords(join(from, DATA_FILE), { directory, fatal }))) return false;
   const disk = await openLmdbDisk({ directory, fatal, readOnly: true });
@@ -114,7 +117,9 @@ async function salvageAllButIndexes(from: string, directory: string): Promise<bo
   }
 }
 
-/** Verifies every id index, and starts the rebuild of a damaged one for the orderer to continue. */
+/**
+ * Verifies every id index. For a damaged index, starts a rebuild that the orderer will continue.
+ */
 async function checkIndexes(
   directory: string,
   number: number,

@@ -48,7 +48,10 @@ import type {
   GrowthRecord,
 } from './types.ts';
 
-/** Stands for the id of a left channel whose record was damaged. It could have been any channel. */
+/**
+ * The placeholder id of a channel that the orderer has left and whose record was damaged. It could
+ * have been any channel.
+ */
 const UNKNOWN_ID = new Uint8Array(HASH_BYTES);
 
 type ChannelName = Pick<ChannelPlace, 'name' | 'channelId'>;
@@ -328,7 +331,10 @@ export class Store {
     );
   }
 
-  /** Returns whether a damaged record could hide that this directory has held a channel before. */
+  /**
+   * Returns whether a damaged record could conceal that this directory has previously held a
+   * channel.
+   */
   #mayHaveHeld(name: string): boolean {
     if (this.#prepared.has(name)) return false;
     return this.#unreadable.length > 0 || this.hasLeft(UNKNOWN_ID);
@@ -382,7 +388,8 @@ export class Store {
   }
 
   /**
-   * Returns null if the record is missing or damaged. It is only an estimate, so counting restarts.
+   * Returns null if the record is missing or damaged. The record is only an estimate, so counting
+   * simply restarts.
    */
   growth(): GrowthRecord | null {
     return open(growthKey(), this.#disk.get(growthKey()), FORMS.growth);

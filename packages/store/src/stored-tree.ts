@@ -163,7 +163,10 @@ function partOf(number: number): Part {
 class OldHashes {
   readonly #disk: Disk;
   readonly #slot: number;
-  /** Records that are being written. Further hashes must be added to these versions. */
+  /**
+   * Records that are being written. Further hashes must be added to these versions rather than to
+   * those on disk.
+   */
   readonly #writing = new Map<number, readonly Uint8Array[]>();
 
   constructor(disk: Disk, slot: number) {

@@ -22,7 +22,7 @@ export interface BusMessage {
   readonly reply: string | null;
   /** Names are case-sensitive, as in NATS. If a header is repeated, the first value is used. */
   header(name: string): string | undefined;
-  /** Omitted by messages that were not received from another connection. */
+  /** Omitted if the message was not received from another connection. */
   listHeaders?(): readonly string[];
 }
 

@@ -138,8 +138,9 @@ export class Allowance {
 }
 
 /**
- * A hard limit. Each holder may have at most as much as remains free: a single holder gets half,
- * two holders get a third each, and a newcomer always finds as much free as the largest holder has.
+ * A hard limit. Each holder may have at most as much as remains free. A single holder gets half,
+ * and two holders get a third each. A newcomer always finds at least as much free as the largest
+ * holder has.
  */
 export class Shares {
   readonly #total: number;

@@ -40,7 +40,7 @@ export type JoinAnswers = ReadonlyMap<string, JoinReply | null>;
 
 export interface BootstrapFacts {
   readonly spec: ChannelWish;
-  /** The genesis block that an earlier attempt saved after all members were prepared. */
+  /** The genesis block that an earlier attempt saved after all members had prepared. */
   readonly saved: Genesis | null;
   readonly answers: JoinAnswers;
   readonly crypto: Crypto;

@@ -35,7 +35,7 @@ export interface FoundingReport {
   /** `existed` means that there was nothing to do. */
   readonly outcome: 'founded' | 'finished' | 'existed';
   readonly lost: readonly string[];
-  /** Members that did not respond. If prepared, they start when another member contacts them. */
+  /** Members that did not respond. A prepared member starts when another member contacts it. */
   readonly silent: readonly string[];
 }
 
@@ -122,7 +122,7 @@ async function join(
   return replyIn(orderer, await administer(orderer, 'join', step, ports));
 }
 
-/** A ledger whose channel the other members removed without this orderer's knowledge. */
+/** Identifies a ledger that the other members removed without this orderer's knowledge. */
 export interface EndedLedger {
   readonly channelId: string;
   /** Approvals for removing the channel, based on the settings that this orderer has. */

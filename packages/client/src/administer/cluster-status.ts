@@ -45,7 +45,10 @@ export interface ChannelStatus {
   readonly height: number;
   /** The number of blocks certified by a majority of voters. Omitted if none are known. */
   readonly certifiedHeight?: number;
-  /** The number of blocks that all archiving orderers have archived. Omitted if none archives. */
+  /**
+   * The number of blocks that all archiving orderers have archived. Omitted if no orderer uses an
+   * archive.
+   */
   readonly archivedHeight?: number;
   readonly voters: number;
   readonly up: number;
@@ -240,7 +243,10 @@ function membersOf({ answers, without }: ChannelAnswers, height: number): Member
 
 type Summary = Omit<ChannelStatus, 'problems'>;
 
-/** Possible problems in display order. Each maps to a message if present, or to false if not. */
+/**
+ * Possible problems in display order. Each maps to a message if the problem is present, and
+ * otherwise to false.
+ */
 type Table = { readonly [Code in ProblemCode]?: string | false | undefined };
 
 const found = (table: Table): Problem[] =>

@@ -27,7 +27,10 @@ import { requestOnce } from './requests.ts';
 export interface SurveyPorts extends DiscoveryPorts {
   readonly subjects: Subjects;
   readonly timeoutMs: number;
-  /** True if an orderer runs on this machine, whose replies already include the local clock. */
+  /**
+   * True if an orderer runs on this machine, in which case its replies already include the local
+   * clock.
+   */
   readonly isOrderer?: boolean;
 }
 
@@ -128,7 +131,10 @@ function channelsOf(
   return [...new Set([...known, ...places.map(({ channel }) => channel)])].sort();
 }
 
-/** Finds names used by several processes. Each process has one service without a channel. */
+/**
+ * Finds names used by several processes. Each process advertises exactly one service that belongs
+ * to no channel.
+ */
 function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
   const processes = found.filter((each) => !isOfChannel(each)).map(({ orderer }) => orderer);
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();

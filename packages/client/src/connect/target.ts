@@ -149,7 +149,10 @@ function requireNoFolder(environment: Environment): void {
 
 type Find = (option: keyof typeof targetVariables, given?: string) => ResolvedSetting | null;
 
-/** The CLI copies variables into options, so an equal value is attributed to the variable. */
+/**
+ * The CLI copies environment variables into options, so an option that equals its variable is
+ * attributed to the variable.
+ */
 function findText(
   given: string | undefined,
   variables: readonly string[],
@@ -187,7 +190,7 @@ function loginIn(
 /**
  * Reads a login from the cluster directory, which stores every user's seed next to the default
  * client's seed. For a non-local server, a seed is used only if the user was named explicitly,
- * because that server could misuse a login that it does not need.
+ * because that server could misuse a login that was not meant for it.
  */
 function loginInClusterDirectory(
   { folder, seedFile }: LocalCluster,

@@ -257,8 +257,8 @@ function noAnswer(subject: string): Refusal {
 const flushing = new WeakSet<Bus>();
 
 /**
- * Flushes all requests of the current turn in one write. With one system call per request, the
- * calls would dominate the cost of reading a long chain.
+ * Flushes all requests of the current turn in one write. With one write per request, system calls
+ * would dominate the cost of reading a long chain.
  */
 export function flushSoon(bus: Bus): void {
   if (flushing.has(bus)) return;

@@ -2,11 +2,11 @@
  * Checks blocks and receipts against the Merkle tree that a majority of the voters has certified,
  * and fetches proofs from that tree. `channel-verifier.ts` decides which blocks are checked.
  *
- * After `cairn recover`, the voters sign a new history that no handover leads to. A reader that has
- * verified the old history switches to the new one if the channel's administrators approved the
- * recovery (see `findState`). Without approval, a single key could have forged the recovery. Newer
- * blocks are then verified by their signatures alone, and a block that contradicts the old
- * certified tree is rejected with `PIN_NEEDED`.
+ * After `cairn recover`, the voters sign a new history, and no handover links it to the old one. A
+ * reader that has verified the old history switches to the new one if the channel's administrators
+ * approved the recovery (see `findState`). Without approval, a single key could have forged the
+ * recovery. Newer blocks are then verified by their signatures alone, and a block that contradicts
+ * the old certified tree is rejected with `PIN_NEEDED`.
  */
 import {
   type Crypto,

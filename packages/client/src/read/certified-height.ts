@@ -23,7 +23,7 @@ const BRIEF_WAIT_MS = 200;
 
 export interface Head {
   readonly height: number;
-  /** A majority of the voters signed at or after this time. */
+  /** The time at or after which a majority of the voters signed. */
   readonly signedAtMs: number;
   readonly configNumber: number;
 }
@@ -36,7 +36,10 @@ export class CertifiedHeight {
   #askedMs = Number.NEGATIVE_INFINITY;
   #intervalMs = REFRESH_INTERVAL_MS;
   #asking: Promise<void> | null = null;
-  /** The request that a block already timed out waiting for. Later blocks do not wait for it. */
+  /**
+   * The request for which a block's wait has already timed out. Later blocks do not wait for this
+   * request.
+   */
   #stalled: Promise<void> | null = null;
   /** An error that arrived after its caller stopped waiting. The next `heightFor` throws it. */
   #lateFailure: { readonly error: unknown } | null = null;

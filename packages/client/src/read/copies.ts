@@ -50,7 +50,7 @@ export interface Handover {
 export interface CopyCertificate {
   readonly text: string;
   /**
-   * The handovers, from the requested block number on, that are needed to verify the signatures.
+   * The handovers that are needed to verify the signatures, starting at the requested block number.
    */
   readonly handovers: readonly Handover[];
   /** The value to pass as `handoversFrom` in the next call. */
@@ -154,8 +154,8 @@ export class CopyAudit {
   }
 
   /**
-   * Rejects with `VERIFICATION_FAILED` unless a majority of the voters that the handovers lead to
-   * signed the certificate.
+   * Rejects with `VERIFICATION_FAILED` unless the certificate was signed by a majority of the
+   * voters that result from the handovers.
    */
   async certify(
     certificate: string,

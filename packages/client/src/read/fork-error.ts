@@ -23,7 +23,7 @@ export class ForkError extends CairnError {
 export function unverified(what: string, error: unknown, channel?: string): unknown {
   if (!(error instanceof LedgerError)) return error;
   const { code, message: why } = error;
-  // These codes indicate a problem with the trusted state, so the message must not blame the object
+  // These codes indicate a problem with the trusted state, so the message must not blame the data
   // that was being verified.
   const isOfState = code === 'OLD_KEYS' || code === 'BAD_STATE';
   const message = isOfState ? `${why[0]!.toUpperCase()}${why.slice(1)}.` : `${what}: ${why}.`;
@@ -42,6 +42,9 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
  */
 export const isAlarm = (error: unknown): boolean => hasCode(error, 'FORKED', 'CHANNEL_MISMATCH');
 
-/** Returns true for failures that merely leave blocks uncertified: neither alarms nor bugs. */
+/**
+ * Returns true for failures that only leave blocks uncertified, and indicate neither misbehavior
+ * nor a bug.
+ */
 export const isHarmless = (error: unknown): boolean =>
   error instanceof CairnError && !isAlarm(error);

@@ -112,8 +112,8 @@ export class LightClient {
   readonly #genesis: Trust;
   #state: Root;
   /**
-   * The last note whose signatures were verified, and the voters trusted at that time. It is cached
-   * because successive proofs contain the same note.
+   * The last note whose signatures were verified, and the voters trusted at that time. The note is
+   * cached because successive proofs contain the same note.
    */
   #certified: (Certified & { readonly note: string; readonly before: Trust }) | null = null;
   /** A checkpoint supplied by the application, whose configuration has not been fetched yet. */
@@ -294,8 +294,8 @@ export class LightClient {
       this.#certified = { ...found, note, before };
       return found;
     }
-    // Too few signatures may just mean that one orderer signed alone. Only signatures from unknown
-    // keys indicate that the voters changed.
+    // If there are too few signatures, one orderer might simply have signed alone. Only signatures
+    // from unknown keys indicate that the voters changed.
     const isByOthers =
       found.code === 'TOO_FEW_SIGNATURES' && isSignedByOthers(this.#crypto, last, checkpoint);
     if (found.code === 'OTHER_HISTORY' || isByOthers) throw this.#pinNeeded(found.message);

@@ -262,7 +262,10 @@ class Delivery {
   #wake: (() => void) | null = null;
   #silence: Cancellable | null = null;
   #probe: Cancellable | null = null;
-  /** False if probing is forbidden, as it is for credentials that an early release generated. */
+  /**
+   * False if the login may not send probes, which is the case for credentials that an early release
+   * generated.
+   */
   #mayProbe = true;
   /** The name of the sending orderer, or null if it is unknown. */
   #sender: string | null = null;

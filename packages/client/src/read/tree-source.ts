@@ -69,7 +69,7 @@ export class TreeSource {
     this.#fetch = fetch;
   }
 
-  /** Returns a `TreeSource` that caches replies, for sending many requests about one tree. */
+  /** Returns a `TreeSource` that caches replies. Use it to send many requests about one tree. */
   remembering(): TreeSource {
     const answers = new Map<string, Promise<Uint8Array | null>>();
     return new TreeSource(this.crypto, (request) => {

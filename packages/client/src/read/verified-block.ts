@@ -26,7 +26,7 @@ import {
 export interface VerifiedBlock extends HeaderJson {
   /**
    * True if a majority of the voters has certified the block. False for the newest blocks, which
-   * are verified only by the signature of one voter, and with `verify: false`.
+   * are verified only by the signature of one voter. Always false with `verify: false`.
    */
   readonly certified: boolean;
   /** The canonical bytes: a 142-byte header, a 64-byte signature, and the body. Do not modify. */

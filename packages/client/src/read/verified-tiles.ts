@@ -111,7 +111,8 @@ export class VerifiedTiles {
   /** Fetches a tile without verifying it. Returns null if it is missing or has the wrong length. */
   async #load(tile: HashTile, fetch: LightFetch): Promise<Uint8Array | null> {
     if (tile.level === 0) {
-      // An orderer serves block hashes without hashing anything, unlike a tile of leaves.
+      // An orderer can serve block hashes as they are stored, whereas it must compute a tile of
+      // leaves.
       const entries = await fetch(tilePath({ ...tile, level: 'entries' })).catch(nullIfMissing);
       if (entries !== null) {
         const hashes = hashesInEntryTile(entries, tile.width);

@@ -133,7 +133,9 @@ export class LeaderWatch {
     );
   }
 
-  /** Returns when a request last saw progress. Replies to later requests do not count. */
+  /**
+   * Returns when a request last made progress. Replies to later requests do not count as progress.
+   */
   #quietSinceMs({ startMs }: Waiting): number {
     const isInOrder = this.#answered.startMs <= startMs;
     return isInOrder ? Math.max(startMs, this.#answered.atMs) : startMs;
@@ -158,7 +160,10 @@ export class LeaderWatch {
     this.#sendQuery(query, 1);
   }
 
-  /** Uses the first reply. Other requests stay open, because the bus reports unexpected replies. */
+  /**
+   * Uses the first reply. The other requests are left open, because the bus would otherwise report
+   * their replies as unexpected.
+   */
   #sendQuery(query: { readonly asking: LeaderCallback[]; silent: number }, asked: number): void {
     const { bus, clock } = this.#ports;
     const askedAtMs = clock.monotonicMs();

@@ -29,7 +29,9 @@ const UNLIMITED = Number.POSITIVE_INFINITY;
 export interface Route {
   /** The orderer to address by name, or null to address the current leader. */
   readonly orderer: string | null;
-  /** Lowered when a frame is rejected as too large, until the leader or connection is lost. */
+  /**
+   * Lowered when a frame is rejected as too large. Reset when the leader or the connection is lost.
+   */
   readonly transactionsMax: number;
   /** The highest recent reply latency, with exponential decay. */
   readonly slowestMs: number;

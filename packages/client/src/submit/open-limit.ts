@@ -22,7 +22,10 @@ export const OPEN_TRANSACTIONS_MAX = 32 * BATCH_TRANSACTIONS_MAX;
 const BYTES_PER_TRANSACTION = (16 * BATCH_BYTES_MAX) / OPEN_TRANSACTIONS_MIN;
 /** Samples per trial. The fastest one is used, because a pause can inflate the others. */
 const TRIAL_OUTCOMES = 3;
-/** Samples to discard after a change, because they still see the previous limit's queue. */
+/**
+ * The number of samples to discard after a change, because the queue from the previous limit still
+ * affects them.
+ */
 const EARLIER_OUTCOMES = 1;
 /** The number of samples between rounds of trials. */
 const REST_OUTCOMES = 100;

@@ -19,7 +19,10 @@ import { isReceipt, type Outcome } from './pending.ts';
 const PROVE_AFTER_MS = 1_000;
 /** The interval between two samples, and between two checks of an uncertified block. */
 const PAUSE_MS = 5_000;
-/** How long checkpoints may omit the block, counted from the first checkpoint that omits it. */
+/**
+ * How long checkpoints are allowed to omit the block, counted from the first checkpoint that omits
+ * it.
+ */
 const REACHED_WITHIN_MS = 30_000;
 
 interface Sample {

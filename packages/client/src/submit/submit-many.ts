@@ -125,7 +125,10 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     throw error;
   }
 
-  /** Reads input and then serves waiting calls, because a rejection can be known immediately. */
+  /**
+   * Reads input first and then serves waiting calls, because the input can produce an immediate
+   * rejection.
+   */
   #read(): void {
     if (this.#reading) return;
     this.#reading = true;

@@ -86,7 +86,8 @@ function rejectConditionalItem(submission: Submission): void {
   for (const name in submission) {
     if (harmlessFields.has(name)) continue;
     rejectCondition('A submission', name, submission, ['id', 'payload']);
-    // Only a name that was accepted with a real value is harmless with every value.
+    // Cache the name only if it was accepted with a truthy value. Only then is it known to be
+    // harmless with any value.
     const hasValue = Boolean(Reflect.get(submission, name));
     if (hasValue && harmlessFields.size < HARMLESS_FIELDS_MAX) harmlessFields.add(name);
   }
@@ -162,7 +163,9 @@ export class TransactionIds {
   }
 }
 
-/** Matches hashed ids. Input that looks like one is hashed too, so that ids never collide. */
+/**
+ * Matches hashed ids. Input that looks like a hashed id is hashed too, so that ids never collide.
+ */
 const HASHED = /^sha256-[\w-]{43}$/;
 
 /**

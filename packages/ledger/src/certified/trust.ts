@@ -3,7 +3,7 @@
  * accepts. `walkHandovers` advances from those voters to their successors.
  *
  * Invariant: The configuration of a `Trust` comes from the genesis block, from a block certified by
- * a majority of the voters of an earlier `Trust`, or from a block that the application vouches for.
+ * a majority of the voters of an earlier `Trust`, or from a block that the application trusts.
  */
 import { verifierOf } from '../authors.ts';
 import { type Block, decodeBlock, rootOf, verifySignature } from '../block.ts';
@@ -42,7 +42,7 @@ export interface Trust {
   readonly cosigners: readonly Cosigner[];
 }
 
-/** Creates the initial `Trust` from a genesis block that the application vouches for. */
+/** Creates the initial `Trust` from a genesis block that the application trusts. */
 export function trustGenesis(crypto: Crypto, bytes: Uint8Array): Trust | LedgerError {
   const genesis = decodeGenesis(crypto, bytes);
   if (genesis instanceof LedgerError) return genesis;
@@ -198,7 +198,7 @@ export function faultOfConfigBlock(crypto: Crypto, { block, config }: Trust): st
 }
 
 /**
- * Creates the error for an unsigned trusted state that conflicts with a tree the voters signed.
+ * Creates the error for an unsigned trusted state that conflicts with a tree signed by the voters.
  * Such a conflict is not evidence against the voters.
  */
 export function unsignedStateConflict(trust: Trust, { size }: SignedCheckpoint): LedgerError {
@@ -256,7 +256,9 @@ export type Walk = Generator<
   string | null
 >;
 
-/** The most handovers that fit in a proof. Each one costs an online reader a request. */
+/**
+ * The maximum number of handovers in a proof. An online reader needs one request for each handover.
+ */
 const SKIPPED_HANDOVERS_MAX = 255;
 
 /** `signatures` is the minimum number of voter signatures, if more than a majority is required. */

@@ -234,7 +234,7 @@ function witnessesOf(
     throw new LedgerError('BAD_KEY', `the key of ${name} is not a witness key`);
   });
   const found = orThrow(cosignaturesOf(crypto, checkpoint, cosigners));
-  // Compare keys too, because witnesses choose their own names and two may choose the same.
+  // Compare keys too, because witnesses choose their own names and two might choose the same name.
   const hasSigned = ({ name, verifier }: Cosigner): boolean =>
     found.some((each) => each.name === name && equalBytes(each.publicKey, verifier.publicKey));
   const missing = cosigners.find((each) => !hasSigned(each));

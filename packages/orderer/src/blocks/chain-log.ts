@@ -79,7 +79,8 @@ export type AppendVerdict =
    */
   | { readonly kind: 'conflict'; readonly conflict: Conflict }
   /**
-   * The append is invalid, but does not prove that a proposer is at fault. Drop it and count it.
+   * The append is invalid, but that does not prove that a proposer is at fault. Drop the append and
+   * count it.
    */
   | { readonly kind: 'drop'; readonly reason: VerifyReason }
   /** A proposer signed an invalid block. Stop the channel and keep the evidence. */
@@ -182,7 +183,7 @@ export class ChainLog {
     return this.#entries.find((entry) => entry.block?.header.number === number);
   }
 
-  /** An object whose identity changes whenever the results of `senderOf` may change. */
+  /** An object that is replaced whenever the results of `senderOf` might change. */
   get known(): object {
     return this.#known;
   }

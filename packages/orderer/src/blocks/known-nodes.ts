@@ -6,7 +6,8 @@ import { type ConfigAt, type Node, nodeNameOf, type OrdererName } from '@cairn/l
 import type { ChainLog } from './chain-log.ts';
 
 /**
- * Exceeds the number of voters in a channel, and bounds memory if an orderer sends under many ids.
+ * This limit exceeds the number of voters in a channel. It bounds memory if an orderer sends frames
+ * under many node ids.
  */
 const UNCONFIRMED_NAMES_MAX = 64;
 

@@ -15,7 +15,10 @@ export interface Origin {
   readonly term: number;
   /** The id of the signing node, or 0 if there is none. */
   readonly proposer: number;
-  /** The block's timestamp. The previous block's is used if later, so timestamps never decrease. */
+  /**
+   * The block's timestamp. If the previous block's timestamp is later, that one is used instead, so
+   * timestamps never decrease.
+   */
   readonly wallMs: number;
 }
 

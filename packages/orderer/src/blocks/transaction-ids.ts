@@ -17,7 +17,8 @@ export interface TransactionPlace {
 }
 
 /**
- * Exceeds every position in a block, so that a block number and a position pack into one number.
+ * This constant exceeds every position in a block, so that a block number and a position can be
+ * packed into one number.
  */
 const POSITIONS = 8192;
 assert(TRANSACTIONS_MAX <= POSITIONS, 'the index within a block must fit into a packed position');

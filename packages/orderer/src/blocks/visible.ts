@@ -12,10 +12,12 @@ import type { Clock } from '../ports.ts';
 import type { ChainLog } from './chain-log.ts';
 import type { ChannelBlocks } from './channel-blocks.ts';
 
-/** A request waits for its block if the number exceeds the height by less than this. */
+/**
+ * A request waits for its block if the block number exceeds the height by less than this margin.
+ */
 export const NEAR_BLOCKS = 64;
 /**
- * The minimum wait for a block in the log. A client with a receipt may request the block before
+ * The minimum wait for a block in the log. A client with a receipt might request the block before
  * this orderer learns that it is committed.
  */
 const COMMIT_MS = 100;
@@ -88,7 +90,7 @@ export class Reads {
     if (!this.#shares.take(user)) return this.#shares.refusalFor(user);
     const deadlineAtMs = this.#context.clock.monotonicMs() + waitMs;
     this.#waiting.push({ user, number, deadlineAtMs, done });
-    // The commit index may have to be written.
+    // The commit index might have to be written to disk before the block becomes visible.
     this.#context.host.markDirty();
     return null;
   }

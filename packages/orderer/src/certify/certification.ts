@@ -119,7 +119,7 @@ export class Certification {
     this.#schedule.applied(previousMs);
   }
 
-  /** Handles another orderer's signed head, or its request for ours. */
+  /** Handles another orderer's signed head, or its request for this orderer's head. */
   receive(from: string, head: Head): void {
     const { channelId, link } = this.#channel;
     if (!this.#orderers.has(from)) return;
@@ -223,8 +223,8 @@ export class Certification {
   }
 
   /**
-   * Describes a certification delay of at least `shownMs` and whose signatures are missing. Returns
-   * null if certification is keeping up.
+   * Describes a certification delay of at least `shownMs`, and lists the voters whose signatures
+   * are missing. Returns null if certification is keeping up.
    */
   delay(shownMs = DELAY_SHOWN_MS): InfoDelay | null {
     const { log, orderer, clock, peers, visible } = this.#channel;
@@ -327,8 +327,8 @@ export class Certification {
   }
 
   /**
-   * Waits up to `waitMs` for a block to be certified. Returns an error code if the user may not
-   * wait.
+   * Waits up to `waitMs` for a block to be certified. Returns an error code if the user is not
+   * allowed to wait.
    */
   whenCertified(
     number: number,

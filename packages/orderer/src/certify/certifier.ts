@@ -38,8 +38,8 @@ type Answer = (bytes: Uint8Array | null) => void;
 /** Time spent completing trees in each 100 ms tick. */
 const COMPLETING_MS = 5;
 /**
- * In 100 ms ticks: the pause between requests, and the delay before an unanswered request is
- * retried.
+ * The pause between requests, and the delay before an unanswered request is retried. Both are in
+ * 100 ms ticks.
  */
 const PAUSE_TICKS = 5;
 const POSTPONED_TICKS = 100;
@@ -108,7 +108,7 @@ export class Certifier<Channel extends CertifiedChannel> {
       );
       if (number !== undefined) return this.#askForMissing(channel, number);
     }
-    // Rotate through the channels, because a node that is down would otherwise be asked forever.
+    // Rotate through the channels, because a node that is down would otherwise be queried forever.
     for (let looked = 0; looked < channels.length; looked++) {
       const channel = channels[this.#turn++ % channels.length]!;
       if (channel.isLeader && this.#askCandidate(channel)) return;

@@ -201,8 +201,8 @@ export class ChannelTree {
   }
 
   /**
-   * Writes hashes only for blocks whose commit is on disk. The other blocks already have a stored
-   * hash or get one later.
+   * Writes hashes only for blocks that the commit index on disk covers. The other blocks already
+   * have a stored hash, or get one later.
    */
   #write(): void {
     const { stored } = this.#needs;

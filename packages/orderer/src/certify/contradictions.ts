@@ -110,8 +110,9 @@ export class Contradictions {
   }
 
   /**
-   * Saves the two checkpoints as evidence. The other orderer's latest checkpoint is preferred
-   * because it has the signatures of all voters on that side, whereas the head has only one.
+   * Saves the two checkpoints as evidence. The other orderer's latest checkpoint is preferred to
+   * its head, because the checkpoint has the signatures of all voters on that side and the head has
+   * only one signature.
    */
   #keepCheckpoints(bytes: Uint8Array | null): void {
     const { channel, cosignatures } = this.#needs;

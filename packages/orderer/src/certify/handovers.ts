@@ -101,8 +101,8 @@ export class Handovers {
   readonly #stored: Set<number>;
   #lookAgainAtMs = 0;
   /**
-   * The hash of the block that introduced the forced settings, whose membership changes may proceed
-   * without handovers.
+   * The hash of the block that introduced the forced settings. Membership changes that follow from
+   * those settings may proceed without handovers.
    */
   #forced: Hash | null = null;
   /** The latest block that recovered the channel. No handover chain crosses it. */
@@ -140,7 +140,7 @@ export class Handovers {
     if (before.length > 0) this.#changes.push(change);
     this.#lookAgainAtMs = 0;
     if (isRecovery) this.#recoveredBy = number;
-    // Returning voters may have created one of the lost handovers in the meantime.
+    // Voters that have returned might have created one of the lost handovers in the meantime.
     this.#lost.clear();
   }
 
@@ -177,9 +177,7 @@ export class Handovers {
     return this.#current !== null;
   }
 
-  /**
-   * Since when the current change has been waiting for signatures, or null if it is not waiting.
-   */
+  /** When the current change started waiting for signatures, or null if it is not waiting. */
   get awaitedSinceMs(): number | null {
     return this.isMade ? null : this.#current!.sinceMs;
   }
@@ -271,8 +269,8 @@ export class Handovers {
   }
 
   /**
-   * Returns whether a handover may be stored yet. A block is applied before its commit index
-   * reaches the disk, normally by one tick but longer if the disk stalls.
+   * Returns whether it is safe to store a handover yet. A block is applied before its commit index
+   * reaches the disk. The gap is normally one tick, but is longer if the disk stalls.
    */
   mayKeep(number: number): boolean {
     return number <= this.#channel.store.tree.committed;
@@ -290,7 +288,8 @@ export class Handovers {
 
   /**
    * Returns the first handover at or after a block, or null if it is not stored here. Lost
-   * handovers are skipped, because voters that the reader knows may have signed a later one.
+   * handovers are skipped, because a later handover might have been signed by voters that the
+   * reader already knows.
    */
   from(block: number): string | null {
     const { lost } = this;

@@ -25,7 +25,7 @@ import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-s
 export interface ScheduleNeeds {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
-  /** Sends a signed head, or a request for theirs, to all other members. */
+  /** Sends a signed head to all other members, or requests their heads. */
   send(head: SignedHead): void;
 }
 
@@ -141,9 +141,9 @@ export class SigningSchedule {
   }
 
   /**
-   * Returns whether this orderer has applied every block that it may have signed before a restart.
-   * If a leader has replaced the end of the log, applying the first entry of that leader's term is
-   * enough, because the entry follows everything that earlier leaders committed.
+   * Returns whether this orderer has applied every block that it might have signed before a
+   * restart. If a leader has replaced the end of the log, applying the first entry of that leader's
+   * term is enough, because the entry follows everything that earlier leaders committed.
    */
   #mayBegin(): boolean {
     if (this.#hasBegun) return true;

@@ -45,8 +45,8 @@ import { otherKeyIn } from './membership.ts';
 
 export interface ChannelBootstrapNeeds extends InvitedNeeds {
   /**
-   * When this orderer lost data, or null if it never did. Channels created before this time may
-   * have existed here and must not be bootstrapped again.
+   * When this orderer lost data, or null if it never did. Channels created before this time might
+   * have existed here, so they must not be bootstrapped again.
    */
   readonly dataLostMs: number | null;
   /** Returns the code of the problem that keeps a channel from running here, if there is one. */
@@ -68,8 +68,8 @@ export interface EndedLedger {
   /** The channel id in hex. */
   readonly channelId: string;
   /**
-   * The administrators' approvals of the removal, sorted by key. They sign this orderer's current
-   * settings with `removed` set.
+   * The administrators' approvals of the removal, sorted by key. Each approval is a signature over
+   * this orderer's current settings with `removed` set.
    */
   readonly approvals: readonly Approval[];
 }
@@ -300,7 +300,7 @@ export class ChannelBootstrap {
 
   /**
    * Handles an invitation from the leader of a channel that is not on this disk. `isCredible` is
-   * true if nothing known locally casts doubt on `orderer` being the sender.
+   * true if no local information suggests that the sender is not `orderer`.
    */
   invited(orderer: string, channel: string, channelId: Uint8Array, isCredible: boolean): void {
     const { store, begin } = this.#needs;
@@ -344,7 +344,8 @@ export class ChannelBootstrap {
 }
 
 /**
- * One of the first blocks to be pruned. A channel that is too short to have it has pruned nothing.
+ * One of the first blocks to be pruned. If a channel is too short to contain this block, it has
+ * pruned nothing.
  */
 const EARLY_BLOCK = 128;
 

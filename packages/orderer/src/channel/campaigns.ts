@@ -1,6 +1,6 @@
 /**
  * Adjusts when this orderer campaigns: early if the leader's process has exited, and late or never
- * while it is drained or cannot write. Raft still decides every election.
+ * while this orderer is drained or cannot write. Raft still decides every election.
  */
 import { type MemberId, NO_MEMBER } from '@cairn/raft';
 import type { ChannelRecord } from '../record/record.ts';
@@ -18,7 +18,7 @@ export class Campaigns {
   readonly #channel: ChannelRecord;
   #heardLeaderAtMs: number;
   #isStalled = false;
-  /** Whether this orderer is drained and still leaves the election to the other voters. */
+  /** Whether this orderer is drained and is still waiting for another voter to win the election. */
   #isYielding = false;
   #isDue = false;
 

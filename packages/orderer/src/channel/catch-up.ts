@@ -33,8 +33,8 @@ export class CatchUp {
   }
 
   /**
-   * Returns the number of entries known to be committed but not yet applied here. All but one entry
-   * per term are blocks.
+   * Returns the number of entries known to be committed but not yet applied here. All of these
+   * entries are blocks, except for one no-op per term.
    */
   behind(channel: Follower): number {
     const { applied, commit } = channel.standing;

@@ -79,7 +79,10 @@ export class ForkWatch {
     return number;
   }
 
-  /** In a joint configuration a majority of either set is enough, because a commit needs both. */
+  /**
+   * In a joint configuration, a majority of either set is enough, because a commit needs a majority
+   * of both sets.
+   */
   get #isMajority(): boolean {
     return this.#voters.some((voters) => {
       const contradicting = voters.filter((id) => this.#contradicting.has(id)).length;

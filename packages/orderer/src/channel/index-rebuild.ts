@@ -52,7 +52,8 @@ export class IndexRebuild {
     this.#logProgress();
     const { rebuild } = store.index.manifest;
     const isReplaced = rebuild !== null && rebuild.nextBlock > rebuild.lastBlock;
-    // Deleting the replaced index frees space, so it may use part of the reserve.
+    // Deleting the replaced index frees space, so that step is allowed to use part of the disk
+    // reserve.
     if (isReplaced ? host.diskReserve.isSpent : host.diskReserve.isLow)
       return this.#wait('free disk space');
     if (rebuild === null || isReplaced) return this.#write(null);

@@ -22,7 +22,10 @@ import type { Store } from '@cairn/store';
 import type { Identity } from '../record/record.ts';
 import type { Channel } from './channel.ts';
 
-/** Maximum number of channels per inviting orderer that do not list this data directory yet. */
+/**
+ * The maximum number of channels that one orderer can invite this orderer to before their
+ * configurations list this data directory.
+ */
 export const INVITED_MAX = 16;
 const EXPECTED_MAX = 1_000;
 
@@ -46,7 +49,7 @@ interface Invitation {
   readonly orderer: string;
   readonly channel: string;
   readonly channelId: Uint8Array;
-  /** True if nothing known locally casts doubt on `orderer` being the sender. */
+  /** True if no local information suggests that the sender is not `orderer`. */
   readonly isCredible: boolean;
 }
 

@@ -60,7 +60,8 @@ export class Leadership {
     // A transfer is in progress, and a second candidate would compete with the first.
     if (status.transferee !== NO_MEMBER) return true;
     const isDamaged = this.#channel.damage.count > 0;
-    // Rotate through the voters, or two damaged members could pass leadership back and forth forever.
+    // Rotate through the voters. Otherwise, two damaged members could pass leadership back and
+    // forth forever.
     const transfersTo = (id: MemberId) => (isDamaged ? (this.#damageTransfers.get(id) ?? 0) : 0);
     const target = bestSuccessor(status, (id) => ({
       ...this.#successor(id),
@@ -164,7 +165,10 @@ export const burdens = { none: 0, drained: 1, diskFull: 2 } as const;
 export interface Successor {
   readonly burden: number;
   readonly leads: number;
-  /** Earlier transfers to this voter that did not keep leadership away from damaged data. */
+  /**
+   * The number of earlier transfers to this voter after which leadership returned to a member with
+   * damaged data.
+   */
   readonly tries?: number;
 }
 

@@ -4,7 +4,7 @@
  * The configuration lists the nodes. A directory that is not listed yet receives blocks and asks to
  * join (`joining.ts`). Until then it has no id, and never votes or campaigns. A removed node still
  * serves reads addressed to it by name and rejects submissions as a follower does. It also answers
- * vote requests, because the candidate may not know yet that this vote is not needed.
+ * vote requests, because the candidate might not know yet that it no longer needs this vote.
  */
 import { type ChannelConfig, type ConfigAt, nodeOf } from '@cairn/ledger';
 import { type Index, type MemberId, NO_MEMBER, toIndex, toMemberId } from '@cairn/raft';
@@ -16,8 +16,8 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../record/record.t
 export const UNNAMED = toMemberId(0xffff_ffff);
 
 /**
- * The delay after startup within which any member that knows of this orderer's removal will have
- * answered its vote request.
+ * By this time after startup, any member that knows of this orderer's removal will have answered
+ * this orderer's vote request.
  */
 const CONFIRMED_AFTER_MS = 300;
 
@@ -63,7 +63,10 @@ export class Membership {
     return ownNodeIn(this.#channel.log.config, this.#channel.orderer) !== null;
   }
 
-  /** Whether another orderer has reported this orderer's removal, with no leader known since. */
+  /**
+   * Whether another orderer has reported this orderer's removal, and no leader has been known since
+   * then.
+   */
   get isOutdated(): boolean {
     return this.#isOutdated;
   }
@@ -82,7 +85,7 @@ export class Membership {
   }
 
   /**
-   * Whether this orderer may serve reads on the subjects that all members share. It may have been
+   * Whether this orderer may serve reads on the subjects that all members share. It might have been
    * removed while it was down, so after startup it waits until it knows a leader or
    * `CONFIRMED_AFTER_MS` has passed.
    */
@@ -117,8 +120,8 @@ export class Membership {
    * The reason why this orderer may not delete the channel, or null if it may.
    *
    * An orderer that missed its own removal still appears in its local configuration, so it may
-   * delete the channel once another orderer reports the removal. A newly added orderer may not know
-   * yet that it is a member, but in that case it is receiving blocks from a leader.
+   * delete the channel once another orderer reports the removal. A newly added orderer might not
+   * know yet that it is a member, but in that case it is receiving blocks from a leader.
    */
   get whyNeeded(): string | null {
     const { orderer, log, raft, peers } = this.#channel;
@@ -209,7 +212,7 @@ export class Membership {
   }
 
   /**
-   * A cache key. The object's identity changes whenever the results of `senderOf` or `keyOf` may
+   * A cache key. This object is replaced whenever the results of `senderOf` or `keyOf` might
    * change.
    */
   get knownConfigs(): object {

@@ -43,7 +43,10 @@ export interface ProposerNeeds {
   readonly certification: Certification;
 }
 
-/** A node this close to the commit index may be promoted. The rest arrives within a turn or two. */
+/**
+ * A node this close to the commit index may be promoted. It receives the remaining entries within a
+ * turn or two.
+ */
 const CAUGHT_UP_ENTRIES = 16;
 
 /** Interval at which a leader checks whether it has clock readings from the other voters. */

@@ -16,8 +16,8 @@ export class QuorumHealth {
   }
 
   /**
-   * Whether a quorum of responsive voters holds every committed block, so that the silent members
-   * hold no last copy. Only the leader knows this.
+   * Whether a quorum of responsive voters holds every committed block, so that no silent member
+   * holds the last copy of a block. Only the leader knows this.
    */
   get isSafeWithoutSilentMembers(): boolean {
     const { raft, peers, damage, log } = this.#channel;

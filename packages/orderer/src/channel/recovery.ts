@@ -172,8 +172,8 @@ function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Chan
 }
 
 /**
- * Returns the id of the node that signs for this orderer until it has a new one, preferring a
- * voter.
+ * Returns the id of the node under which this orderer signs until it has a new node. Prefers a
+ * voting node.
  */
 function formerNodeOf(config: ChannelConfig, name: string): number {
   const isOwn = (node: Node): boolean => node.name === name;

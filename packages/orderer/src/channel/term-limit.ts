@@ -20,7 +20,9 @@ const RAISED_MAX = 2 ** 52;
 
 export class TermLimit {
   readonly #channel: ChannelRecord;
-  /** Names of the members whose latest message had a term that no clock reading can justify. */
+  /**
+   * Names of the members whose latest message had a term that is implausible at any clock reading.
+   */
   readonly #beyond = new Set<string>();
 
   constructor(channel: ChannelRecord) {

@@ -28,7 +28,7 @@ import type { ChannelRecord } from '../record/record.ts';
 
 /** The number of non-empty appends that a leader sends without an acknowledgment. */
 const WAITING_MAX = 64;
-/** Shorter appends are verified inline, where they avoid the latency of a worker thread. */
+/** Shorter appends are verified inline, which avoids the latency of a worker thread. */
 const OFFLOAD_ENTRIES_MIN = 32;
 
 /** All channels share one queue of signatures, so one channel's catch-up must not fill it. */

@@ -230,8 +230,8 @@ export class ChannelEndpoints {
   /**
    * Whether this orderer belongs in the shared queue groups. A new data directory joins them when
    * it has nearly caught up, because only then has it applied a configuration that lists it. A
-   * member that is being removed leaves them as soon as the removal starts, because it may never
-   * see it complete.
+   * member that is being removed leaves them as soon as the removal starts, because the member
+   * might never learn that the removal has completed.
    */
   get #shouldShare(): boolean {
     const { isMember, isConfirmed, isInMembers } = this.#context.channel.membership;
@@ -239,8 +239,8 @@ export class ChannelEndpoints {
   }
 
   /**
-   * Leaves the shared queue groups because the channel has stopped here and other members are
-   * running.
+   * Leaves the shared queue groups because the channel has stopped on this orderer and other
+   * members are running.
    */
   leave(): void {
     this.#hasLeft = true;

@@ -1,7 +1,7 @@
 /**
- * Linearizable reads of a channel's height. They back the answers that would contradict a receipt
- * if this orderer were behind: that a transaction or block does not exist, which block is the
- * latest, and how long the chain is.
+ * Linearizable reads of a channel's height. They are needed for the answers that would contradict a
+ * receipt if this orderer were behind: that a transaction or block does not exist, which block is
+ * the latest, and how long the chain is.
  *
  * Only the leader can answer, after a quorum check that starts after the query
  * (`record/quorum-checks.ts`). Every other orderer asks the leader through its `info` endpoint.
@@ -71,7 +71,7 @@ export class LinearizableReads {
     else if (leaderName === null) tell(null);
     else {
       this.#waiting.push(...callbacks);
-      // Ask a new leader immediately, even if a request to the previous one is still pending.
+      // Ask a new leader immediately, even if a request to the previous leader is still pending.
       if (this.#asked !== leaderName) this.#askLeader(leaderName);
     }
   }

@@ -187,7 +187,7 @@ function handleBackup(
   backUp((outcome) => {
     if ('fault' in outcome) return refuse(request, 'BACKUP_FAILED', outcome.fault);
     const reply: BackupReply = { status: 200, orderer, path: outcome.path };
-    // The copy must be recognizable as older than this directory before anyone can restore it.
+    // Before anyone can restore the copy, it must be recognizable as older than this directory.
     peers.outdateCopies(() => respond(request, reply));
   });
 }

@@ -66,8 +66,8 @@ export class RequestSlices {
   }
 
   /**
-   * Returns whether another rejection may get a reply. Each reply costs as much as reading several
-   * messages, and a flood does not need them.
+   * Returns whether one more rejection may get a reply. Each reply costs as much as reading several
+   * messages, and the sender of a flood does not need the replies.
    */
   mayAnswerRefusal(): boolean {
     this.#refusals += 1;
@@ -160,8 +160,8 @@ export class RequestSlices {
   };
 
   /**
-   * Pauses the heaviest user rather than the last one, whose request may only have been slow
-   * because the CPU was busy.
+   * Pauses the heaviest user rather than the most recent one, whose request might have been slow
+   * only because the CPU was busy.
    */
   #pauseHeaviest(): void {
     let heaviest: Lane | null = null;

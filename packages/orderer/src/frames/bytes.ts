@@ -93,7 +93,8 @@ export class FrameReader {
 }
 
 /**
- * Smaller arrays are copied, which is cheaper than a separate piece (`npm run bench -- frames`).
+ * Smaller arrays are copied, which is cheaper than sending them as separate pieces
+ * (`npm run bench -- frames`).
  */
 const lentBytesMin = 32 * 1024;
 

@@ -52,7 +52,7 @@ export interface StartMark {
   readonly starts: number;
   /** A random number generated at startup. Zero only in `NO_START`. */
   readonly nonce: number;
-  /** Lets the orderer recognize its own mark when another orderer echoes it. */
+  /** Lets the orderer recognize its own start when another orderer echoes it. */
   readonly seal: Uint8Array;
 }
 
@@ -161,7 +161,8 @@ export class HeartbeatFrameWriter {
 }
 
 /**
- * Decodes a heartbeat frame without throwing. More than `countMax` heartbeats are rejected unread.
+ * Decodes a heartbeat frame without throwing. A frame with more than `countMax` heartbeats is
+ * rejected before they are read.
  */
 export function decodeHeartbeats(frame: Frame, countMax = beatsMax): HeartbeatFrame | FrameFault {
   if (frame.kind !== 'heartbeats') return 'unknownKind';

@@ -29,7 +29,7 @@ export interface SealedAcknowledgement {
   readonly seal: Uint8Array;
 }
 
-/** Notices that even an orderer without a node may send and receive. */
+/** Notices that an orderer may send and receive even if it has no node. */
 export type MemberNotice =
   | { readonly kind: 'invitation'; readonly replaced: number }
   | { readonly kind: 'joinRequest'; readonly replaced: number; readonly signature: Uint8Array }

@@ -30,7 +30,7 @@ export class EventLoopLag {
 
   /**
    * Registers the library's default metrics with these lag values. Each scrape covers the time
-   * since the last.
+   * since the previous scrape.
    */
   register(registry: Registry): void {
     collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });

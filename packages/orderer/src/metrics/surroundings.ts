@@ -56,8 +56,8 @@ export function surroundingsOf(
 }
 
 /**
- * Lists the upcoming expiries. Connections outlive them, so they would otherwise go unnoticed until
- * a restart.
+ * Lists the upcoming expiries. Open connections keep working after an expiry, so it would otherwise
+ * go unnoticed until a restart.
  */
 export function endingsOf(surroundings: Surroundings): readonly Ending[] {
   const { server = Infinity, client = Infinity } = surroundings.certificatesExpireSeconds;

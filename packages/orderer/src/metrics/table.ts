@@ -421,8 +421,8 @@ function clusterSize({ channel, status }: ChannelSnapshot): number {
 }
 
 /**
- * Only voters detect a lost leader through Raft, because only they start elections. Others check
- * the leader's activity.
+ * Only voters detect a lost leader through Raft, because only they start elections. Other members
+ * check the leader's activity instead.
  */
 function leaderId({ channel, status }: ChannelSnapshot): number {
   const { leader, conf } = status;

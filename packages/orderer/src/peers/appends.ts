@@ -27,7 +27,9 @@ export class Appends {
   #ready: Append[] = [];
   /** Held commit notifications. A timer is running whenever this is not empty. */
   #commitOnly: Append[] = [];
-  /** Members that have been sent entries but have not been told that those are committed. */
+  /**
+   * Members that have been sent entries but have not been told that those entries are committed.
+   */
   readonly #unaware = new WeakMap<Channel, Set<MemberId>>();
 
   /** `publish` receives the commit notifications that no later append made redundant. */

@@ -68,7 +68,8 @@ export class Arrivals {
       const isNew = start !== this.#unproven;
       this.#unproven = start;
       if (answer !== this.#challenge) {
-        // A process that has just started has no response yet and sends only heartbeat frames.
+        // A process that has just started has no challenge to answer yet, and sends only heartbeat
+        // frames.
         const isFresh = answer === 0 && question !== 0;
         if (isNew) this.#wasRunning = this.#start === null && !isFresh;
         return 'unproven';

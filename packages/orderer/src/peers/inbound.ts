@@ -230,7 +230,8 @@ export class Inbound {
       invitations.notifyIfRemoved(channel, address.from);
       return 'notMember';
     }
-    // A sender numbers its frames across channels, so all of its partial frames share one limit.
+    // A sender numbers its frames across channels, so one limit applies to all of its partial
+    // frames.
     const reassembly = this.#reassembler.accept(peer!.id, frame);
     if (reassembly.kind === 'refused') return reassembly.fault;
     return reassembly.kind === 'frame'

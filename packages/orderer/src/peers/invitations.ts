@@ -23,8 +23,8 @@ import type { Outbound } from './outbound.ts';
 /** Interval between invitations, in 100 ms ticks. */
 const EVERY_TICKS = 10;
 /**
- * Consecutive invitations required before rejoining. They span longer than a leader lasts without a
- * quorum.
+ * The number of consecutive invitations required before rejoining. Together they take longer than a
+ * leader can remain in office without a quorum.
  */
 const INVITATIONS_TO_REJOIN = 5;
 const PAUSE_MS_MAX = 3_000;
@@ -63,8 +63,8 @@ export class Invitations {
   }
 
   /**
-   * Sends a commit query to every node. Members get an answer, and others are told they were
-   * removed.
+   * Sends a commit query to every node. If this orderer is still a member, it gets an answer.
+   * Otherwise, it is told that it was removed.
    */
   #askAll(channel: Channel): void {
     const question = { kind: 'question', index: channel.standing.applied } as const;
@@ -76,7 +76,7 @@ export class Invitations {
 
   #inviteTo(channel: Channel): void {
     const { ordererName } = this.#orderer;
-    // In a removed channel, silent members have already left.
+    // In a removed channel, a silent member is one that has already left.
     if (channel.config.removed || !channel.quorum.isSafeWithoutSilentMembers) return;
     for (const { name } of channel.config.members) {
       const replaced = nodeOf(channel.config, name)?.id ?? 0;

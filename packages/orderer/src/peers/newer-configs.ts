@@ -31,7 +31,7 @@ export type FetchBlock = (from: BlockSource, done: (bytes: Uint8Array | null) =>
 
 /** Minimum interval between queries to the same orderer, in 100 ms ticks. */
 const PAUSE_TICKS = 10;
-/** Bounds the bytes that an orderer serving forged blocks can make this one process. */
+/** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
 const PATH_BYTES_MAX = 32 * 1024 * 1024;
 
 interface ChannelRef {

@@ -203,8 +203,8 @@ export class Outbound {
 
   #publishAppend({ channel, message, members }: Append): void {
     const origin = originOf(channel);
-    // A multicast frame also reaches members that it is not addressed to, so all must be able to
-    // read it.
+    // A multicast frame also reaches members that it is not addressed to, so all members must be
+    // able to read it.
     const version =
       members.length === 1 ? null : this.#needs.versions.versionForAll(this.#othersIn(channel));
     const frame = version === null ? encodeRaftMessage(origin, message) : null;

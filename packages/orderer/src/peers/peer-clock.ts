@@ -17,8 +17,8 @@ const JUMP_HOLDS_MS = 2_000;
 
 interface Estimate {
   /**
-   * The peer's wall clock minus the local monotonic clock. Delays only lower it, so the maximum is
-   * kept.
+   * The peer's wall clock minus the local monotonic clock. Network delays can only lower this
+   * offset, so the maximum is kept.
    */
   offsetMs: number;
   /** The candidate offset after an apparent clock jump, or null if recent frames show no jump. */

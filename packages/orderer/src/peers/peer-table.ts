@@ -38,12 +38,13 @@ interface OfChannel {
 /** Lifetime of the cached peer lists, in 100 ms ticks. */
 const LISTED_TICKS = 10;
 /**
- * Exceeds the number of orderers in a cluster. It bounds memory if clients publish under many
- * names.
+ * This limit exceeds the number of orderers in a cluster. It bounds memory if clients publish under
+ * many names.
  */
 export const ORDERERS_MAX = 1_000;
 /**
- * Exceeds the number of voters in a channel. It is needed because an orderer can claim any node id.
+ * This limit exceeds the number of voters in a channel. It is needed because an orderer can claim
+ * any node id.
  */
 export const NODES_MAX = 64;
 
@@ -117,8 +118,8 @@ export class PeerTable {
   }
 
   /**
-   * Yields the name's keys in channels that are not open because they are only prepared or are
-   * damaged.
+   * Yields the keys for this name in channels that are not open, either because they are only
+   * prepared or because they are damaged.
    */
   *#keysOutside(name: string): Generator<string> {
     const open = new Set(this.#orderer.channels().map((channel) => channel.name));

@@ -22,8 +22,8 @@ const REPROBE_MS = 30;
 const IDLE_TICKS = 4;
 const LEADERS_TICKS = 10;
 /**
- * "No responders" arrives immediately, so a probe that is pending this long found a running
- * orderer.
+ * "No responders" arrives immediately, so if a probe is still pending after this time, the orderer
+ * is running.
  */
 const ANSWER_TICKS = 10;
 /**

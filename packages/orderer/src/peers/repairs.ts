@@ -23,7 +23,10 @@ const RECORD_BYTES_MIN = 32;
 const PAUSE_TICKS = 100;
 /** Pause after finding no damage, because checking a thousand channels is not free. */
 const LOOK_AGAIN_TICKS = 10;
-/** A pass over all channels that lasts longer than five minutes stores its position this often. */
+/**
+ * If a pass over all channels lasts longer than five minutes, its position is stored at this
+ * interval.
+ */
 const STORE_POSITION_TICKS = 5 * 60 * 10;
 
 interface Scrub {
@@ -96,7 +99,10 @@ export class Repairs {
     return this.#orderer.channels().includes(channel);
   }
 
-  /** Starts scrubbing the next channel, in round-robin order. The first resumes the last run. */
+  /**
+   * Starts scrubbing the next channel, in round-robin order. The first scrub resumes at the
+   * position that the previous process stored.
+   */
   #next(): Scrub | null {
     const channels = this.#orderer.channels();
     if (channels.length === 0) return null;

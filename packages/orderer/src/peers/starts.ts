@@ -101,8 +101,8 @@ export class Starts {
   }
 
   /**
-   * Clears the stale state once all channels have new directory numbers and cannot break an earlier
-   * promise.
+   * Clears the stale state when all channels have new directory numbers, and therefore cannot break
+   * an earlier promise.
    */
   #clearOutdatedIfRejoined(): void {
     if (this.#outdated === null) return;

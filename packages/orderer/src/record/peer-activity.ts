@@ -23,7 +23,8 @@ export interface RaftGroup {
 }
 
 /**
- * Exceeds the number of voters in any channel. It bounds memory if an orderer sends under many ids.
+ * This limit exceeds the number of voters in any channel. It bounds memory if an orderer sends
+ * frames under many node ids.
  */
 const MEMBERS_MAX = 64;
 /**
@@ -57,8 +58,8 @@ export class PeerActivity {
 
   receivedMessage(message: Message, nowMs: number): void {
     const { type, from } = message;
-    // A member that requests the leader's vote is not following it, and may be unable to read its
-    // frames.
+    // A member that requests the leader's vote is not following the leader, and might be unable to
+    // read the leader's frames.
     if (type === 'vote' && this.#channel.raft.isLeader) return;
     this.received(from, nowMs);
     if (type !== 'appendResponse' || message.reject) return;

@@ -11,7 +11,8 @@
 import type { RaftCore } from '@cairn/raft';
 
 /**
- * The tick counter shared by the channels of one phase, and the tick at which each is due again.
+ * The tick counter shared by the channels of one phase, and the tick at which each channel is due
+ * again.
  */
 export class TickCount {
   ticks = 0;

@@ -29,7 +29,10 @@ export type Verdict =
 export interface Part {
   readonly at: number;
   readonly count: number;
-  /** For committed transactions, this holds the position of the first one. The others follow it. */
+  /**
+   * For committed transactions, this holds the position of the first transaction. The others follow
+   * it in the block.
+   */
   readonly verdict: Verdict;
   /** Returns a transaction's id, or undefined if its bytes contain no valid id. */
   readonly idAt: (offset: number) => string | undefined;

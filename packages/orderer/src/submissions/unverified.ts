@@ -5,8 +5,8 @@
  * Only new ids from permitted writers are verified. All other transactions are rejected or answered
  * without verification. Requests wait here, using no CPU time, until the leader has capacity for
  * them (`WorkLimit`). Users are served round-robin, so a single transaction never waits behind
- * thousands from another user. A request that would wait longer than its client does is rejected
- * immediately.
+ * thousands from another user. A request is rejected immediately if its wait would exceed its
+ * client's timeout.
  *
  * Invariant: each request is removed exactly once, and is then either admitted or ended by the
  * caller.
@@ -69,7 +69,8 @@ export class UnverifiedRequests {
     }
     const ahead = this.#waiting.find(user)?.transactions ?? 0;
     // A retry supersedes the previous attempt, whose client has stopped listening. Only the first
-    // id is checked, because looking up every id would cost more than the rejection saves.
+    // id is checked, because looking up every id would cost more than rejecting the old attempt
+    // saves.
     const isLate =
       !isRepeated &&
       !this.has(request.idOf(first)) &&

@@ -1,7 +1,8 @@
 /**
  * Bloom filters as lookups read them. Nearly every lookup is for a new id, and probes one filter
  * block in every run. Filters are kept in memory within a fixed budget, smallest run first, because
- * every run saves the same one read per lookup. The rest are read through the page cache.
+ * caching a run saves one read per lookup regardless of the run's size. The rest are read through
+ * the page cache.
  */
 import type { Disk } from '../disk.ts';
 import { StoreError } from '../errors.ts';
@@ -51,7 +52,9 @@ export class FilterBudget {
     this.#wantedBytes -= filterBytesIn(filter.run);
   }
 
-  /** Gives the memory to the smallest runs, if runs have changed while it was scarce. */
+  /**
+   * Reassigns the memory to the smallest runs, if the runs have changed while memory was scarce.
+   */
   rebalance(): void {
     if (!this.#isUnbalanced) return;
     this.#isUnbalanced = false;
@@ -63,7 +66,7 @@ export class FilterBudget {
   }
 }
 
-/** Stands in for a damaged filter: it matches every hash, so the entries decide. */
+/** Replaces a damaged filter. It matches every hash, so that lookups always check the entries. */
 const MATCH_ALL = new Uint8Array(SEGMENT_FILTER_BYTES).fill(0xff);
 
 export class RunFilter {
@@ -110,7 +113,10 @@ export class RunFilter {
     return mayMatch ? this.run.first + segment : null;
   }
 
-  /** Loads up to `segmentsMax` filters before a lookup has to wait for them. Returns how many. */
+  /**
+   * Loads up to `segmentsMax` filters before a lookup has to wait for them. Returns the number
+   * loaded.
+   */
   preload(segmentsMax: number): number {
     const from = this.#preloaded;
     const to = Math.min(this.#cachedSegments, from + segmentsMax);

@@ -7,8 +7,8 @@
  * to the disk.
  *
  * A damaged filter is rewritten from its entries. Any other damage starts a rebuild: a new index
- * takes the ids of new blocks, while the caller feeds it the old blocks from block 0 on. Until it
- * has them all, only the damaged index can tell that an id is absent.
+ * takes the ids of new blocks, while the caller feeds it the old blocks from block 0 on. Until the
+ * new index has all the old blocks, only the damaged index can show that an id is absent.
  */
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
@@ -135,7 +135,10 @@ export class IdIndex {
     return readChecked(this.#disk, this.#channel, table, number);
   }
 
-  /** Computes the writes for a batch. Background work joins them unless a write is in flight. */
+  /**
+   * Computes the writes for a batch. Also includes a step of background work, unless a write is in
+   * flight.
+   */
   prepare(batch: IndexBatch): IndexUpdate {
     const manifest = this.#pending.at(-1) ?? this.#durable;
     const update = new IndexUpdate(this.#disk, this.#channel, manifest);
@@ -174,7 +177,7 @@ export class IdIndex {
 
   #use(manifest: Manifest): void {
     if (manifest.rebuild !== null) {
-      // The known damage and the legacy table stay behind with the previous index.
+      // The known damage and the legacy table belong to the previous index, and do not carry over.
       if (this.#durable.rebuild === null) this.#quarantine = emptyQuarantine();
       this.#legacy = NO_LEGACY_INDEX;
     }
@@ -211,7 +214,7 @@ export class IdIndex {
     return hasWork || isLoading || mustMigrate || merges.length > 0;
   }
 
-  /** Returns the damage that background work has met since the last call, if any. */
+  /** Returns the damage that background work has found since the last call, if any. */
   takeDamage(): StoreError | null {
     const { error } = this.#quarantine;
     this.#quarantine.error = null;

@@ -1,7 +1,7 @@
 /**
  * Finds ids in the runs and pages of one manifest. Hashes only select candidates: an id is found
- * only if a page holds its exact bytes. An id is reported as absent only on the evidence of records
- * whose checksums hold.
+ * only if a page holds its exact bytes. An id is reported as absent only if the records that show
+ * its absence pass their checksums.
  */
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
 import type { Disk } from '../disk.ts';

@@ -67,7 +67,9 @@ export interface Rebuild {
   readonly lastBlock: number;
   /** Segments below this number, and pages below `firstPage`, belong to the damaged index. */
   readonly firstSegment: number;
-  /** The damaged index, which answers for the missing blocks. Null if it is lost or replaced. */
+  /**
+   * The damaged index, which serves lookups for the missing blocks. Null if it is lost or replaced.
+   */
   readonly previous: Searchable | null;
 }
 

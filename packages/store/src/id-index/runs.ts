@@ -39,7 +39,10 @@ export const blocksIn = ({ count }: Run): number => Math.ceil(count / ENTRIES_PE
 export const segmentsIn = ({ count }: Run): number => Math.ceil(count / SEGMENT_ENTRIES);
 export const filterBytesIn = (run: Run): number => blocksIn(run) * FILTER_BLOCK_BYTES;
 
-/** Grows with the hash, so a range of segments covers the same range of hashes in every run. */
+/**
+ * The result increases with the hash, so a range of segments covers the same range of hashes in
+ * every run.
+ */
 export const blockOfHash = (high: number, blocks: number): number =>
   Math.floor(((high >>> 0) / TWO_32) * blocks);
 
@@ -120,7 +123,7 @@ export function overlappingSegments(input: Run, output: Run, range: SegmentRange
   return { from, to: Math.min(segmentsIn(input), segmentOfBlock(range.to * scale + 1) + 1) };
 }
 
-/** Writes a range of segments of a run from those of the given entries that belong in it. */
+/** Writes a range of a run's segments, using only the given entries that belong in that range. */
 export function buildSegments(
   slot: number,
   run: Run,

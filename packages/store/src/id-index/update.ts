@@ -236,7 +236,7 @@ export class IndexUpdate {
     }
   }
 
-  /** Writes up to `segmentsMax` more segments of a merge's output. Returns how many. */
+  /** Writes up to `segmentsMax` more segments of a merge's output. Returns the number written. */
   #advanceMerge(merge: Merge, segmentsMax: number, quarantine: Quarantine): number {
     const { inputs, output, segments: from } = merge;
     const to = Math.min(segmentsIn(output), from + segmentsMax);
@@ -303,7 +303,10 @@ export class IndexUpdate {
   }
 }
 
-/** A merge needs space for a second copy of its runs. Small merges continue, to bound the runs. */
+/**
+ * A merge needs space for a second copy of its runs. Small merges still proceed, so that the number
+ * of runs stays bounded.
+ */
 export const isPaused = ({ output }: Merge, isSpaceLow: () => boolean): boolean =>
   segmentsIn(output) > STEP_SEGMENTS && isSpaceLow();
 

@@ -5,8 +5,8 @@
  * - `done` is called exactly once, unless the request is canceled or `request` throws.
  * - A lost connection ends every open request as `disconnected`, because the reply may have been
  *   missed.
- * - Reply subjects are unpredictable. Otherwise, another client could make a service send the reply
- *   to its own request there.
+ * - Reply subjects are unpredictable. Otherwise, another client could use such a subject in its own
+ *   request, and have the reply delivered to this client.
  */
 
 import type { Cancellable } from '@cairn/platform/clock';

@@ -7,7 +7,10 @@ import dns, { type LookupAddress } from 'node:dns';
 import { createConnection, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { promisify } from 'node:util';
 
-/** An answer is reused this many times as long as its lookup took, so fast answers stay fresh. */
+/**
+ * An answer is reused for this factor times the duration of its lookup, so answers from a fast
+ * resolver stay fresh.
+ */
 const REUSE_FACTOR = 5;
 
 const lookups = new Map<string, Promise<LookupAddress[]>>();

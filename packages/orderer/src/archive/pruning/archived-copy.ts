@@ -21,7 +21,7 @@ export class ArchivedCopy {
   unreadable: NetworkFailure | null = null;
   /** Whether the archive accepts a query string. If it does not, caches cannot be bypassed. */
   isAskable = true;
-  /** A failed read is not retried before this time. */
+  /** The earliest time at which a failed read is retried. */
   restsUntilMs = Number.NEGATIVE_INFINITY;
   /** A block that a reader could not find in the archive. It is checked on the next visit. */
   missed: number | null = null;

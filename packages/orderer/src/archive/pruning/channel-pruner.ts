@@ -41,7 +41,9 @@ export interface ChannelPrunerNeeds extends ReadBackNeeds {
   /** Returns when the archive last responded, for any channel. */
   heardAtMs(address: string): number;
   unanswered(address: string, why: NetworkFailure): void;
-  /** Reports that `bytes` of blocks were pruned, which had been eligible since `sinceMs`. */
+  /**
+   * Reports that `bytes` of blocks were pruned. They had been eligible for pruning since `sinceMs`.
+   */
   left(sinceMs: number, bytes: number): void;
 }
 
@@ -241,8 +243,8 @@ export class ChannelPruner {
   }
 
   /**
-   * Reads an archive's checkpoint and, once an hour, one block that only the archive may still
-   * have.
+   * Reads an archive's checkpoint. Once an hour, also reads one block of which the archive might
+   * hold the only copy.
    */
   #visit(copy: ArchivedCopy, done: () => void): void {
     const { clock, random, settings } = this.#needs;
@@ -268,8 +270,8 @@ export class ChannelPruner {
   }
 
   /**
-   * Reads the checkpoint. A cached copy is good enough to track progress, but not to prune
-   * anything.
+   * Reads the checkpoint. A cached copy is sufficient for tracking progress, but never justifies
+   * pruning.
    */
   #readCheckpoint(copy: ArchivedCopy, take: (answer: ArchiveAnswer) => void): void {
     const { archive, random } = this.#needs;

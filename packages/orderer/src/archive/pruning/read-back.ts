@@ -3,7 +3,7 @@
  *
  * A file holds up to 160 MiB, so it is read in small pieces, one at a time. To give ordering
  * priority, each piece is followed by a pause twenty times as long as the piece took, up to 400 ms.
- * Pieces take longer on a busy machine, which therefore reads 2.5 MB/s. An idle machine reads
+ * On a busy machine, pieces take longer and the rate drops to 2.5 MB/s. An idle machine reads
  * several times as much.
  */
 import {

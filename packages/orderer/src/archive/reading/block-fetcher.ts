@@ -226,7 +226,7 @@ export class BlockFetcher {
   #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): Piece {
     const { store, clock } = this.#options;
     const piece = new Piece(number, blocks, {
-      // Blocks that are still on this disk are read from there.
+      // Blocks that are still on this disk are read from the disk instead.
       unread: blocks.flatMap((_, at) => (store.isPruned(number + at) ? number + at : [])),
       isContinued: bytesMax > FIRST_BYTES,
       readAtMs: clock.monotonicMs(),
