@@ -138,7 +138,7 @@ describe('cairn witness', () => {
     expect(await witness.stop()).toBe(0);
   });
 
-  test('signs a block after a proof was requested, and the waiting proof then uses its checkpoint', async () => {
+  test('lets a pending proof request complete as soon as it has signed the block', async () => {
     const channel = newChannel();
     const log = await startLog(channel, serving(answersOf(channel, 3)));
     const witness = await startWitness(temporaryFolder(), channel.genesis, [log.url]);
@@ -196,7 +196,7 @@ describe('cairn witness', () => {
     });
   });
 
-  test('keeps the evidence of a fork, and signs nothing until its operator removes it', async () => {
+  test('keeps the evidence of a fork, and signs nothing until it has been deleted', async () => {
     const [channel, other] = [newChannel(), newChannel('another')];
     other.grow(4);
     const folder = temporaryFolder();
@@ -224,7 +224,7 @@ describe('cairn witness', () => {
     expect(second.vkey).toBe(first.vkey);
   });
 
-  test('signs no smaller, invalid or stale checkpoint, and continues afterward', async () => {
+  test('refuses to sign a smaller, invalid or stale checkpoint, and keeps running', async () => {
     const channel = newChannel();
     const log = await startLog(channel);
     const witness = await startWitness(temporaryFolder(), channel.genesis, [log.url]);
