@@ -22,7 +22,7 @@ describe('a failure', () => {
     expect(describeFailure(cairnError(code)).exitCode).toBe(exitCode);
   });
 
-  test("includes advice if its message is only the table's default", () => {
+  test('includes advice only if it has the default message for its error code', () => {
     const { message } = describeFailure(cairnError('ID_CONFLICT'));
     expect(message).toMatch(/Reuse an id only with identical content/);
     const own = describeFailure(cairnError('ID_CONFLICT', { message: 'Choose another.' }));

@@ -5,7 +5,7 @@ import { temporaryFolder } from '../../../test/support/folder.ts';
 import { finishInPlaceWrite, listFileStems, readInPlaceFile, writeInPlace } from '../src/files.ts';
 
 test.each(['shorter', 'a text that is longer'])(
-  'a file changes in place, for programs that have it open or mounted: %s',
+  'a file is updated in place, so programs that have it open see the change: %s',
   (text) => {
     const path = join(temporaryFolder(), 'file');
     writeInPlace(path, 'first text');
