@@ -8,6 +8,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { closeSync, readFileSync } from 'node:fs';
+import { withoutCopyArtifacts } from './copy-artifacts.ts';
 import { openInput } from './files/open.ts';
 
 /** An encoding error. The message is addressed to the author of the text. */
@@ -26,8 +27,6 @@ interface Marked {
 }
 
 const LINE_FEED = 0x0a;
-/** DOS commands such as `copy a+b c` end a text with this character. */
-const DOS_END = '\u001a';
 
 /**
  * Decodes text, removing the byte order mark and converting line endings to line feeds. `source`
@@ -42,25 +41,13 @@ export function decodeText(bytes: Uint8Array, source: string): string {
       ? content.toString('utf8')
       : wellFormed(fromUtf16(content, marked.encoding), source, 1);
   const nul = text.indexOf('\0');
-  if (nul < 0) {
-    return withoutFence(
-      (text.endsWith(DOS_END) ? text.slice(0, -1) : text).replace(/\r\n?/g, '\n'),
-    );
-  }
+  if (nul < 0) return withoutCopyArtifacts(text.replace(/\r\n?/g, '\n'));
   if (bytes.every((byte) => byte === 0)) {
     throw new TextError(`${source} is not text: it is zero-filled. Restore it from a backup.`);
   }
   const line = text.slice(0, nul).split('\n').length;
   throw new TextError(`${source} is not text: line ${line} contains a zero byte.`);
 }
-
-/**
- * Matches a Markdown code fence that was copied along with the text. Removing it preserves line
- * numbers.
- */
-const FENCED = /^(\s*)(`{3,}|~{3,})[^\n`]*(\n(?:.*\n)*)\2\s*$/;
-
-const withoutFence = (text: string): string => text.replace(FENCED, '$1$3');
 
 /** Like `readFileSync`, but root does not follow a link that another user controls. */
 export function readInput(path: string): Buffer {
@@ -87,14 +74,13 @@ export const trimmed = (text: string): string => text.replace(atEnds, '');
  */
 export const withoutSpaces = (text: string): string => text.replace(anywhere, '');
 
+export type Environment = Readonly<Record<string, string | undefined>>;
+
 /**
  * Returns a trimmed environment variable, or undefined if it is empty. Trimming is needed because
  * `docker --env-file` keeps Windows line endings.
  */
-export function variableIn(
-  environment: Readonly<Record<string, string | undefined>>,
-  name: string,
-): string | undefined {
+export function variableIn(environment: Environment, name: string): string | undefined {
   const value = trimmed(environment[name] ?? '');
   return value === '' ? undefined : value;
 }
