@@ -1,6 +1,7 @@
 /**
- * Works around the bugs of `nats` 2.29.3 in opening connections, and adds the move to another
- * server that lame duck mode asks for.
+ * Patches how `nats` 2.29.3 opens connections. When a server announces that it is shutting down
+ * (lame duck mode), the connection switches to another server. The patch also works around these
+ * bugs:
  *
  * - The library queries DNS directly, ignoring `/etc/hosts` and its own timeout. With a DNS server
  *   that does not respond, even `localhost` takes 30 seconds.
