@@ -11,7 +11,7 @@ export interface Line {
 }
 
 export async function* linesOf(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
 ): AsyncGenerator<Line, void, undefined> {
   let number = 1;
   let rest: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** Formats numbers for messages. */
+/** Formats numbers and lists for messages. */
 
 const wholeNumber = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
@@ -12,6 +12,12 @@ export const formatCount = (count: number, noun: string): string =>
 /** Formats a range with its noun: `block 7`, `blocks 7 to 9`. */
 export const formatRange = (noun: string, first: number, last: number): string =>
   first === last ? `${noun} ${first}` : `${noun}s ${first} to ${last}`;
+
+/** Lists the first `shownMax` items and counts the rest: `a, b and 3 more`. */
+export function formatList(items: readonly unknown[], shownMax: number): string {
+  const shown = items.slice(0, shownMax).join(', ');
+  return items.length > shownMax ? `${shown} and ${items.length - shownMax} more` : shown;
+}
 
 /** Formats 1073741824 as `1.0 GiB`. */
 export function formatBytes(bytes: number): string {
