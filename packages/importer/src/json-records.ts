@@ -8,7 +8,7 @@
 import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import { trimmed } from '@cairn/platform';
 import { CommandError, type Line } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
+import { exitCodes, parseJson } from '@cairn/transport';
 
 const TOKEN =
   /"(?:[^"\\]|\\.)*"|“[^“”"\\]*”|\/\/.*|#.*|\/\*.*?(?:\*\/|$)|[[\]{}:,]|[^\s"[\]{}:,]+|"/g;
@@ -19,14 +19,6 @@ const tokensOf = (text: string): string[] =>
   (text.match(TOKEN) ?? [])
     .filter((token) => !/^(?:\/\/|#|\/\*)/.test(token))
     .map((token) => (token.startsWith('“') ? JSON.stringify(token.slice(1, -1)) : token));
-
-const parsed = (text: string): unknown => {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-};
 
 const isArrayOfRecords = (value: unknown): boolean =>
   Array.isArray(value) && value.every((each) => typeof each === 'object' && each !== null);
@@ -51,7 +43,7 @@ export function classifyJson(line: Uint8Array): 'value' | 'array' | 'part' | 'te
   if (line.length > TRANSACTION_BYTES_MAX) return 'value';
   const text = Buffer.from(line).toString('utf8').trim();
   if (!/^[[{]/.test(text)) return SCALAR.test(text) && !/^[\]}:,]/.test(text) ? 'value' : 'text';
-  const value = parsed(text);
+  const value = parseJson(text);
   if (value !== undefined) return isArrayOfRecords(value) ? 'array' : 'value';
   const isPart =
     /^(?:\[\s*)?\{\s*"/.test(text) || tokensOf(text).every((each) => SCALAR.test(each));
@@ -76,7 +68,8 @@ class JsonReader {
     const text = this.#withoutComment(trimmed(bytes.toString('utf8')));
     const isTopLevel = this.#depth === 0 && !this.#isInArray;
     // A line with an array of scalars, such as `["alice",5]`, is a single record.
-    const isTuple = isTopLevel && text.startsWith('[') && !isArrayOfRecords(parsed(text) ?? [{}]);
+    const isTuple =
+      isTopLevel && text.startsWith('[') && !isArrayOfRecords(parseJson(text) ?? [{}]);
     for (const token of tokensOf(text)) {
       if (this.#depth === 0) {
         if (token === ',') continue;
@@ -122,7 +115,7 @@ class JsonReader {
     if (this.#depth > 0 && this.#bytes <= TRANSACTION_BYTES_MAX) return null;
     const text = this.#tokens.join('');
     // Join with spaces, so that two adjacent numbers do not parse as one.
-    const isValue = parsed(this.#tokens.join(' ')) !== undefined;
+    const isValue = parseJson(this.#tokens.join(' ')) !== undefined;
     this.#tokens = [];
     this.#bytes = 0;
     if (!isValue) throw this.#invalidJson(this.#startLine, 'is malformed');

@@ -125,16 +125,8 @@ class Input {
       yield* this.reader.records(observed(this));
     } catch (error) {
       if (!(error instanceof AmbiguousInput)) throw error;
-      const known = async function* () {
-        if (sample !== null) yield sample;
-      };
-      throw await explainAmbiguity(
-        error,
-        again ?? known,
-        again !== null,
-        this.#source,
-        this.#options,
-      );
+      const open = again ?? (() => (sample === null ? [] : [sample]));
+      throw await explainAmbiguity(error, open, again !== null, this.#source, this.#options);
     }
   }
 }
@@ -200,14 +192,8 @@ async function* chunksOf(
   end: number,
 ): AsyncGenerator<Buffer, void, undefined> {
   for (let position = start; position < end; ) {
-    const length = Math.min(CHUNK_BYTES, end - position);
-    const { bytesRead, buffer } = await promisify(read)(
-      fd,
-      Buffer.alloc(length),
-      0,
-      length,
-      position,
-    );
+    const buffer = Buffer.alloc(Math.min(CHUNK_BYTES, end - position));
+    const { bytesRead } = await promisify(read)(fd, buffer, 0, buffer.length, position);
     if (bytesRead === 0) return;
     yield buffer.subarray(0, bytesRead);
     position += bytesRead;

@@ -16,7 +16,7 @@ import { classifyJson, jsonRecordsOf } from './json-records.ts';
 import { TableShape } from './table-shape.ts';
 
 export type Rows = AsyncGenerator<Line, void, undefined>;
-export type Texts = AsyncIterable<Buffer>;
+export type Texts = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 /**
  * The record format and the number of header rows. If an option is undefined but the input appears
@@ -36,15 +36,15 @@ export interface Source {
   readonly columnName?: string | undefined;
 }
 
-/** Thrown if the lines of an input may not correspond to its records. */
+/**
+ * Thrown if the lines of an input may not correspond to its records. The message describes the
+ * input, as the predicate of a sentence.
+ */
 export class AmbiguousInput extends Error {
-  /** Describes the input, as the predicate of a sentence. */
-  readonly description: string;
   readonly suggestion: Format;
 
   constructor(description: string, suggestion: Format) {
     super(description);
-    this.description = description;
     this.suggestion = suggestion;
   }
 }
@@ -196,8 +196,8 @@ export class RecordReader {
   }
 
   /**
-   * Yields the non-blank records after the header rows. Throws an `AmbiguousInput` before the first ambiguous
-   * record.
+   * Yields the non-blank records after the header rows. Throws an `AmbiguousInput` before the first
+   * ambiguous record.
    */
   async *records(texts: Texts): Rows {
     const rows = this.#rowsOf(this.#linesOf(this.#inspected(texts)));
@@ -292,9 +292,7 @@ export class RecordReader {
   async #inspectStart(text: Buffer): Promise<void> {
     const { records, headerRows } = this.#format;
     const { isTable, columnName } = this.#source;
-    const sample = (async function* () {
-      yield text.subarray(0, SAMPLE_BYTES);
-    })();
+    const sample = [text.subarray(0, SAMPLE_BYTES)];
     this.sample = await firstRows(this.#linesOf(sample), records, this.#source.name);
     if (records !== 'lines') this.#rejectMarkup(this.sample[0] ?? '');
     if (records === 'json' || headerRows === 0) return;
@@ -336,17 +334,16 @@ export async function explainAmbiguity(
   let count = 0;
   let first = '';
   while (next instanceof AmbiguousInput) {
-    found.add(next.description);
+    found.add(next.message);
     // A change of record format invalidates the number of header rows.
     suggestion =
       next.suggestion.records === undefined
         ? { ...suggestion, ...next.suggestion }
         : next.suggestion;
     [next, count, first] = [null, 0, ''];
+    const reader = new RecordReader(source, { ...given, ...suggestion });
     try {
-      for await (const { bytes } of new RecordReader(source, { ...given, ...suggestion }).records(
-        open(),
-      )) {
+      for await (const { bytes } of reader.records(open())) {
         if (count++ === 0) first = excerptOf(bytes);
       }
     } catch (error) {
