@@ -7,6 +7,7 @@
  */
 import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
 import { type CopyCertificate, certifyCopy, type LightClient } from '@cairn/client/verification';
+import { formatList } from '@cairn/toolkit';
 import { BlockQueue } from './block-queue.ts';
 import { arrayOf, type Database, type Queries, queryOne } from './database.ts';
 import { explained, isTransient, LeaseLost, PostgresError, UNAVAILABLE } from './errors.ts';
@@ -221,13 +222,12 @@ export class Copy {
 async function explainRejection(database: Database, block: VerifiedBlock, error: unknown) {
   const { code, message } = explained(error) as PostgresError;
   const ids = block.transactions.map(({ id }) => id);
-  const listed = `${ids.slice(0, 3).join(', ')}${ids.length > 3 ? ` and ${ids.length - 3} more` : ''}`;
   const remedy = /^transactions_(pkey|id_key)$/.test(Object(error).constraint)
     ? ' Delete the rows that "cairn verify --postgres" reports as unexpected. Applications must insert into outbox, never into transactions.'
     : await describeAdditions(database);
   return new PostgresError(
     code,
-    `Cannot copy block ${block.number} (${listed}). ${message}${remedy}`,
+    `Cannot copy block ${block.number} (${formatList(ids, 3)}). ${message}${remedy}`,
   );
 }
 

@@ -12,6 +12,7 @@ import {
   type CopyAuditOptions,
   headerIn,
 } from '@cairn/client/verification';
+import { formatList } from '@cairn/toolkit';
 import { type Database, type Queries, queryOne, type Row } from './database.ts';
 import { requireNoInterference } from './interference.ts';
 import { isTooDeep, JSON_OF_VERSION_1_SHA256, jsonOf } from './json-of.ts';
@@ -187,9 +188,7 @@ class Audit {
     const header = headerIn(head);
     const count = header?.kind === 'data' ? header.transactionCount : 0;
     const there = new Set(rows.map(({ index }) => Number(index)));
-    const missing = Array.from({ length: count }, (_, index) => index).filter(
-      (index) => !there.has(index),
-    );
+    const missing = [...Array(count).keys()].filter((index) => !there.has(index));
     for (const index of missing) {
       const advice = `Its id is in the output of ${this.#showCommand(number)}`;
       this.#report(number, `transaction ${index} is missing. ${advice}`);
@@ -231,9 +230,9 @@ class Audit {
 
   /** The header has one hash for all transactions, so only the channel can tell which one changed. */
   #reportChanged(number: number, fault: string, rows: readonly Row[]): void {
-    const ids = rows.slice(0, IDS_SHOWN).map(({ id }) => id);
-    const more = rows.length > IDS_SHOWN ? ` and ${rows.length - IDS_SHOWN} more` : '';
-    const candidates = rows.length === 0 ? '' : ` Its rows have the ids ${ids.join(', ')}${more}.`;
+    const ids = rows.map(({ id }) => id);
+    const candidates =
+      ids.length === 0 ? '' : ` Its rows have the ids ${formatList(ids, IDS_SHOWN)}.`;
     const advice = `To find the change, compare with ${this.#showCommand(number)}`;
     this.#report(number, `the block was changed: ${fault}.${candidates} ${advice}`);
   }
