@@ -8,8 +8,7 @@
 
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ServerEnvironment } from '@cairn/http';
-import { allowMethods, refuseWith } from '@cairn/http';
+import { allowMethods, refuseWith, type ServerEnvironment } from '@cairn/http';
 import { errnoOf, FileError, resolveLinks } from '@cairn/platform/files';
 import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';

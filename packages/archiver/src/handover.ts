@@ -36,10 +36,9 @@ export function checkHandover(
   hash: Uint8Array,
   before: readonly Node[],
 ): string | null {
-  const block = proof instanceof LedgerError ? proof : configBlockIn(crypto, proof);
-  if (proof instanceof LedgerError || block instanceof LedgerError) {
-    return (block as LedgerError).message;
-  }
+  if (proof instanceof LedgerError) return proof.message;
+  const block = configBlockIn(crypto, proof);
+  if (block instanceof LedgerError) return block.message;
   if (!equalBytes(block.hash, hash)) return 'it contains a different block';
   const signed = cosignaturesOf(crypto, proof.checkpoint, cosignersAmong(crypto, before));
   if (signed instanceof LedgerError) return signed.message;
