@@ -39,7 +39,7 @@ export interface RunningAdapter {
 }
 
 /** Builds the `/healthz` response in Fabric's format, plus a `failing` list of channel names. */
-function healthOf(adapter: Adapter): { readonly isHealthy: boolean; readonly text: string } {
+function healthOf(adapter: Adapter): Response {
   const unhealthy = [...adapter.channels].filter(
     ([, { isServing, authorProblem }]) => !isServing || authorProblem !== null,
   );
@@ -54,10 +54,11 @@ function healthOf(adapter: Adapter): { readonly isHealthy: boolean; readonly tex
     ...(!isHealthy && { failed_checks: failed }),
     failing: unhealthy.map(([name]) => name),
   };
-  return { isHealthy, text: `${JSON.stringify(health)}\n` };
+  const headers = { 'Content-Type': 'application/json' };
+  return new Response(`${JSON.stringify(health)}\n`, { status: isHealthy ? 200 : 503, headers });
 }
 
-function metricsOf(adapter: Adapter, metrics: Metrics): Promise<string> {
+async function metricsOf(adapter: Adapter, metrics: Metrics): Promise<Response> {
   const channels = [...adapter.channels].map(([channel, state]) => [{ channel }, state] as const);
   metrics.set(
     'ledger_blockchain_height',
@@ -67,7 +68,8 @@ function metricsOf(adapter: Adapter, metrics: Metrics): Promise<string> {
     'front_channel_is_serving',
     channels.map(([labels, { isServing, ledger }]) => [{ ...labels, ledger }, Number(isServing)]),
   );
-  return metrics.text();
+  const headers = { 'Content-Type': 'text/plain; version=0.0.4' };
+  return new Response(await metrics.text(), { headers });
 }
 
 /**
@@ -85,14 +87,8 @@ async function startOperations(
   const certified = new X509Certificate(cert).subjectAltName?.match(/(?<=DNS:)[^,]+/g) ?? [];
   const hosts = [...certified, ...(address.hosts ?? [])];
   return await serveOperations({ ...address, hosts }, async (path) => {
-    if (path === '/metrics') {
-      const headers = { 'Content-Type': 'text/plain; version=0.0.4' };
-      return new Response(await metricsOf(adapter, metrics), { headers });
-    }
-    if (path !== '/healthz') return new Response(null, { status: 404 });
-    const { isHealthy, text } = healthOf(adapter);
-    const headers = { 'Content-Type': 'application/json' };
-    return new Response(text, { status: isHealthy ? 200 : 503, headers });
+    if (path === '/metrics') return await metricsOf(adapter, metrics);
+    return path === '/healthz' ? healthOf(adapter) : new Response(null, { status: 404 });
   });
 }
 
