@@ -1,7 +1,6 @@
 /** Creates online backups. Each backup is a subdirectory of `backups/` in the data directory. */
 import { join } from 'node:path';
-import type { BackupOutcome, OrdererOptions } from '@cairn/orderer';
-import { type Logger, silentLogger } from '@cairn/orderer';
+import { type BackupOutcome, type Logger, type OrdererOptions, silentLogger } from '@cairn/orderer';
 import { BACKUPS, type FileDisk } from '@cairn/store';
 import { Progress } from './progress.ts';
 

@@ -179,7 +179,7 @@ export const ordererFileSchema = ordererFields.refine(
   { path: ['keep'], message: 'requires an "archive" from which pruned blocks can be read' },
 );
 
-export type OrdererFile = z.output<typeof ordererFileSchema>;
+export type OrdererConfig = z.output<typeof ordererFileSchema>;
 
 type LeafKind = 'text' | 'path' | 'number' | 'boolean' | 'list';
 

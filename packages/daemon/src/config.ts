@@ -8,7 +8,7 @@
  */
 import { accessSync, constants } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { readTextFile, TextError, variableIn } from '@cairn/platform';
+import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
 import { FileError } from '@cairn/platform/files';
 import {
   describeIssues,
@@ -22,17 +22,13 @@ import {
 } from '@cairn/settings';
 import type { NatsCredentials } from '@cairn/transport';
 import {
-  type OrdererFile,
+  type OrdererConfig,
   ordererFileSchema,
   ordererSettings,
   type Setting,
 } from './config-schema.ts';
 
 export * from './config-schema.ts';
-
-export type OrdererConfig = OrdererFile;
-
-export type Environment = Readonly<Record<string, string | undefined>>;
 
 type PlainObject = Record<string, unknown>;
 
@@ -104,7 +100,7 @@ function requireFile(source: string, key: string, path: string | undefined): voi
   }
 }
 
-function withAbsolutePaths(file: OrdererFile, folder: string): OrdererConfig {
+function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
   const { file: logFile, ...log } = file.log;
   // `-` means standard output, so that a variable can override the file that `cairn init` sets.
   const given: PlainObject = logFile === '-' ? { ...file, log } : file;

@@ -7,8 +7,7 @@
  * every orderer. Damaged data is not fatal either: it was not used, and it concerns one channel.
  */
 
-import type { Logger } from '@cairn/orderer';
-import { damageIn } from '@cairn/orderer';
+import { damageIn, type Logger } from '@cairn/orderer';
 import { InvariantError } from '@cairn/orderer/errors';
 import type { Clock } from '@cairn/orderer/ports';
 import { RaftInvariantError } from '@cairn/raft';

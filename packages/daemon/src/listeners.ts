@@ -2,10 +2,8 @@
 
 import { permittedUser } from '@cairn/client';
 import { Gateway } from '@cairn/gateway';
-import type { RunningServer } from '@cairn/http';
-import { AllowedHosts, startServer } from '@cairn/http';
-import type { Orderer } from '@cairn/orderer';
-import { channelFacts, Health, type ReadinessFacts } from '@cairn/orderer';
+import { AllowedHosts, type RunningServer, startServer } from '@cairn/http';
+import { channelFacts, Health, type Orderer, type ReadinessFacts } from '@cairn/orderer';
 import type { Metrics } from '@cairn/orderer/metrics';
 import { version } from '@cairn/platform/version';
 import type { FileDisk } from '@cairn/store';

@@ -15,8 +15,7 @@ import {
 } from '@cairn/http';
 import { utf8Decode } from '@cairn/ledger';
 import { type Health, type Readiness, STARTING } from '@cairn/orderer';
-import type { Metrics } from '@cairn/orderer/metrics';
-import { SharedPage } from '@cairn/orderer/metrics';
+import { type Metrics, SharedPage } from '@cairn/orderer/metrics';
 import { commit, version } from '@cairn/platform/version';
 import { parseJson } from '@cairn/transport';
 import { Hono } from 'hono';
@@ -98,6 +97,5 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
 
 function readLevel(body: Uint8Array | null): LogLevel | null {
   const text = body === null ? null : utf8Decode(body);
-  const parsed = levelSchema.safeParse(parseJson(text ?? ''));
-  return parsed.success ? parsed.data.level : null;
+  return levelSchema.safeParse(parseJson(text ?? '')).data?.level ?? null;
 }

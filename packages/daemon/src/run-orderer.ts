@@ -49,8 +49,7 @@ import {
   warnOfEndings,
 } from '@cairn/transport';
 import { backupsOf } from './backups.ts';
-import { natsLoginOf, type OrdererConfig } from './config.ts';
-import { keepMsOf } from './config-schema.ts';
+import { keepMsOf, natsLoginOf, type OrdererConfig } from './config.ts';
 import { tuneEngine } from './engine.ts';
 import { handlerFailures } from './handler-failures.ts';
 import { HttpArchive } from './http-archive.ts';
