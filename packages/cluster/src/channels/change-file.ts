@@ -25,7 +25,7 @@ export interface ChangeFile {
   readonly settings: ChannelSettings;
 }
 
-const hash = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hash in hex');
+export const hashSchema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hash in hex');
 
 const keys = z.array(keySchema);
 
@@ -34,8 +34,8 @@ const keys = z.array(keySchema);
  * can repair typos.
  */
 const schema = z.strictObject({
-  channelId: hash,
-  settledBy: hash,
+  channelId: hashSchema,
+  settledBy: hashSchema,
   approvals: z.unknown().default([]),
   config: z.looseObject({
     version: z.number(),

@@ -76,6 +76,16 @@ export async function configureIfChanged(
   }
 }
 
+/** Returns null only if an up-to-date orderer confirms that the block does not exist. */
+export async function blockOrNull(channel: ChannelClient, number: number) {
+  try {
+    return await channel.block(number);
+  } catch (error) {
+    if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
+    throw error;
+  }
+}
+
 /** Longer than an orderer takes to receive a committed block. */
 const BLOCK_WAIT_MS = 5_000;
 
@@ -88,12 +98,7 @@ async function verifyChangeReceipt(
   settings: ChannelSettings,
   { id, block: number, blockHash }: Receipt,
 ): Promise<void> {
-  const block = await until(BLOCK_WAIT_MS, () =>
-    channel.block(number).catch((error: unknown) => {
-      if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
-      throw error;
-    }),
-  );
+  const block = await until(BLOCK_WAIT_MS, () => blockOrNull(channel, number));
   if (block?.kind === 'config' && block.hash === blockHash) {
     const found = parseConfig(block.transactions[0]!.payload);
     if (!(found instanceof LedgerError) && sameSettings(found.config, settings)) return;

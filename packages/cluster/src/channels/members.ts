@@ -43,9 +43,6 @@ export function describeKeyMismatches(
   });
 }
 
-export const sortedMembers = (members: readonly Member[]): Member[] =>
-  [...members].sort((left, right) => (left.name < right.name ? -1 : 1));
-
 /** Returns the name of the new leader. With `to` null, the best follower takes over. */
 export async function transferLeadership(
   name: string,

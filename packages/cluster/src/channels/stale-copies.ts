@@ -16,6 +16,16 @@ export async function ordererNames(connection: Connection): Promise<string[]> {
   return [...new Set([...known, ...(await discoverOrderers(connection))])];
 }
 
+/** Asks each orderer about the channel, and returns the replies of those that respond. */
+export async function askOrderers(
+  names: readonly string[],
+  channel: string,
+  connection: Connection,
+): Promise<JoinReply[]> {
+  const answers = await Promise.all(names.map((name) => askOrderer(name, channel, connection)));
+  return answers.filter((answer) => answer !== null);
+}
+
 /**
  * Returns the orderers that have data for the channel, and which of those copies are stale. `names`
  * limits the result to those orderers.
@@ -25,10 +35,7 @@ export async function findChannelCopies(
   connection: Connection,
   names?: readonly string[],
 ) {
-  const asked = (await ordererNames(connection)).map((name) =>
-    askOrderer(name, channel, connection),
-  );
-  const answers = (await Promise.all(asked)).filter((answer) => answer !== null);
+  const answers = await askOrderers(await ordererNames(connection), channel, connection);
   const holders = answers.filter(
     ({ state, orderer }) => state === 'active' && (names?.includes(orderer) ?? true),
   );

@@ -3,12 +3,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, Store } from '@cairn/store';
 
+export const hasDataFile = (directory: string): boolean => existsSync(join(directory, 'data.mdb'));
+
 /** Calls `read` with the directory's store. Returns null if the directory has no data. */
 export async function readStore<Result>(
   directory: string,
   read: (store: Store) => Result,
 ): Promise<Result | null> {
-  if (!existsSync(join(directory, 'data.mdb'))) return null;
+  if (!hasDataFile(directory)) return null;
   const { Store } = await import('@cairn/store');
   // Only a few records are read, so skip the full check. The file gets the same check as when an
   // orderer starts.

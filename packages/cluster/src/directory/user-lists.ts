@@ -78,7 +78,7 @@ export function writeUsers(
   users: readonly ClientUser[],
   save: Save = writeIfDifferent,
 ): void {
-  save(clusterDir.users, jsonOf(sorted(users)), writeFile);
+  save(clusterDir.users, jsonOf(sortedByName(users)), writeFile);
 }
 
 /** Callers need no token until the first user is added. */
@@ -93,7 +93,7 @@ export function writeHttpUsers(
   { tokensRequired, users }: HttpUsersFile,
   save: Save = writeIfDifferent,
 ): void {
-  save(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sorted(users) }), writeInPlace);
+  save(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sortedByName(users) }), writeInPlace);
 }
 
 /**
@@ -113,7 +113,7 @@ export function ensureHttpUsers(clusterDir: ClusterDirectory, isExpected: boolea
 }
 
 export function listUsers(clusterDir: ClusterDirectory) {
-  return sorted([
+  return sortedByName([
     ...readUsers(clusterDir).map(({ name, access }) => ({ name, kind: 'nats' as const, access })),
     ...readHttpUsers(clusterDir).users.map(({ name, maySubmit, channels }) => ({
       name,
@@ -123,8 +123,10 @@ export function listUsers(clusterDir: ClusterDirectory) {
   ]);
 }
 
-function sorted<User extends { readonly name: string }>(users: readonly User[]): User[] {
-  return [...users].sort((one, other) => (one.name < other.name ? -1 : 1));
+export function sortedByName<Item extends { readonly name: string }>(
+  items: readonly Item[],
+): Item[] {
+  return items.toSorted((one, other) => (one.name < other.name ? -1 : 1));
 }
 
 /** Writes the NATS configuration, and the users for external NATS servers. */
@@ -143,7 +145,7 @@ export function writeNatsConfiguration(
   const all = [
     ...orderers.map(({ name }) => userOf(name, ordererPermissions(prefix, name))),
     userOf(clientName, clientPermissions(prefix, clientName, fullAccess)),
-    ...sorted(users).map((user) => natsUserOf(prefix, user)),
+    ...sortedByName(users).map((user) => natsUserOf(prefix, user)),
     userOf(administratorName, administratorPermissions(prefix, administratorName)),
   ];
   save(clusterDir.natsConfiguration, natsConfiguration(portOf(nats), all), writeFile);

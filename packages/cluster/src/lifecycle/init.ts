@@ -5,7 +5,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { writeFile } from '@cairn/platform/files';
 import {
   CommandError,
@@ -48,6 +48,7 @@ import {
   type PortBases,
   requireFreePorts,
 } from '../directory/ports.ts';
+import { hasDataFile } from '../directory/stored-data.ts';
 import {
   ensureHttpUsers,
   generateRoutePassword,
@@ -204,7 +205,7 @@ function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly stri
   const keyless = names.filter(
     (name) => !existsSync(clusterDir.signingSeed(name)) && !existsSync(clusterDir.signingKey(name)),
   );
-  const lost = keyless.find((name) => existsSync(join(clusterDir.data(name), 'data.mdb')));
+  const lost = keyless.find((name) => hasDataFile(clusterDir.data(name)));
   if (lost !== undefined) {
     throw clusterMismatch(
       `${clusterDir.signingSeed(lost)} is missing, but the data in ${clusterDir.data(lost)} belongs to that key. Restore the key, or choose another --dir for a new cluster.`,

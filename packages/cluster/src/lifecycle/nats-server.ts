@@ -3,12 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { constants, existsSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { variableIn } from '@cairn/platform';
+import { type Environment, variableIn } from '@cairn/platform';
 import { isAccessible, unavailable } from '@cairn/toolkit';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { archiveFor, downloadNatsServer, type NatsDownload } from './nats-download.ts';
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Debian installs nats-server outside the PATH of normal users. */
 const usualDirectories = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin'];

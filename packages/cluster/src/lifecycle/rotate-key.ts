@@ -29,13 +29,15 @@ import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { describeAllChannels, forEachConcurrently } from '../channels/administration.ts';
 import { sendChange, waitForMembership } from '../channels/change.ts';
-import { resolveMember, sortedMembers } from '../channels/members.ts';
+import { resolveMember } from '../channels/members.ts';
 import { deleteCopy } from '../channels/stale-copies.ts';
 import type { Connection } from '../connection.ts';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
+import { hasDataFile } from '../directory/stored-data.ts';
+import { sortedByName } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
 import { destroyOldKey, warnKeyKept } from './old-keys.ts';
 import { replaceSeed } from './replace-key.ts';
@@ -65,11 +67,8 @@ export interface RotationContext {
 export async function rotateKey(context: RotationContext) {
   const { name, connection, input, observer } = context;
   const { clusterDir } = connection;
-  const {
-    key: oldKey,
-    channels,
-    ended,
-  } = (await resumeRotation(context)) ?? (await beginRotation(context));
+  const rotation = (await resumeRotation(context)) ?? (await beginRotation(context));
+  const { key: oldKey, channels, ended } = rotation;
   const names = channels.map(({ channel }) => channel);
   const isHere = hasData(clusterDir, name);
   const keyNow = () => (isHere ? publicKeyOf(clusterDir.signingSeed(name)) : keyOf(context));
@@ -94,7 +93,7 @@ export async function rotateKey(context: RotationContext) {
 }
 
 const hasData = (clusterDir: ClusterDirectory, name: string): boolean =>
-  existsSync(`${dataDirectoryOf(clusterDir, name)}/data.mdb`);
+  hasDataFile(dataDirectoryOf(clusterDir, name));
 
 function throwFirst([failure]: readonly unknown[]): void {
   if (failure !== undefined) throw failure;
@@ -319,6 +318,6 @@ async function join(
   // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { ...(await ask().catch(ask)), key };
   await change(context, channel, (members) =>
-    sortedMembers([...members.filter((member) => member.name !== name), added]),
+    sortedByName([...members.filter((member) => member.name !== name), added]),
   );
 }

@@ -139,18 +139,11 @@ export async function startNatsServer(
 
 /** Starts the gateway with the web console, whose buttons control this cluster. */
 export async function startConsole(clusterDir: ClusterDirectory, url: string): Promise<void> {
+  const options = ['--controls', '--dir', clusterDir.directory, '--port', new URL(url).port];
   const gateway = {
     name: consoleName,
     command: process.execPath,
-    parameters: [
-      cairnExecutable,
-      'gateway',
-      '--controls',
-      '--dir',
-      clusterDir.directory,
-      '--port',
-      new URL(url).port,
-    ],
+    parameters: [cairnExecutable, 'gateway', ...options],
     environment: environmentWithoutSettings(process.env),
   };
   const isReady = () => fetch(url).then(({ ok }) => ok);

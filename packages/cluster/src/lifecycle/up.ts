@@ -1,7 +1,5 @@
 /** Starts a local cluster. In the foreground, the guard process starts before anything else. */
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { channelStatus } from '@cairn/client';
 import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';
@@ -27,6 +25,7 @@ import {
   runningProcess,
   stopProcess,
 } from '../directory/processes.ts';
+import { hasDataFile } from '../directory/stored-data.ts';
 import { createChannels } from './create-channels.ts';
 import { type ClusterSpec, channelsDirectory, prepareCluster } from './init.ts';
 import { ensureNatsServer } from './nats-server.ts';
@@ -162,9 +161,7 @@ async function startAll(
   }
   const console = startConsoleIfNeeded(clusterDir, cluster);
   const names = cluster.orderers.map(({ name }) => name);
-  const empty = names.filter(
-    (name) => !existsSync(join(dataDirectoryOf(clusterDir, name), 'data.mdb')),
-  );
+  const empty = names.filter((name) => !hasDataFile(dataDirectoryOf(clusterDir, name)));
   const failures = await startOrderers(clusterDir, cluster, progress);
   const isNew = knownChannels(clusterDir).length === 0;
   if (failures.length > 0 && (isNew || failures.length === names.length)) throw failures[0];
