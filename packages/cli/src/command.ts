@@ -8,7 +8,7 @@ import { variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { ZodBoolean, ZodEnum, ZodNumber, type z } from 'zod';
-import { paint, type Terminal } from './terminal.ts';
+import { type Terminal, warningLine } from './terminal.ts';
 
 export interface Session {
   readonly terminal: Terminal;
@@ -22,7 +22,7 @@ export interface Session {
 export const observerOf = ({ terminal, signal }: Session): Observer => ({
   signal,
   onProgress: (message) => terminal.note(`  ${message}`),
-  onWarning: (message) => terminal.note(paint('yellow', `! ${message}`)),
+  onWarning: (message) => terminal.note(warningLine(message)),
 });
 
 export interface CommandSession extends Session {

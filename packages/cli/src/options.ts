@@ -20,6 +20,13 @@ export const setting = <Schema extends z.ZodType>(
   more: OptionMeta = {},
 ): Schema => schema.meta({ ...more, description });
 
+/** Defines a positional argument. */
+export const argument = <Schema extends z.ZodType>(
+  schema: Schema,
+  description: string,
+  more: OptionMeta = {},
+): Schema => option(schema, description, { ...more, positional: true });
+
 export const optionalText = z.string().min(1).optional();
 
 export const text = (description: string, more?: OptionMeta) =>
@@ -183,10 +190,10 @@ export const natsDownloadOptions = {
   ),
 };
 
-export const ordererPositional = option(nameSchema, 'Name of the orderer', {
-  words: 'orderers',
-  positional: true,
-});
+export const ordererArgument = argument(nameSchema, 'Name of the orderer', { words: 'orderers' });
+
+export const optionalOrdererArgument = (description: string) =>
+  argument(z.string().optional(), description, { words: 'orderers' });
 
 export const hostsOption = setting(
   list.pipe(hostNamesSchema).optional(),

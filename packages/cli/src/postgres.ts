@@ -3,14 +3,14 @@ import { userInfo } from 'node:os';
 import type { Client } from '@cairn/client';
 import { nodeCrypto } from '@cairn/platform';
 import type { Database, TablesFault, TablesStatus } from '@cairn/postgres';
-import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
+import { formatCount, verificationFailed } from '@cairn/toolkit';
 import { z } from 'zod';
 import type { Result, Session } from './command.ts';
 import { option } from './options.ts';
 import { summarizeErrors, tick } from './present.ts';
 import { withProgress } from './progress.ts';
 import { paint } from './terminal.ts';
-import { readGenesis, stateIn, withStateFileName } from './verify/given-file.ts';
+import { readTrust, type TrustInput } from './verify/given-file.ts';
 
 export const schemaOption = option(
   z.string().min(1).default('cairn'),
@@ -48,10 +48,8 @@ export async function withDatabase<T>(
   }
 }
 
-export interface TablesInput {
+interface TablesInput extends TrustInput {
   readonly schema: string;
-  readonly genesis?: string | undefined;
-  readonly state?: string | undefined;
 }
 
 /** `cairn verify --postgres`: verifies the tables against the genesis block. */
@@ -60,11 +58,8 @@ export async function verifyMirror(
   input: TablesInput,
   { terminal, signal }: Session,
 ): Promise<Result> {
-  if (input.genesis === undefined) {
-    throw usageError('--genesis is missing. The tables are verified against the genesis block.');
-  }
-  const genesis = readGenesis(input.genesis);
-  const state = stateIn(input.state);
+  const reason = 'The tables are verified against the genesis block.';
+  const { genesis, state } = readTrust(input, reason);
   const { schema } = input;
   const audit = await withDatabase({ address, schema }, async (database) => {
     const { verifyTables } = await import('@cairn/postgres');
@@ -78,8 +73,6 @@ export async function verifyMirror(
         onProgress,
       }),
     );
-  }).catch((error: unknown) => {
-    throw withStateFileName(error, input.state);
   });
   const { certified, transactions, withoutData, faults } = audit;
   if (certified === null || faults.length > 0) {

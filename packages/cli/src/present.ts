@@ -36,6 +36,10 @@ export function columns(rows: readonly (readonly string[])[], width?: number): s
 const wrapped = (text: string, width: number): string =>
   text.replace(new RegExp(`(.{1,${width}})(?: |$)`, 'g'), '$1\n').trimEnd();
 
+/** Formats rows of a name and a value, with the names dimmed. */
+export const factTable = (rows: readonly (readonly string[])[]): string =>
+  columns(rows.map(([name = '', value = '']) => [paint('dim', name), value]));
+
 /** Returns the HTTP URL of a listener. */
 export const urlOf = (host: string, port: number): string =>
   `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
@@ -80,9 +84,9 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
     ['configuration', `block ${block.configNumber}`],
     ['transactions', `${block.transactionCount} in ${block.bodyBytes} bytes`],
     ['channel id', block.channelId],
-  ].map(([name = '', value = '']) => [paint('dim', name), value]);
+  ];
   const title = `Block ${number} of ${channel}${kind === 'config' ? ' (configuration)' : ''}`;
-  const heading = `${paint('bold', title)}\n${columns(rows)}\n\n`;
+  const heading = `${paint('bold', title)}\n${factTable(rows)}\n\n`;
   const [first] = transactions;
   if (kind === 'config' && first !== undefined) return `${heading}${configurationText(first)}`;
   const lines = transactions
@@ -112,8 +116,8 @@ export function transactionView(transaction: Transaction, place: TransactionPosi
     ['block', `${place.block}, transaction ${place.index}`],
     ['time', place.timestamp],
     ...(author === undefined ? [] : [['author', encodeKey(author)]]),
-  ].map(([name = '', value = '']) => [paint('dim', name), value]);
-  const heading = `${paint('bold', `${id} of ${place.channel}`)}\n${columns(rows)}`;
+  ];
+  const heading = `${paint('bold', `${id} of ${place.channel}`)}\n${factTable(rows)}`;
   return `${heading}\n\n${readableText(payload) ?? hexText(payload)}`;
 }
 

@@ -58,6 +58,8 @@ export function paint(style: Style, text: string): string {
   return codes.replace('|', () => text);
 }
 
+export const warningLine = (message: string): string => paint('yellow', `! ${message}`);
+
 export const withoutColor = (text: string): string => text.replace(marked, '');
 
 /** Matches control characters other than tab and line feed, and bidirectional text controls. */

@@ -6,9 +6,9 @@ import { formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
 import type { Result, Session } from '../command.ts';
 import { type ConnectionInput, withAdministration } from '../connection.ts';
-import { connectionOptions, option, optionalText, setting, text, toggle } from '../options.ts';
+import { argument, connectionOptions, optionalText, setting, text, toggle } from '../options.ts';
 import { tick } from '../present.ts';
-import { paint } from '../terminal.ts';
+import { paint, warningLine } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
 
 export const changeOptions = {
@@ -26,10 +26,9 @@ export const outOption = text(
   'Write the change to this file for other administrators to sign, instead of applying it',
 );
 
-export const policyAction = option(
+export const policyAction = argument(
   z.enum(['add', 'remove', 'list']),
   'Action: add, remove or list',
-  { positional: true },
 );
 
 export const policyOptions = {
@@ -77,10 +76,8 @@ export const withPolicies = (
 export function describeFaultTolerance({ members }: ChannelSettings): string {
   const voters = members.filter(({ role }) => role === 'voter').length;
   const spare = Math.floor((voters - 1) / 2);
+  const count = formatCount(voters, 'voter');
   return spare === 0
-    ? paint(
-        'yellow',
-        `! ${formatCount(voters, 'voter')}: any failure stops ordering; 3 voters tolerate one failure`,
-      )
-    : paint('dim', `${formatCount(voters, 'voter')}: ordering continues with up to ${spare} down`);
+    ? warningLine(`${count}: any failure stops ordering; 3 voters tolerate one failure`)
+    : paint('dim', `${count}: ordering continues with up to ${spare} down`);
 }

@@ -6,13 +6,11 @@ import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { policyAction, policyOptions, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand } from '../command.ts';
-import { channelOption, list, option, wholeNumber } from '../options.ts';
+import { argument, channelOption, list, option, wholeNumber } from '../options.ts';
 
 const schema = z.object({
   action: policyAction,
-  keys: option(list.optional(), 'Comma-separated public keys (U...) or names of users in --dir', {
-    positional: true,
-  }),
+  keys: argument(list.optional(), 'Comma-separated public keys (U...) or names of users in --dir'),
   channel: channelOption,
   required: option(
     wholeNumber(1).optional(),

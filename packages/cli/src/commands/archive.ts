@@ -6,15 +6,16 @@
  * retried.
  */
 import { join, resolve } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from '@cairn/archiver';
 import type { ChannelClient } from '@cairn/client';
 import {
   type CommandError,
   describeFailure,
   formatCount,
+  formatList,
   formatRange,
   interrupted,
+  pause,
   unavailable,
   untilInterrupted,
   usageError,
@@ -99,7 +100,7 @@ async function archive(
     if (blocks < height) return { json, failure: unsigned(blocks, height - 1) };
     const text = [`${tick} ${name}: ${formatCount(blocks, 'block')} in ${directory}`];
     if (repaired.length > 0)
-      text.push(`  Repaired missing or damaged files: ${formatFileList(repaired)}`);
+      text.push(`  Repaired missing or damaged files: ${formatList(repaired, FILES_SHOWN_MAX)}`);
     return { json, text };
   }
   let archiver: Archiver | null = null;
@@ -143,7 +144,7 @@ async function retryTransient(
       if (reportedCode !== code) terminal.note(`cairn: ${message} Retrying.`);
       reportedCode = code;
     }
-    await delay(POLL_INTERVAL_MS, undefined, { signal }).catch(() => {});
+    await pause(POLL_INTERVAL_MS, signal);
   }
   if (reportedCode !== null) throw interrupted();
   return {};
@@ -151,13 +152,8 @@ async function retryTransient(
 
 const FILES_SHOWN_MAX = 20;
 
-function formatFileList(files: readonly string[]): string {
-  const more = files.length - FILES_SHOWN_MAX;
-  return files.slice(0, FILES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
-}
-
 function lostFiles(files: readonly string[]): CommandError {
-  const sentence = `Cannot repair ${formatFileList(files)}: no orderer or other archive has all of the blocks. All other files are intact.`;
+  const sentence = `Cannot repair ${formatList(files, FILES_SHOWN_MAX)}: no orderer or other archive has all of the blocks. All other files are intact.`;
   return verificationFailed(`${sentence} Restore the listed files from a backup of the archive.`);
 }
 

@@ -1,10 +1,10 @@
 /** `cairn orderer backup` and `cairn orderer restore`. */
 
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import {
   type ClusterDirectory,
   dataDirectoryOf,
+  hasDataFile,
   moveDirectory,
   readClusterFile,
   requestLong,
@@ -18,11 +18,13 @@ import { z } from 'zod';
 import { defineCommand, shellWord } from '../command.ts';
 import { withAdministration } from '../connection.ts';
 import {
+  argument,
   commonOptions,
   connectionOptions,
   option,
+  optionalOrdererArgument,
   optionalText,
-  ordererPositional,
+  ordererArgument,
   setting,
   toggle,
 } from '../options.ts';
@@ -47,7 +49,7 @@ export const backupCommand = defineCommand({
     ['cairn orderer restore PATH orderer5', 'restore the backup; the orderer must be stopped'],
   ],
   schema: z.object({
-    orderer: ordererPositional,
+    orderer: ordererArgument,
     to: option(
       optionalText,
       'Move the backup to this directory, such as another disk or a network drive',
@@ -62,7 +64,7 @@ export const backupCommand = defineCommand({
       );
       const { path: written } = (await requestLong(orderer, 'backup', connection)) as BackupReply;
       // The orderer chose this path, so make sure that it is a backup before moving it.
-      if (to !== undefined && !existsSync(join(written, 'data.mdb'))) {
+      if (to !== undefined && !hasDataFile(written)) {
         throw refused(
           `${orderer} wrote the backup to ${written} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
         );
@@ -80,11 +82,8 @@ export const backupCommand = defineCommand({
 });
 
 const restoreSchema = z.object({
-  backup: option(z.string().min(1), 'Directory that contains the backup', { positional: true }),
-  orderer: option(z.string().optional(), 'Name of an orderer in the local cluster', {
-    words: 'orderers',
-    positional: true,
-  }),
+  backup: argument(z.string().min(1), 'Directory that contains the backup'),
+  orderer: optionalOrdererArgument('Name of an orderer in the local cluster'),
   to: setting(
     optionalText,
     'Data directory to restore to, for an orderer outside the local cluster',

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { connect } from '../connection.ts';
 import { channelOption, connectionOptions, option, wholeNumber } from '../options.ts';
-import { columns } from '../present.ts';
+import { factTable } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { paint } from '../terminal.ts';
 
@@ -54,7 +54,7 @@ function reportView(report: Report): string {
     blocks: transactions === 0 ? '0' : made,
     rejected: refused.join(', ') || 'none',
   };
-  return columns(Object.entries(rows).map(([name, value]) => [paint('dim', name), value]));
+  return factTable(Object.entries(rows));
 }
 
 /**

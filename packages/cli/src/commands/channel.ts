@@ -5,9 +5,9 @@ import { z } from 'zod';
 import { changeOptions, outOption } from '../channel-changes/change-command.ts';
 import { type CommandSession, defineCommand, type Result } from '../command.ts';
 import {
+  argument,
   connectionOptions,
   names,
-  option,
   optionalChannelOption,
   optionalText,
   setting,
@@ -33,20 +33,20 @@ const actions = ['create', 'list', 'info', 'config', 'freeze', 'unfreeze', 'remo
 const steps = ['show', 'set', 'edit', 'diff', 'sign', 'apply'] as const;
 
 const schema = z.object({
-  action: option(z.enum(actions), `Action: ${actions.join(', ')}`, { positional: true }),
-  step: option(
+  action: argument(z.enum(actions), `Action: ${actions.join(', ')}`),
+  step: argument(
     z
       .enum(steps, {
         error: `must be one of ${steps.join(', ')} after "config"; use -c to name the channel`,
       })
       .optional(),
     `For config: ${steps.join(', ')}`,
-    { after: 'config', positional: true },
+    { after: 'config' },
   ),
-  numbers: option(
+  numbers: argument(
     optionalText,
     'For config set: one or more comma-separated settings, such as batch.maxTransactions=500',
-    { after: 'set', positional: true },
+    { after: 'set' },
   ),
   channel: optionalChannelOption,
   file: text(

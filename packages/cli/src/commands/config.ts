@@ -7,20 +7,23 @@ import { withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { type Command, type CommandSession, defineCommand } from '../command.ts';
 import { targetOf } from '../connection.ts';
-import { connectionOptions, option, optionalText, setting } from '../options.ts';
+import {
+  argument,
+  connectionOptions,
+  optionalOrdererArgument,
+  optionalText,
+  setting,
+} from '../options.ts';
 import { columns } from '../present.ts';
 import { paint } from '../terminal.ts';
 
 const schema = z.object({
-  action: option(
+  action: argument(
     z.enum(['print'], 'must be print; for the settings of a channel, use "cairn channel config"'),
     'Action: print',
-    { positional: true },
   ),
-  orderer: option(
-    z.string().optional(),
+  orderer: optionalOrdererArgument(
     "An orderer in the local cluster; default: print the CLI's own connection settings",
-    { words: 'orderers', positional: true },
   ),
   config: setting(
     optionalText,

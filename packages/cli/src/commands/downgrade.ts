@@ -4,7 +4,7 @@ import { downgradeData, StoreError } from '@cairn/store';
 import { refused } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { commonOptions, option } from '../options.ts';
+import { argument, commonOptions } from '../options.ts';
 import { tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
 
@@ -17,7 +17,7 @@ export const downgradeCommand = defineCommand({
     ['cairn orderer downgrade .cairn/data/orderer5 --json', 'print the result as JSON'],
   ],
   schema: z.object({
-    data: option(z.string().min(1), 'Data directory of the orderer', { positional: true }),
+    data: argument(z.string().min(1), 'Data directory of the orderer'),
     ...commonOptions,
   }),
   run: async ({ data }, { terminal }) => {

@@ -5,10 +5,10 @@ import { cairnError, type DrainReply, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, type Session } from '../command.ts';
 import { withAdministration } from '../connection.ts';
-import { connectionOptions, ordererPositional } from '../options.ts';
+import { connectionOptions, ordererArgument } from '../options.ts';
 import { tick } from '../present.ts';
 
-const schema = z.object({ orderer: ordererPositional, ...connectionOptions });
+const schema = z.object({ orderer: ordererArgument, ...connectionOptions });
 
 const POLL_MS = 100;
 

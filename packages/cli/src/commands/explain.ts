@@ -4,7 +4,7 @@ import { notFound } from '@cairn/toolkit';
 import { errorCodes, errorRow, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { jsonOption, option } from '../options.ts';
+import { argument, jsonOption } from '../options.ts';
 import { paint } from '../terminal.ts';
 import { withTypedCommands } from '../typed-commands.ts';
 
@@ -17,10 +17,7 @@ export const explainCommand = defineCommand({
     ['cairn explain OVERLOADED --json', 'print the explanation as JSON'],
   ],
   schema: z.object({
-    code: option(z.string().toUpperCase().optional(), 'Error code', {
-      words: errorCodes,
-      positional: true,
-    }),
+    code: argument(z.string().toUpperCase().optional(), 'Error code', { words: errorCodes }),
     json: jsonOption,
   }),
   run: async ({ code, json }, { terminal }) => {

@@ -37,6 +37,7 @@ import { defineCommand, type Result, type Session } from '../command.ts';
 import { confirm } from '../confirm.ts';
 import { withConnection } from '../connection.ts';
 import {
+  argument,
   connectionOptions,
   hostsOption,
   list,
@@ -54,12 +55,9 @@ const port = (description: string, value: number) =>
   option(wholeNumber(0, 65_535).default(value), description);
 
 const schema = z.object({
-  action: option(
+  action: argument(
     z.enum(['serve', 'copy', 'upgrade']).default('serve'),
     'Action: serve, copy or upgrade',
-    {
-      positional: true,
-    },
   ),
   channel: option(nameSchema.optional(), 'For copy and upgrade: the channel', {
     alias: 'c',

@@ -13,7 +13,7 @@ import { formatCount, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { blockName, channelOption, connectionOptions, option, text } from '../options.ts';
+import { argument, blockName, channelOption, connectionOptions, option, text } from '../options.ts';
 import { blockView, transactionView } from '../present.ts';
 import type { Terminal } from '../terminal.ts';
 
@@ -22,10 +22,10 @@ const SHOWN_TRANSACTIONS_MAX = 20;
 const block = blockName('newest', 'oldest', 'config');
 
 const schema = z.object({
-  block: option(
+  block: argument(
     z.string().min(1).optional(),
     'newest, oldest, config, a block number, or a transaction id',
-    { words: ['newest', 'oldest', 'config'], positional: true },
+    { words: ['newest', 'oldest', 'config'] },
   ),
   id: text('Fetch the transaction with this id, even if the id looks like a block number'),
   channel: channelOption,

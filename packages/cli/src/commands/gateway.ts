@@ -4,10 +4,10 @@
  * The gateway is stateless, so any number can run side by side. SIGTERM and SIGINT close its event
  * streams and stop it.
  */
-import type { Client } from '@cairn/client';
-import type { ClusterDirectory } from '@cairn/cluster';
+import type { Connection } from '@cairn/cluster';
 import { logLevels } from '@cairn/daemon/config';
 import type { LocalControls } from '@cairn/gateway';
+import { version } from '@cairn/platform/version';
 import { untilInterrupted, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
@@ -22,7 +22,6 @@ import {
   wholeNumber,
 } from '../options.ts';
 import { urlOf } from '../present.ts';
-import { cairnVersion } from './version.ts';
 
 const { json: _, ...connection } = connectionOptions;
 
@@ -71,7 +70,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
   return withConnection(input, session, async (connection) => {
-    const { bus, servers, subjects, cluster, clusterDir, client } = connection;
+    const { bus, servers, subjects, cluster, clusterDir } = connection;
     const localFile = cluster === null ? null : clusterDir.httpUsers;
     const gateway = new Gateway({
       bus,
@@ -79,8 +78,8 @@ async function serve(input: Input, session: Session): Promise<Result> {
       name: 'gateway',
       natsServers: servers,
       orderer: null,
-      ...(controls && { local: await localControls(clusterDir, client) }),
-      version: cairnVersion(),
+      ...(controls && { local: await localControls(connection) }),
+      version,
       streamsMax: STREAMS_MAX,
       log,
       usersFile: input.usersFile ?? localFile,
@@ -101,7 +100,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
   });
 }
 
-async function localControls(clusterDir: ClusterDirectory, client: Client): Promise<LocalControls> {
+async function localControls({ clusterDir, client }: Connection): Promise<LocalControls> {
   const { ClusterControls } = await import('@cairn/cluster/controls');
   return new ClusterControls(clusterDir, client);
 }

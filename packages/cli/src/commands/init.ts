@@ -5,7 +5,7 @@ import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, shellWord } from '../command.ts';
 import { clusterOptions, dirDefault } from '../options.ts';
-import { paint } from '../terminal.ts';
+import { paint, warningLine } from '../terminal.ts';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
 export const editNotes = (channels: readonly string[]): string[] =>
@@ -47,7 +47,7 @@ export const initCommand = defineCommand({
         '  This spare key can change channels if the main administrator key is lost.',
       );
     }
-    for (const warning of report.warnings) terminal.note(paint('yellow', `! ${warning}`));
+    for (const warning of report.warnings) terminal.note(warningLine(warning));
     return { json: report, text, notes: editNotes(channelsEdited) };
   },
 });

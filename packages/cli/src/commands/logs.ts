@@ -12,13 +12,11 @@ import { z } from 'zod';
 import { type CommandSession, defineCommand } from '../command.ts';
 import { LogFile } from '../logs/log-file.ts';
 import { merged, prettyLine } from '../logs/log-line.ts';
-import { dirOption, option, toggle, wholeNumber } from '../options.ts';
+import { dirOption, option, optionalOrdererArgument, toggle, wholeNumber } from '../options.ts';
 
 const schema = z.object({
-  orderer: option(
-    z.string().optional(),
+  orderer: optionalOrdererArgument(
     'Orderer name, nats-server, or - for standard input; default: all orderers',
-    { words: 'orderers', positional: true },
   ),
   follow: toggle('Print new lines until Ctrl-C', { alias: 'f' }),
   pretty: option(

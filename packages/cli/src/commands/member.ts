@@ -13,7 +13,7 @@ import {
   readClusterFile,
   resolveMember,
   sendChange,
-  sortedMembers,
+  sortedByName,
   transferLeadership,
   waitForMembership,
   withProcessLock,
@@ -44,21 +44,18 @@ import {
   show,
 } from '../command.ts';
 import { withAdministration } from '../connection.ts';
-import { connectionOptions, names, option, optionalChannelOption, toggle } from '../options.ts';
+import { argument, connectionOptions, names, optionalChannelOption, toggle } from '../options.ts';
 import { tick } from '../present.ts';
-import { paint, type Terminal } from '../terminal.ts';
+import { type Terminal, warningLine } from '../terminal.ts';
 import { quotedCommand } from '../typed-commands.ts';
 
-const ordererNames = { words: 'orderers', positional: true } as const;
-
 const schema = z.object({
-  action: option(
+  action: argument(
     z.enum(['add', 'remove', 'replace', 'transfer-leader', 'leave']),
     'Action: add, remove, replace, transfer-leader or leave',
-    { positional: true },
   ),
-  orderers: option(names.optional(), 'Comma-separated orderer names', ordererNames),
-  by: option(names.optional(), 'For replace: the replacement orderers', ordererNames),
+  orderers: argument(names.optional(), 'Comma-separated orderer names', { words: 'orderers' }),
+  by: argument(names.optional(), 'For replace: the replacement orderers', { words: 'orderers' }),
   channel: optionalChannelOption,
   all: toggle(
     'Apply to every channel that has these orderers as members; for add, to every channel that does not',
@@ -131,11 +128,11 @@ function nextMembers(
   const kept = members.filter(({ name }) => ![...leaving, ...joining].includes(name));
   if (kept.length + added.length === 0)
     throw usageError('A channel must have at least one member.');
-  return sortedMembers([...kept, ...added]);
+  return sortedByName([...kept, ...added]);
 }
 
 const WITHOUT_HANDOVER =
-  '! The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
+  'The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
 
 async function change(
   input: Input,
@@ -160,12 +157,12 @@ async function change(
   const { config } = sent.before;
   const isNew = ({ name }: Member) => !config.members.some((member) => member.name === name);
   for (const warning of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
-    terminal.note(paint('yellow', `! ${warning}`));
+    terminal.note(warningLine(warning));
   }
   if (sent.keptIn !== undefined) return savedChangeResult(session, sent.keptIn);
   const names = [...request.leaving, ...request.joining];
   if (sent.receipt !== null) {
-    if (sameSettings(config, sent.settings)) terminal.note(paint('yellow', WITHOUT_HANDOVER));
+    if (sameSettings(config, sent.settings)) terminal.note(warningLine(WITHOUT_HANDOVER));
     if (!input.detach) {
       await waitForMembership(channel, observerOf(session), sent.receipt.block, names);
     }

@@ -16,10 +16,10 @@ import { unavailable } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../command.ts';
-import { commonOptions, ordererPositional, setting, toggle, wholeNumber } from '../options.ts';
-import { paint } from '../terminal.ts';
+import { commonOptions, ordererArgument, setting, toggle, wholeNumber } from '../options.ts';
+import { warningLine } from '../terminal.ts';
 
-const options = { orderer: ordererPositional, ...commonOptions };
+const options = { orderer: ordererArgument, ...commonOptions };
 
 const resultOf = (orderer: string, state: string): Result => ({
   json: { orderer, state },
@@ -133,7 +133,7 @@ export const killCommand = defineCommand({
   schema: z.object(options),
   run: async ({ json, orderer }, { clusterDir, terminal }) => {
     const why = await stopRisk(clusterDir, orderer);
-    if (why !== null && !json) terminal.note(paint('yellow', `! ${why}`));
+    if (why !== null && !json) terminal.note(warningLine(why));
     return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer, true)]);
   },
 });

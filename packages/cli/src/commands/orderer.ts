@@ -28,9 +28,10 @@ import {
 import { withAdministration } from '../connection.ts';
 import { ordererEnvironment } from '../doctor/systemd-unit.ts';
 import {
+  argument,
   commonOptions,
   connectionOptions,
-  option,
+  optionalOrdererArgument,
   optionalText,
   setting,
   toggle,
@@ -53,15 +54,11 @@ const ACTIONS =
   'start, stop, restart, kill, drain, undrain, backup, restore, downgrade, add, remove or rotate-key';
 
 const schema = z.object({
-  action: option(
+  action: argument(
     z.enum(['add', 'remove', 'rotate-key'], `must be ${ACTIONS}`).optional(),
     'Action on the cluster in --dir: add, remove or rotate-key (replace a signing key)',
-    { positional: true },
   ),
-  name: option(z.string().optional(), 'Name of the orderer to act on', {
-    words: 'orderers',
-    positional: true,
-  }),
+  name: optionalOrdererArgument('Name of the orderer to act on'),
   config: setting(optionalText, 'Configuration file (YAML) of the orderer to run'),
   all: toggle(
     'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',

@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import {
+  argument,
   channelOption,
   connectionOptions,
   hostsOption,
@@ -26,10 +27,9 @@ import { type ProgressBar, progressBar } from '../progress.ts';
 import { stateIn, withStateFileName } from '../verify/given-file.ts';
 
 const schema = z.object({
-  database: option(
+  database: argument(
     z.string(),
     'Database URL, as for psql; the password is read from PGPASSWORD or ~/.pgpass',
-    { positional: true },
   ),
   channel: channelOption,
   schema: schemaOption,

@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import {
+  argument,
   channelOption,
   connectionOptions,
   httpAddress,
@@ -27,7 +28,7 @@ import { genesisSourceOf, stateIn, withStateFileName } from '../verify/given-fil
 const WITNESS_INTERVAL_MS = 10_000;
 
 const schema = z.object({
-  id: option(z.string().min(1), 'Transaction id', { positional: true }),
+  id: argument(z.string().min(1), 'Transaction id'),
   channel: channelOption,
   out: text('Write the proof to this file'),
   witness: option(

@@ -30,17 +30,17 @@ import { changeOptions } from '../channel-changes/change-command.ts';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { confirm } from '../confirm.ts';
 import { withAdministration } from '../connection.ts';
-import { connectionOptions, option, optionalChannelOption, toggle } from '../options.ts';
+import {
+  connectionOptions,
+  optionalChannelOption,
+  optionalOrdererArgument,
+  toggle,
+} from '../options.ts';
 import { columns, tick } from '../present.ts';
 
 const schema = z.object({
-  orderer: option(
-    z.string().optional(),
+  orderer: optionalOrdererArgument(
     'Orderer to recover from; default: the one with the most blocks',
-    {
-      words: 'orderers',
-      positional: true,
-    },
   ),
   channel: optionalChannelOption,
   all: toggle('Recover every channel that has lost its majority'),

@@ -34,7 +34,7 @@ import {
   withDatabase,
 } from '../postgres.ts';
 import { columns, noChannels } from '../present.ts';
-import { paint } from '../terminal.ts';
+import { paint, warningLine } from '../terminal.ts';
 import { withTypedCommands } from '../typed-commands.ts';
 
 const schema = z.object({
@@ -102,7 +102,7 @@ function diskView({ orderers }: ClusterStatus): string[] {
   const first = firstFullDisk(orderers);
   if (first === null) return [];
   const { daysLeft, growth, sentence } = first;
-  if (daysLeft < DISK_DAYS_WANTED) return [paint('yellow', `! ${sentence}`)];
+  if (daysLeft < DISK_DAYS_WANTED) return [warningLine(sentence)];
   const span = daysLeft > 365 ? 'over a year' : formatCount(daysLeft, 'day');
   return [paint('dim', `Disk space will last ${span}${growth}.`)];
 }
@@ -129,7 +129,7 @@ export function statusView(status: ClusterStatus, catchingUp = new CatchingUp())
 async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: ClusterStatus) {
   const files = cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
   const configs = files.flatMap((file) => examineOrdererFiles(file, {}).config ?? []);
-  return (await unreportedArchiveFindings(configs, channels)).map(({ message }) => `! ${message}`);
+  return (await unreportedArchiveFindings(configs, channels)).map(({ message }) => message);
 }
 
 /** Asks local orderers that do not answer over NATS for the reason, such as a data file check. */
@@ -139,7 +139,7 @@ async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterSta
   const problems = silent.map(async ({ name, operations }) => {
     const readiness = await fetchReadiness(operations);
     const problem = readiness && firstProblem(readiness);
-    return problem === null ? [] : [paint('yellow', `! ${name}, ${problem}`)];
+    return problem === null ? [] : [warningLine(`${name}, ${problem}`)];
   });
   return (await Promise.all(problems)).flat();
 }
@@ -149,11 +149,11 @@ async function localNotes(connection: Connection, status: ClusterStatus): Promis
   const { clusterDir } = connection;
   const rotations = unfinishedRotations(clusterDir).map(
     ({ names, command }) =>
-      `! New signing keys are not in effect yet (${names.join(', ')}). If the rotation was interrupted, repeat "${command}".`,
+      `New signing keys are not in effect yet (${names.join(', ')}). If the rotation was interrupted, repeat "${command}".`,
   );
   const notes = [...rotations, ...(await archiveNotes(connection, status))];
   const silent = await silentOrdererNotes(connection, status);
-  return [...silent, ...notes.map((line) => paint('yellow', line))];
+  return [...silent, ...notes.map(warningLine)];
 }
 
 function exitCodeFor({ channels }: ClusterStatus): number {

@@ -17,7 +17,7 @@ import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, type Session } from '../command.ts';
 import { clusterOptions, natsDownloadOptions, setting } from '../options.ts';
-import { paint } from '../terminal.ts';
+import { paint, warningLine } from '../terminal.ts';
 import { editNotes } from './init.ts';
 
 export const fact = (name: string, value: string): string =>
@@ -41,7 +41,7 @@ export const problemNotes = (up: RunningCluster): string[] => [
   ...[
     ...up.problems,
     ...up.leaderless.map((channel) => `${channel} has no leader; see "cairn status".`),
-  ].map((problem) => paint('yellow', `! ${problem}`)),
+  ].map(warningLine),
 ];
 
 const POLL_INTERVAL_MS = 1_000;
@@ -72,8 +72,8 @@ function noteClusterAbove({ terminal }: Session, clusterDir: ClusterDirectory): 
   const above = resolve(localClusterDirectory({}));
   const isChosen = clusterDir.directory !== resolve('.cairn');
   if (isChosen || above === clusterDir.directory || existsSync(clusterDir.clusterFile)) return;
-  const text = `! Creating a new cluster with its own ledgers. To start the existing cluster in ${above} instead, run "cairn up" in its directory.`;
-  terminal.note(paint('yellow', text));
+  const text = `Creating a new cluster with its own ledgers. To start the existing cluster in ${above} instead, run "cairn up" in its directory.`;
+  terminal.note(warningLine(text));
 }
 
 export const upCommand = defineCommand({

@@ -22,16 +22,14 @@ import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../command.ts';
 import { canAsk, confirm } from '../confirm.ts';
-import { commonOptions, connectionOptions, names, option, toggle } from '../options.ts';
+import { argument, commonOptions, connectionOptions, names, option, toggle } from '../options.ts';
 import { columns, tick } from '../present.ts';
-import { paint } from '../terminal.ts';
+import { warningLine } from '../terminal.ts';
 import { quotedCommand, typedCommand } from '../typed-commands.ts';
 
 const schema = z.object({
-  action: option(z.enum(['add', 'list', 'remove']), 'Action: add, list or remove', {
-    positional: true,
-  }),
-  name: option(z.string().optional(), 'Name of the user', { positional: true }),
+  action: argument(z.enum(['add', 'list', 'remove']), 'Action: add, list or remove'),
+  name: argument(z.string().optional(), 'Name of the user'),
   readOnly: toggle('For add: do not allow the user to submit transactions'),
   channels: option(
     names.optional(),
@@ -48,9 +46,6 @@ const factLines = (facts: Readonly<Record<string, string>>): string[] =>
 
 const added = (name: string, isNew: boolean): string =>
   `${tick} ${isNew ? `Added user ${name}` : `User ${name} already exists`}.`;
-
-const warningNotes = ({ warnings }: { readonly warnings: readonly string[] }): string[] =>
-  warnings.map((warning) => paint('yellow', `! ${warning}`));
 
 const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
   `If you use external NATS servers, copy ${natsUsers} to them and reload them.`;
@@ -85,7 +80,7 @@ async function addNatsUser(
         `  ${quotedCommand(terminal, 'cairn up')} will load the user. ${externalNatsNote(clusterDir)}`,
       );
   }
-  return { json: { ...user, place }, text, notes: warningNotes(user) };
+  return { json: { ...user, place }, text, notes: user.warnings.map(warningLine) };
 }
 
 /**
@@ -118,7 +113,7 @@ async function addTokenUser(
   if (cluster === null) {
     text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
   }
-  return { json: user, text, notes: warningNotes(user) };
+  return { json: user, text, notes: user.warnings.map(warningLine) };
 }
 
 function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
@@ -153,7 +148,8 @@ async function remove(
     '  To grant access, run "cairn user add NAME --http".',
     `  To open the API to everyone, set "tokensRequired": false in ${clusterDir.httpUsers}.`,
   ];
-  return { json: { name, ...removed }, text, notes: isLast ? notes : warningNotes(removed) };
+  const warnings = removed.warnings.map(warningLine);
+  return { json: { name, ...removed }, text, notes: isLast ? notes : warnings };
 }
 
 async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {
@@ -166,7 +162,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   const spec = { name, prefix, access: { maySubmit: !readOnly, channels } };
   const unknown = (channels ?? []).filter((each) => cluster?.channels.includes(each) === false);
   for (const channel of unknown) {
-    terminal.note(paint('yellow', `! There is no channel ${channel} yet.`));
+    terminal.note(warningLine(`There is no channel ${channel} yet.`));
   }
   if (!input.http) return await addNatsUser(session, cluster, spec);
   await confirmFirstToken(input.yes, session);

@@ -6,7 +6,7 @@
 import { nameSchema } from '@cairn/settings';
 import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand } from '../command.ts';
+import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import { connectionOptions, list, option, stateOption, text, wholeNumber } from '../options.ts';
 import { schemaOption, verifyMirror } from '../postgres.ts';
@@ -14,7 +14,7 @@ import { tick } from '../present.ts';
 import { verifyArchiveAt } from '../verify/archive.ts';
 import { verifyMembers } from '../verify/channel.ts';
 import { verifyData } from '../verify/directory.ts';
-import { readGenesis, stateIn } from '../verify/given-file.ts';
+import { readGenesis, stateIn, withStateFileName } from '../verify/given-file.ts';
 import { verifyEvidenceFile, verifyProofFile } from '../verify/proof.ts';
 import { verifyReceipt } from '../verify/receipt.ts';
 
@@ -68,6 +68,32 @@ function rejectUnusedOptions(input: Input): void {
   }
 }
 
+async function verify(input: Input, session: Session): Promise<Result> {
+  const { channel, data, receipt, proof, evidence, archive, postgres, genesis } = input;
+  rejectUnusedOptions(input);
+  if (proof !== undefined) return verifyProofFile(proof, input);
+  if (evidence !== undefined) return verifyEvidenceFile(evidence, input);
+  if (archive !== undefined) return await verifyArchiveAt(archive, input, session);
+  if (postgres !== undefined) return await verifyMirror(postgres, input, session);
+  if (data !== undefined) return await verifyData(data, session);
+  if (receipt !== undefined) return await verifyReceipt(receipt, input, session);
+  const given = genesis === undefined ? null : readGenesis(genesis);
+  if (channel !== undefined) {
+    stateIn(input.state);
+    return await withConnection(input, session, (connection) =>
+      verifyMembers(connection, channel, input, session),
+    );
+  }
+  if (given !== null) {
+    const { channel: name, channelId } = given;
+    const text = `${tick} block 0 of ${name}, channel id ${channelId}`;
+    return { json: { channel: name, channelId }, text };
+  }
+  throw usageError(
+    'Choose what to verify: -c, --data, --receipt, --proof, --evidence, --archive, --postgres or --genesis.',
+  );
+}
+
 export const verifyCommand = defineCommand({
   name: 'verify',
   summary: 'Verify chains, data, receipts, proofs and genesis files',
@@ -89,29 +115,8 @@ export const verifyCommand = defineCommand({
     ],
   ],
   schema,
-  run: async (input, session) => {
-    const { channel, data, receipt, proof, evidence, archive, postgres, genesis } = input;
-    rejectUnusedOptions(input);
-    if (proof !== undefined) return verifyProofFile(proof, input);
-    if (evidence !== undefined) return verifyEvidenceFile(evidence, input);
-    if (archive !== undefined) return await verifyArchiveAt(archive, input, session);
-    if (postgres !== undefined) return await verifyMirror(postgres, input, session);
-    if (data !== undefined) return await verifyData(data, session);
-    if (receipt !== undefined) return await verifyReceipt(receipt, input, session);
-    const given = genesis === undefined ? null : readGenesis(genesis);
-    if (channel !== undefined) {
-      stateIn(input.state);
-      return await withConnection(input, session, (connection) =>
-        verifyMembers(connection, input, session),
-      );
-    }
-    if (given !== null) {
-      const { channel: name, channelId } = given;
-      const text = `${tick} block 0 of ${name}, channel id ${channelId}`;
-      return { json: { channel: name, channelId }, text };
-    }
-    throw usageError(
-      'Choose what to verify: -c, --data, --receipt, --proof, --evidence, --archive, --postgres or --genesis.',
-    );
-  },
+  run: (input, session) =>
+    verify(input, session).catch((error: unknown) => {
+      throw withStateFileName(error, input.state);
+    }),
 });

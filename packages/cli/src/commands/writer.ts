@@ -6,14 +6,13 @@ import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { policyAction, policyOptions, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand } from '../command.ts';
-import { channelOption, list, option } from '../options.ts';
+import { argument, channelOption, list } from '../options.ts';
 
 const schema = z.object({
   action: policyAction,
-  writers: option(
+  writers: argument(
     list.optional(),
     'Comma-separated users in --dir or public keys (U...); "remove all" lets any client write',
-    { positional: true },
   ),
   channel: channelOption,
   ...policyOptions,

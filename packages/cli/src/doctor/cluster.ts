@@ -28,25 +28,7 @@ export async function examineCluster(
   archives: readonly OrdererArchives[],
 ): Promise<Finding[]> {
   const status = await surveyCluster(connection, [], known);
-  if (status.channels.length === 0) {
-    const without = firstMatch(
-      'cluster',
-      'orderers',
-      [
-        status.orderers.some(({ up }) => up),
-        'warning',
-        'No orderer serves a channel.',
-        'Create one with "cairn channel create". If a channel should already exist, check that the data directories are mounted first.',
-      ],
-      [
-        true,
-        'problem',
-        'No orderer is responding.',
-        'Start the orderers, or check the address of the NATS server.',
-      ],
-    );
-    return [without];
-  }
+  if (status.channels.length === 0) return [explainNoChannels(status)];
   // Map each running orderer to a channel through which it can be queried.
   const places = new Map(
     status.channels.flatMap(({ channel, members }) =>
@@ -63,6 +45,16 @@ export async function examineCluster(
     ...(clocks.length < 1 ? [] : [checkDisks(status.orderers)]),
     ...(clocks.length < 2 ? [] : [checkClocks(clocks)]),
   ];
+}
+
+function explainNoChannels({ orderers }: ClusterStatus): Finding {
+  if (orderers.some(({ up }) => up)) {
+    const remedy =
+      'Create one with "cairn channel create". If a channel should already exist, check that the data directories are mounted first.';
+    return finding('cluster', 'orderers', 'warning', 'No orderer serves a channel.', remedy);
+  }
+  const remedy = 'Start the orderers, or check the address of the NATS server.';
+  return finding('cluster', 'orderers', 'problem', 'No orderer is responding.', remedy);
 }
 
 const severe: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
@@ -150,13 +142,10 @@ export function checkDisks(orderers: ClusterStatus['orderers']): Finding {
     const text = 'The data is not growing, or has been growing for less than an hour.';
     return finding('disk', 'orderers', 'ok', text);
   }
+  const { name, daysLeft, sentence } = first;
+  if (daysLeft >= DISK_DAYS_WANTED) return finding('disk', name, 'ok', sentence);
   const remedy = 'Prune old blocks (see docs/operations/archive.md), or enlarge the disk.';
-  return firstMatch(
-    'disk',
-    first.name,
-    [first.daysLeft < DISK_DAYS_WANTED, 'warning', first.sentence, remedy],
-    [true, 'ok', first.sentence],
-  );
+  return finding('disk', name, 'warning', sentence, remedy);
 }
 
 /** Reports the clock that is furthest from the median. `readings` must not be empty. */

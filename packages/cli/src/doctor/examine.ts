@@ -7,7 +7,6 @@ import { discoverChannels } from '@cairn/client';
 import {
   type ClusterDirectory,
   type ClusterFile,
-  clusterDirectoryAt,
   consoleName,
   knownChannels,
   readClusterFile,
@@ -16,7 +15,7 @@ import {
 } from '@cairn/cluster';
 import type { OrdererConfig } from '@cairn/daemon/config';
 import { CairnError } from '@cairn/transport';
-import type { Session } from '../command.ts';
+import type { CommandSession, Session } from '../command.ts';
 import { type ConnectionInput, withConnection } from '../connection.ts';
 import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
@@ -33,9 +32,9 @@ export interface DoctorInput extends ConnectionInput {
 /** Yields findings in groups, so that the user sees progress. */
 export async function* examine(
   input: DoctorInput,
-  session: Session,
+  session: CommandSession,
 ): AsyncGenerator<readonly Finding[]> {
-  const clusterDir = clusterDirectoryAt(input.dir);
+  const { clusterDir } = session;
   const cluster = readClusterFile(clusterDir);
   const files = filesOf(input, clusterDir, cluster);
   const isLocal = input.config === undefined && files.length > 0;

@@ -15,6 +15,7 @@ import {
   connectNatsBus,
   credentialsExpireMs,
   dayOf,
+  type Ending,
   EXPIRY_DAYS_WANTED,
   inboxPrefixOf,
   lookAtNats,
@@ -99,11 +100,8 @@ export function checkServerInfo(address: string, greeting: Greeting): Finding {
 
 const DAY_MS = 86_400_000;
 
-interface Expiring {
+interface Expiring extends Ending {
   readonly subject: string;
-  readonly what: string;
-  readonly expiresMs: number;
-  readonly remedy: string;
 }
 
 /** Returns no finding for a credential that never expires. */

@@ -19,6 +19,7 @@ import { SettingsError } from '@cairn/settings';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
+import { urlOf } from '../present.ts';
 import { type Finding, finding, firstMatch } from './finding.ts';
 
 /**
@@ -51,17 +52,10 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
  */
 function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
   const isTypo = prefix !== defaultSubjectPrefix && prefix.toLowerCase() === defaultSubjectPrefix;
-  return firstMatch(
-    'configuration',
-    name,
-    [
-      isTypo,
-      'warning',
-      `Its subject prefix is "${prefix}". NATS subjects are case-sensitive, so it cannot communicate with orderers and clients that use "${defaultSubjectPrefix}".`,
-      `Fix "prefix" in ${path}, unless all orderers and clients use this spelling.`,
-    ],
-    [true, 'ok', `${path} is complete.`],
-  );
+  if (!isTypo) return finding('configuration', name, 'ok', `${path} is complete.`);
+  const message = `Its subject prefix is "${prefix}". NATS subjects are case-sensitive, so it cannot communicate with orderers and clients that use "${defaultSubjectPrefix}".`;
+  const remedy = `Fix "prefix" in ${path}, unless all orderers and clients use this spelling.`;
+  return finding('configuration', name, 'warning', message, remedy);
 }
 
 function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
@@ -177,18 +171,15 @@ export async function examineData(
     return [content, space];
   } catch (error) {
     const { code, message } = describeFailure(error);
+    if (code === 'DATA_DIRECTORY_IN_USE') {
+      const inUse = `${directory} is in use by a running orderer.`;
+      return [finding('data', orderer, 'ok', inUse), space];
+    }
     const remedy =
       code === 'STORE_TOO_NEW'
         ? 'Start the newer version of Cairn that wrote it.'
         : 'Keep a copy of the directory, check the disk, and see "Troubleshooting" in docs/operations/operate.md.';
-    const isUsed = code === 'DATA_DIRECTORY_IN_USE';
-    const fault = firstMatch(
-      'data',
-      orderer,
-      [isUsed, 'ok', `${directory} is in use by a running orderer.`],
-      [true, 'problem', message, remedy],
-    );
-    return [fault, space];
+    return [finding('data', orderer, 'problem', message, remedy), space];
   }
 }
 
@@ -235,7 +226,7 @@ const versionSchema = z.object({ name: z.string() });
 /** Reports `/readyz` if the orderer is running, and otherwise checks that its ports are free. */
 export async function examineListeners(config: OrdererConfig): Promise<Finding[]> {
   const { name, http, operations } = config;
-  const base = `http://${connectableHost(operations.host)}:${operations.port}`;
+  const base = urlOf(connectableHost(operations.host), operations.port);
   const version = await tryFetch(`${base}/version`).then((response) =>
     response?.json().catch(() => null),
   );
@@ -257,7 +248,7 @@ export async function examineAccess({
   http: { host, port },
 }: Pick<OrdererConfig, 'name' | 'http'>): Promise<Finding[]> {
   if (/^(127\..*|::1|localhost)$/.test(host)) return [];
-  const answer = await tryFetch(`http://${connectableHost(host)}:${port}/v1/channels`);
+  const answer = await tryFetch(`${urlOf(connectableHost(host), port)}/v1/channels`);
   if (!answer?.ok) return [];
   const message = `The REST API listens on ${host} and needs no token, so every machine that reaches port ${port} can submit.`;
   const remedy =
@@ -268,7 +259,7 @@ export async function examineAccess({
 /** Returns the address at which to reach a listener: loopback if it listens on all addresses. */
 function connectableHost(host: string): string {
   if (host === '0.0.0.0') return '127.0.0.1';
-  return host.includes(':') ? (host === '::' ? '[::1]' : `[${host}]`) : host;
+  return host === '::' ? '::1' : host;
 }
 
 const remedies: Readonly<Record<ReadinessCode, string>> = {

@@ -6,9 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { readTextFile } from '@cairn/platform';
-
-type Environment = Readonly<Record<string, string | undefined>>;
+import { type Environment, readTextFile } from '@cairn/platform';
 
 const TIMEOUT_MS = 5_000;
 

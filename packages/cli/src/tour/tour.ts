@@ -127,7 +127,7 @@ async function walkOn(connection: Connection, session: Session): Promise<void> {
   terminal.print(indented(blockView(block, SHOWN_TRANSACTIONS_MAX, terminal.columns)));
   heading(session, `Verifying ${channel} from block 0 on every orderer`);
   const genesis = clusterDir.genesis(channel);
-  const { text = [], failure } = await verifyMembers(connection, { channel, genesis }, session);
+  const { text = [], failure } = await verifyMembers(connection, channel, { genesis }, session);
   if (failure !== undefined) throw failure;
   terminal.print(indented([text].flat().join('\n')));
   heading(session, 'Cluster status');

@@ -1,36 +1,26 @@
 /** `cairn verify --archive`: verifies an archive against the genesis block. */
 
 import { auditArchive, directorySource, httpSource, UNREADABLE } from '@cairn/archiver';
-import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
+import { formatCount, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../command.ts';
 import { summarizeErrors, tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
-import { readGenesis, stateIn, withStateFileName } from './given-file.ts';
-
-export interface ArchiveInput {
-  readonly genesis?: string | undefined;
-  readonly state?: string | undefined;
-}
+import { readTrust, type TrustInput } from './given-file.ts';
 
 /** `address` is the directory given to `cairn archive --to`, or the URL at which it is served. */
 export async function verifyArchiveAt(
   address: string,
-  input: ArchiveInput,
+  input: TrustInput,
   { terminal, signal }: Session,
 ): Promise<Result> {
-  if (input.genesis === undefined) {
-    throw usageError('--genesis is missing. An archive is verified against the genesis block.');
-  }
-  const genesis = readGenesis(input.genesis);
-  const state = stateIn(input.state);
+  const reason = 'An archive is verified against the genesis block.';
+  const { genesis, state } = readTrust(input, reason);
   const isUrl = /^https?:\/\//.test(address);
   const place = `${address.replace(/\/+$/, '')}/${genesis.channelId}`;
   const source = isUrl ? httpSource(place, signal) : directorySource(place);
   const audit = await withProgress(terminal, `verifying ${genesis.channel}`, 0, (progress) =>
     auditArchive({ source, genesis, state, signal, progress }),
-  ).catch((error: unknown) => {
-    throw withStateFileName(error, input.state);
-  });
+  );
   const { channel, certified, verified, faults } = audit;
   if (faults.length > 0) {
     const shown = summarizeErrors(faults.map(({ file, message }) => `${file}: ${message}.`));

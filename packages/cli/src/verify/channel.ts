@@ -8,7 +8,7 @@ import type { Result, Session } from '../command.ts';
 import { tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { failureOf } from './faults.ts';
-import { genesisFor, isStateError, readGenesis, stateIn, withStateFileName } from './given-file.ts';
+import { genesisFor, isStateError, readGenesis, stateIn, type TrustInput } from './given-file.ts';
 import {
   auditMembers,
   type CertifiedBlock,
@@ -16,12 +16,6 @@ import {
   type MembersAudit,
   membersOfLedger,
 } from './members.ts';
-
-interface ChannelInput {
-  readonly channel?: string | undefined;
-  readonly genesis?: string | undefined;
-  readonly state?: string | undefined;
-}
 
 /** The certified height, and the reason why it may be out of date. */
 interface Certificate {
@@ -85,10 +79,10 @@ function stoppedOn(answers: readonly InfoAnswer[]): Finding[] {
 
 export async function verifyMembers(
   connection: Connection,
-  input: ChannelInput,
+  channel: string,
+  input: TrustInput,
   { terminal }: Session,
 ): Promise<Result> {
-  const { channel = '' } = input;
   const { client, cluster, timeoutMs } = connection;
   const orderers = cluster?.orderers.map(({ name }) => name) ?? [];
   const { answers } = await surveyChannel(connection, channel, orderers);
@@ -102,7 +96,7 @@ export async function verifyMembers(
   if (members.length === 0) genesisFor(input.genesis, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state: stateIn(input.state) });
   const light = await certified.light().catch((error: unknown) => {
-    if (isStateError(error)) throw withStateFileName(error, input.state);
+    if (isStateError(error)) throw error;
     return null;
   });
   const height = members[0]?.height ?? 0;

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { GivenGenesis } from '@cairn/archiver';
-import { clusterDirectoryAt } from '@cairn/cluster';
+import { clusterDirectoryAt, hashSchema } from '@cairn/cluster';
 import { channelIdOf, decodeGenesis, LedgerError, toHex } from '@cairn/ledger';
 import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
 import { everyNameSchema, parseJsonFile } from '@cairn/settings';
@@ -86,7 +86,17 @@ export function stateIn(path: string | undefined): string | undefined {
   );
 }
 
-const hash = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hash in hex');
+/** The options that name the files from which verification starts. */
+export interface TrustInput {
+  readonly genesis?: string | undefined;
+  readonly state?: string | undefined;
+}
+
+/** Reads the trusted files. `reason` tells the user why --genesis is required. */
+export function readTrust({ genesis, state }: TrustInput, reason: string) {
+  if (genesis !== undefined) return { genesis: readGenesis(genesis), state: stateIn(state) };
+  throw usageError(`--genesis is missing. ${reason}`);
+}
 
 const receiptSchema = z.looseObject({
   status: z.literal(
@@ -94,11 +104,11 @@ const receiptSchema = z.looseObject({
     'is not 200, so this is not a receipt: the transaction was rejected or its outcome is unknown',
   ),
   channel: everyNameSchema,
-  channelId: hash,
+  channelId: hashSchema,
   id: z.string().min(1),
   block: wholeNumber(0),
   index: wholeNumber(0),
-  blockHash: hash,
+  blockHash: hashSchema,
   timestampMs: wholeNumber(0).exactOptional(),
   duplicate: z.boolean().default(false),
   proof: z.string().exactOptional(),

@@ -4,7 +4,6 @@
 import type { ChannelClient } from '@cairn/client';
 import { decodeBlock, isRecovery, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { CairnError } from '@cairn/transport';
 
 /**
  * Returns the latest recovery block at or below `number`. Blocks that were at that position or
@@ -23,14 +22,4 @@ export async function recoveryBelow(
     next = configNumber - 1;
   }
   return null;
-}
-
-/** Returns null only if an up-to-date orderer confirms that the block does not exist. */
-export async function blockOrNull(reader: Pick<ChannelClient, 'block'>, number: number) {
-  try {
-    return await reader.block(number);
-  } catch (error) {
-    if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
-    throw error;
-  }
 }

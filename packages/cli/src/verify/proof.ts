@@ -17,14 +17,12 @@ import {
   readGenesis,
   requireKind,
   stateIn,
-  withStateFileName,
+  type TrustInput,
 } from './given-file.ts';
 
-export interface ProofInput {
+export interface ProofInput extends TrustInput {
   /** The directory of the local cluster, if there is one. */
   readonly dir: string;
-  readonly genesis?: string | undefined;
-  readonly state?: string | undefined;
   readonly signatures?: number | undefined;
   readonly witnesses?: readonly string[] | undefined;
 }
@@ -75,7 +73,7 @@ function explained(
       );
     }
     default:
-      return withStateFileName(error, state);
+      return error;
   }
 }
 
@@ -161,7 +159,7 @@ function timeText({ timestampMs, existedAtMs }: VerifiedProof): string {
   return timestampMs < existedAtMs + TOLERANCE_MS ? `${proved}\n${dated}` : proved;
 }
 
-export function verifyEvidenceFile(path: string, input: ProofInput): Result {
+export function verifyEvidenceFile(path: string, input: TrustInput): Result {
   const isKnown = input.genesis !== undefined;
   requireKind(path, 'evidence');
   const state = stateIn(input.state);
@@ -170,12 +168,7 @@ export function verifyEvidenceFile(path: string, input: ProofInput): Result {
   }
   const genesis = isKnown && { genesis: readGenesis(input.genesis).bytes };
   const options = { crypto: nodeCrypto, ...genesis, ...(state && { state }) };
-  let found: ReturnType<typeof verifyEvidence>;
-  try {
-    found = verifyEvidence(readTextOrFail(path), options);
-  } catch (error) {
-    throw withStateFileName(error, input.state);
-  }
+  const found = verifyEvidence(readTextOrFail(path), options);
   const { kind, of, height, liars, others } = found;
   const what = kind === 'fork' ? 'two histories' : 'two blocks at the same height';
   const verdict = isKnown ? 'The evidence is valid' : 'These keys signed conflicting statements';

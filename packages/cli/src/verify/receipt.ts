@@ -1,17 +1,14 @@
 /** `cairn verify --receipt`: compares a receipt with the block that it refers to. */
 import type { VerifiedBlock } from '@cairn/client';
+import { blockOrNull } from '@cairn/cluster';
 import { verificationFailed } from '@cairn/toolkit';
 import type { Receipt } from '@cairn/transport';
 import type { Result, Session } from '../command.ts';
 import { type ConnectionInput, withConnection } from '../connection.ts';
 import { tick } from '../present.ts';
-import { genesisFor, readReceipt } from './given-file.ts';
-import { blockOrNull, recoveryBelow } from './lost-block.ts';
+import { genesisFor, readReceipt, type TrustInput } from './given-file.ts';
+import { recoveryBelow } from './lost-block.ts';
 import { checkEmbeddedProof } from './proof.ts';
-
-interface ReceiptInput extends ConnectionInput {
-  readonly genesis?: string | undefined;
-}
 
 /** Returns the first way in which the receipt contradicts the block, or null. */
 function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
@@ -33,7 +30,7 @@ function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
 /** Reads the files before connecting, so that an invalid file is reported without a connection. */
 export async function verifyReceipt(
   path: string,
-  input: ReceiptInput,
+  input: ConnectionInput & TrustInput,
   session: Session,
 ): Promise<Result> {
   const receipt = await readReceipt(path);

@@ -3,21 +3,21 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import {
-  askOrderer,
   type ChannelWish,
   channelStatus,
-  discoverOrderers,
   type FoundingReport,
   placeChannel,
   surveyChannel,
 } from '@cairn/client';
 import {
+  askOrderers,
   assessChannel,
   type ChannelFile,
   type Connection,
   createChannel,
   describeCreation,
   forEachConcurrently,
+  ordererNames,
   readChannelFile,
   readChannelFiles,
   readClusterFile,
@@ -37,14 +37,13 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
-import { cairnError, type JoinReply } from '@cairn/transport';
+import { cairnError } from '@cairn/transport';
 import { differencesOf } from '../../channel-changes/differences.ts';
 import { type Result, type Session, show } from '../../command.ts';
 import { type ConnectionInput, withAdministration } from '../../connection.ts';
 import { tick } from '../../present.ts';
 import { progressBar } from '../../progress.ts';
-
-import { paint } from '../../terminal.ts';
+import { warningLine } from '../../terminal.ts';
 
 export interface CreateInput extends ConnectionInput {
   readonly file: string;
@@ -67,16 +66,15 @@ async function planChannels(
   const { clusterDir } = connection;
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const files = isDirectory ? readChannelFiles(path) : [readChannelFile(path)];
-  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   if (replicas !== undefined) {
     if (members !== undefined) throw usageError('--members cannot be combined with --replicas.');
-    const orderers = new Set([...own, ...(await discoverOrderers(connection))]);
-    const places = await assignMembers(files, [...orderers], replicas, connection);
+    const places = await assignMembers(files, replicas, connection);
     return places.map((file) => ({
       ...resolveDefinition(clusterDir, file, []),
       acceptsAnyMembers: true,
     }));
   }
+  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   return files.map((file) => {
     const wish = resolveDefinition(clusterDir, file, members ?? own);
     const acceptsAnyMembers = file.members === 'all' && members === undefined;
@@ -92,23 +90,20 @@ async function planChannels(
  */
 async function assignMembers(
   files: readonly ChannelFile[],
-  orderers: readonly string[],
   replicas: number,
   connection: Connection,
 ): Promise<ChannelFile[]> {
-  const answersFor = async (channel: string, names: readonly string[]): Promise<JoinReply[]> => {
-    const answers = names.map((name) => askOrderer(name, channel, connection));
-    return (await Promise.all(answers)).filter((answer) => answer !== null);
-  };
+  const orderers = await ordererNames(connection);
   const open = files.filter(({ members }) => members === 'all');
-  const first = open.length === 0 ? [] : await answersFor(open[0]!.channel, orderers);
+  const first = open.length === 0 ? [] : await askOrderers(orderers, open[0]!.channel, connection);
   const held = new Map(first.map(({ orderer, channels }) => [orderer, channels]));
   const names = [...held.keys()];
   /** Returns null if the channel does not exist. */
   const presentMembers = async (channel: string) => {
     const kept = connection.clusterDir.genesis(channel);
     if (existsSync(kept)) return readGenesisConfig(kept).members;
-    const found = (await answersFor(channel, names)).find(({ genesis }) => genesis !== null);
+    const answers = await askOrderers(names, channel, connection);
+    const found = answers.find(({ genesis }) => genesis !== null);
     if (found === undefined) return null;
     return orThrow(decodeGenesis(nodeCrypto, fromBase64(found.genesis!))).config.members;
   };
@@ -197,7 +192,7 @@ async function warnAboutState(
   const { config } = await connection.client.channel(channel).configuration();
   const lines = differencesFrom(config, wish);
   if (lines.length === 0) return;
-  terminal.note(paint('yellow', `! The settings of ${channel} differ from its definition:`));
+  terminal.note(warningLine(`The settings of ${channel} differ from its definition:`));
   for (const line of lines) terminal.note(`  ${line}`);
   terminal.note(
     `  A definition applies only at creation. Use "cairn channel config edit -c ${channel}" to change settings and "cairn member" to change members.`,

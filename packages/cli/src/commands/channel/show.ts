@@ -6,7 +6,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
-import { columns, noChannels } from '../../present.ts';
+import { columns, factTable, noChannels } from '../../present.ts';
 import { paint } from '../../terminal.ts';
 import { withTypedCommands } from '../../typed-commands.ts';
 import { certificateOf } from '../../verify/channel.ts';
@@ -47,7 +47,6 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
     const { block, config } = await channel.configuration();
     const channelId = channel.channelId!;
     const { height: certified, problem } = await certificateOf(await channel.light());
-    const rows = factsOf(config).map(([what, value]) => [paint('dim', what), value]);
     const blocks = formatCount(certified, 'block');
     const certificate =
       problem === null
@@ -59,13 +58,13 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
       describeNode(nodeOf(config, member.name)),
       paint('dim', member.key),
     ]);
-    const all = [
-      [paint('dim', 'channel id'), channelId],
-      [paint('dim', 'configuration'), `block ${block}`],
-      [paint('dim', 'certified'), certificate],
-      ...rows,
-    ];
-    const view = `${paint('bold', name)}\n${columns(all)}\n\n${columns(members)}`;
+    const facts = factTable([
+      ['channel id', channelId],
+      ['configuration', `block ${block}`],
+      ['certified', certificate],
+      ...factsOf(config),
+    ]);
+    const view = `${paint('bold', name)}\n${facts}\n\n${columns(members)}`;
     return {
       json: { channel: name, channelId, block, config, certified, problem },
       text: withTypedCommands(session.terminal, view),
