@@ -89,7 +89,7 @@ export function serveInfo(
   { ordererBus }: Stage,
   channel?: SampleChannel,
   leader: () => string | null = () => null,
-  /** Undefined imitates orderers of an earlier release. */
+  /** Leave this undefined to imitate orderers of an earlier release. */
   leaderForMs: () => number | undefined = () => undefined,
 ): Subscription {
   return ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {
