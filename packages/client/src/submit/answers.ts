@@ -157,7 +157,7 @@ function answerTo(pin: ChannelPin, id: string, value: unknown): Answer {
     return invalidReply(channel, `received a rejection that is not for ${id}`);
   }
   const answer = checkRefusalChannel(pin, value);
-  // A rejection without an id says nothing about earlier submissions of that id.
+  // A rejection without an id reveals nothing about earlier submissions of this transaction.
   const isOfId = value.id !== undefined || answer.kind !== 'refusal' || answer.refusal !== value;
   return isOfId ? answer : { kind: 'obstacle', refusal: value };
 }

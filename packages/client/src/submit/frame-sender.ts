@@ -69,14 +69,14 @@ import { Window } from './window.ts';
 
 /** How long an attempt waits for a reply before the client starts polling for a new leader. */
 const LEADER_POLL_DELAY_MS = 150;
-/** The same delay for a frame that is paused because the channel has no leader. */
+/** The same delay, but for a frame that is paused because the channel has no leader. */
 const LEADERLESS_POLL_DELAY_MS = 50;
 const CONNECTION_LOST = 'The connection to NATS was lost before a reply arrived.';
 
 export interface FrameSenderNeeds {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
-  /** Settles a submission. The submission's deadline may also settle it at any time. */
+  /** Settles a submission. The submission can also be settled by its deadline at any time. */
   readonly settle: (pending: Pending, outcome: Outcome) => void;
   /** Called when a frame leaves the window. */
   readonly released: () => void;
@@ -99,7 +99,9 @@ interface Attempt extends Waiting {
   readonly orderer: string | null;
   /** The window's `shrunk` count when the attempt started. */
   readonly shrunk: number;
-  /** Set once a newer attempt has started. Only the receipts in a late reply are then used. */
+  /**
+   * Set when a newer attempt has started. From then on, only the receipts in a late reply are used.
+   */
   isOver: boolean;
 }
 

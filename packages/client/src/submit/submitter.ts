@@ -106,7 +106,8 @@ export class Submitter {
   }
 
   /**
-   * Sends a full frame immediately, because signing thousands more may prolong the current turn.
+   * Sends a full frame immediately, because the current turn might go on to sign thousands more
+   * transactions.
    */
   #sendFrame(): void {
     this.#launchNext();

@@ -22,7 +22,10 @@ export type Answer =
   | { readonly kind: 'receipt'; readonly receipt: Receipt }
   /** The leader has looked up the id, so no earlier submission with it will be ordered either. */
   | { readonly kind: 'refusal'; readonly refusal: Refusal }
-  /** This attempt was not ordered, but an earlier submission with the same id still may be. */
+  /**
+   * This attempt was not ordered, but an earlier submission with the same id might still be
+   * ordered.
+   */
   | { readonly kind: 'obstacle'; readonly refusal: Refusal }
   /** No valid reply arrived. `refusal` describes what happened instead. */
   | { readonly kind: 'silence'; readonly refusal: Refusal };

@@ -16,7 +16,10 @@ export class WaitingQueue {
   #head = 0;
   #bytes = 0;
 
-  /** The encoded size of the queued submissions, including settled ones not yet skipped. */
+  /**
+   * The encoded size of the queued submissions, including settled submissions that are still in the
+   * queue.
+   */
   get bytes(): number {
     return this.#bytes;
   }

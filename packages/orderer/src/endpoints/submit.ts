@@ -129,8 +129,8 @@ export function readBatch(
 }
 
 /**
- * Sends a batch's reply. It may not fit if the server's `max_payload` was lowered after the
- * request.
+ * Sends a batch's reply. The reply might not fit if the server's `max_payload` was lowered after
+ * the request.
  */
 function respondAll(
   { identity }: Channel,

@@ -143,8 +143,8 @@ export class Outcomes {
   }
 
   /**
-   * Answers with the committed position, whose content `leafMark` identifies. Different bytes under
-   * the same id are a conflict.
+   * Answers with the committed position. `leafMark` identifies the content at that position, and
+   * different bytes under the same id are a conflict.
    */
   endWithPlace(waiter: Waiter, place: TransactionLocation, leafMark: LeafMark): void {
     const { id, request, position } = waiter;

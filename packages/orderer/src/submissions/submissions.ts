@@ -77,7 +77,9 @@ const UNREADABLE = { kind: 'unreadable' } as const;
  */
 const VERIFY_BATCH_SIZE = 64;
 
-/** Waiters allowed per queue slot, which leaves room for several retries by each client. */
+/**
+ * The number of waiters allowed per queue slot. It leaves room for several retries by each client.
+ */
 const WAITERS_FOR_EACH_QUEUED = 4;
 const tooManySigned = {
   message: 'More signed transactions are waiting than the orderers can verify in time.',
@@ -146,7 +148,7 @@ export class Submissions {
     }
   }
 
-  /** Answers known and malformed transactions as usual, and rejects the rest. */
+  /** Answers duplicate and malformed transactions as usual, and rejects the rest. */
   #refuseUnverified(request: SubmitRequest, code: SubmissionCode): void {
     const details = code === 'DEADLINE_PASSED' ? undefined : tooManySigned;
     this.#triage(request, (position) => {

@@ -79,7 +79,10 @@ export class Waiters {
     }
   }
 
-  /** Completes the waiters whose id is in the block and those whose entry it has replaced. */
+  /**
+   * Completes the waiters whose id is in the block, and the waiters whose entry the block has
+   * replaced.
+   */
   committed(index: Index, term: Term, block: Block | null, nowMs: number): void {
     if (this.#byId.size === 0) return;
     const { crypto, outcomes, answered } = this.#needs;

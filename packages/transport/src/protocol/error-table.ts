@@ -21,9 +21,9 @@ interface Row {
   /** The delay after which a retry with the same id may succeed. Omitted if it never can. */
   readonly retryAfterMs?: number;
   /**
-   * Present only for codes that can reject a transaction, whose metric series start at 0. Specifies
-   * when the rejection also applies to earlier requests with the same id. In other cases clients
-   * get `OUTCOME_UNKNOWN`.
+   * Present only for codes that can reject a transaction. The metric series of these codes start at
+   * 0. Specifies when the rejection also applies to earlier requests with the same id. In other
+   * cases clients get `OUTCOME_UNKNOWN`.
    */
   readonly trueOfId?: TrueOfId;
   /** Describes what happened. Used as the error message unless there is a more specific one. */

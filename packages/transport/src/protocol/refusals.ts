@@ -145,7 +145,10 @@ export function cairnError(
   return cause === undefined ? new CairnError(answer) : new CairnError(answer, { cause });
 }
 
-/** Creates the rejection for a request for channel id `wanted` that reached channel id `found`. */
+/**
+ * Creates the rejection for a request that expected channel id `wanted` but reached channel id
+ * `found`.
+ */
 export function channelMismatch(channel: string, wanted: string, found: string): Refusal {
   const message =
     `Here, the channel ${channel} has the id ${found}, not ${wanted}: the old channel was removed, or another ` +

@@ -362,7 +362,10 @@ export const infoReplyShape = object<InfoReply>({
     .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
 });
 
-/** A member with more lag is considered to be catching up. Normal replication lags less. */
+/**
+ * A member that lags by more than this is considered to be catching up. Normal replication lags
+ * less.
+ */
 export const BEHIND_MAX = 64;
 
 /** Returns the orderer's wall clock time from an `info` reply, or undefined if it is absent. */
