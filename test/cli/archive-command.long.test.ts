@@ -268,6 +268,16 @@ test.skipIf(!hasBuckets)(
   },
 );
 
+test('verifying an archive with a damaged state names the state file', async () => {
+  const state = join(folder.path, 'damaged.state');
+  writeFileSync(state, '{"version":1');
+  const words = ['verify', '--archive', at(), '--genesis', join(folder.path, 'block0')];
+  expect(await archive()).toMatchObject({ exitCode: 0 });
+  const { exitCode, stderr } = await cairnHere([...words, '--state', state]);
+  expect(stderr).toContain(`${state} cannot be used`);
+  expect(exitCode).toBe(5);
+});
+
 test('the files are served while NATS is unavailable', async () => {
   const closing = createTcpServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   onTestFinished(() => void closing.close());

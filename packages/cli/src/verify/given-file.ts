@@ -125,8 +125,10 @@ export async function readReceipt(path: string): Promise<Receipt> {
   );
 }
 
+/** The client library wraps the ledger's error, but the archiver throws it directly. */
 export const isStateError = (error: unknown): error is Error =>
-  error instanceof Error && error.cause instanceof LedgerError && error.cause.code === 'BAD_STATE';
+  error instanceof Error &&
+  [error, error.cause].some((each) => each instanceof LedgerError && each.code === 'BAD_STATE');
 
 /** Adds the file name to an error that was caused by the trusted state. */
 export function withStateFileName(error: unknown, path: string | undefined): unknown {
