@@ -85,7 +85,7 @@ describe('source files', () => {
     expect(casts.filter((place) => !(fileOf(place) in exceptions.doubleCasts))).toEqual([]);
   });
 
-  test('in packages handle every code in a table of codes', () => {
+  test('in packages use no partial lookup table for error codes', () => {
     const partial = /Partial<(Readonly<)?Record<[^,]*(Code|Fault|Reason|Refusal|\['code'\])/;
     const places = packageSources.filter(({ text }) => partial.test(text));
     expect(places.map(({ path }) => path)).toEqual([]);
@@ -148,7 +148,7 @@ describe('packages', () => {
     expect(inCycles).toEqual([]);
   });
 
-  test('in the core depend on nothing outside it', () => {
+  test('in the core layer depend only on other core packages', () => {
     const core = packagesAt('Core');
     expect(core.flatMap(allowedImports).filter((name) => !core.includes(name))).toEqual([]);
     expect(allowedImports('orderer')).toEqual(['ledger', 'platform', 'raft', 'store', 'transport']);

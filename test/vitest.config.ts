@@ -31,7 +31,7 @@ export default defineConfig({
     env: {
       // The temporary directory is behind a symbolic link on macOS, and tests compare paths.
       TMPDIR: realpathSync(tmpdir()),
-      // Messages spell commands as they do for a user who has `cairn` on the PATH.
+      // Makes messages suggest commands in the form that a user with `cairn` on the PATH would see.
       npm_command: '',
       PATH: [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter),
     },

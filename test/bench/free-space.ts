@@ -1,6 +1,7 @@
 /**
- * `free-space`: how the gaps that one channel leaves in the data file affect the commits of another
- * channel, and how well they are reused. It writes and deletes records as the store does.
+ * `free-space`: deleting one channel's blocks leaves gaps in the data file. This benchmark measures
+ * how the gaps affect another channel's commits, and how well the gaps are reused. It writes and
+ * deletes records as the store does.
  */
 import { type Disk, type DiskOperation, openLmdbDisk } from '@cairn/store';
 import { type Bench, say } from './bench.ts';
@@ -13,7 +14,7 @@ const BLOCKS = 100_000;
 const BLOCK_BYTES = 3_000;
 const LARGE_BLOCK_BYTES = 120_000;
 const [KEPT, DELETED] = [0, 1];
-/** The tables of blocks, log entries and block numbers. */
+/** The key bytes that identify the tables of blocks, log entries and block numbers. */
 const TABLES = [0x42, 0x4c, 0x4e];
 const content = new Uint8Array(LARGE_BLOCK_BYTES);
 
@@ -102,8 +103,8 @@ class Workload {
   }
 
   /**
-   * Returns the median of five rounds of small commits. Each round follows a commit of blocks that
-   * are too large for any gap.
+   * Returns the CPU time of a small commit, as the median of five rounds. Before each round, it
+   * commits blocks that are too large for any gap in the data file.
    */
   async measureCommitMs(): Promise<number> {
     const rounds: number[] = [];

@@ -59,8 +59,8 @@ const rowOf = (name: string, columns: readonly string[]): string =>
   `${name.padEnd(34)}${columns.map((column) => column.padStart(12)).join('')}`;
 
 /**
- * Each row has a name, the turns in flight, the total turns, the items per turn, and the turn
- * itself.
+ * Returns the workloads. Each row holds a name, the number of commits in flight, the total number
+ * of commits, the number of items per commit, and the function that builds each commit.
  */
 function works(): readonly (readonly [string, number, number, number, Turn])[] {
   return [
@@ -85,7 +85,7 @@ function newChannel(store: Store, name: string): Promise<ChannelStore> {
 
 type Turn = (number: number) => Partial<ChannelUpdate>;
 
-/** Keeps `depth` turns in flight until `turns` are durable. */
+/** Writes a total of `turns` commits to the store, with `depth` of them in flight at a time. */
 async function measure(
   store: Store,
   channel: ChannelStore,
@@ -136,7 +136,7 @@ function blocks(kib: number): Turn {
   });
 }
 
-/** Each turn writes a small block and the index of the previous block. */
+/** Builds commits that each write a small block and the index records of the previous block. */
 function index(idOf: (batch: number, at: number) => string): Turn {
   const block = blocks(1);
   const sources = Array.from({ length: BATCHES }, (_, batch) => {
@@ -152,7 +152,7 @@ const timeOrdered = (batch: number, at: number): string =>
   `${(batch * IDS_PER_BATCH + at).toString(16).padStart(12, '0')}-7${randomBytes(9).toString('hex')}`;
 const random = (): string => randomBytes(18).toString('hex');
 
-/** Builds the index source for one block's ids. */
+/** Packs one block's ids in the form that the store's id index takes as input. */
 function sourceOf(block: number, ids: readonly string[]): IndexSource {
   const [{ length }] = ids as [string];
   return {

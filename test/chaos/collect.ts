@@ -129,7 +129,7 @@ export function errorsInLogs(cluster: TestCluster): string[] {
   );
 }
 
-/** Reads events, and random blocks from random orderers, while faults are injected. */
+/** Subscribes to block events and fetches random blocks from random orderers during the faults. */
 export class Reader {
   readonly served: Served[] = [];
   readonly #nats: NatsConnection;

@@ -63,8 +63,8 @@ const HANG_MS = 13_000;
 /** A wiped orderer is paused once it has received this many blocks. */
 const HANG_AT_HEIGHT = 500;
 /**
- * An orderer increments its start count a minute after starting. Only then can an older copy of its
- * data directory be detected.
+ * An outdated copy of a data directory is detected by its lower start count. An orderer increments
+ * that count only a minute after it starts, so the test must wait this long.
  */
 const RAISED_AFTER_MS = 65_000;
 
@@ -225,8 +225,8 @@ export class FaultInjector {
   }
 
   /**
-   * Copies each data directory, half of them while their orderer is running. Resolves when the
-   * copies are outdated.
+   * Copies every orderer's data directory. Half of the copies are taken while the orderer is
+   * running. Resolves when the copies are outdated.
    */
   async #copyAll(): Promise<void> {
     const cluster = this.#cluster;

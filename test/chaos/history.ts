@@ -32,7 +32,7 @@ export interface Attempt {
   outcome: Outcome;
 }
 
-/** Two different receipts for one id, or a conflict that was not reported. */
+/** Two different receipts for one id, or an id reused with a different payload without an error. */
 export interface Contradiction {
   readonly id: string;
   readonly sentence: string;

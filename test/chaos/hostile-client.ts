@@ -39,7 +39,7 @@ export function publishHostile(nats: NatsConnection, message: HostileMessage): v
   });
 }
 
-/** Acknowledges everything, which keeps the hostile client's streams and reads open. */
+/** Acknowledges every message, which keeps the hostile client's streams and reads open. */
 function acknowledgeAll(nats: NatsConnection, inbox: string): void {
   nats.subscribe(`${inbox}.>`, {
     callback: (error, message) => {

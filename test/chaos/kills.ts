@@ -15,8 +15,9 @@ export interface KillRunOptions {
   readonly plan: Plan;
   readonly orderers: number;
   /**
-   * The number of blocks to create before the first fault. Each has one transaction, except with
-   * "hangs", where they are large enough to pause an orderer while it catches up.
+   * The number of blocks to create before the first fault. Each block has one transaction. The
+   * "hangs" plan uses larger blocks, so that catching up takes long enough to be interrupted by a
+   * pause.
    */
   readonly blocksBefore: number;
   /** The round-trip time between two orderers. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { runMembershipChanges } from './membership-changes.ts';
 
-test('every membership change has a handover under constant load', async () => {
+test('under constant load, the outgoing voters sign a handover for every membership change', async () => {
   const result = await runMembershipChanges({ exchanges: 4, perSecond: 100 }, () => {});
   expect(result.exchanges).toBeGreaterThanOrEqual(4);
   expect(result.withoutHandover).toEqual([]);

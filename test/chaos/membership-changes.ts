@@ -1,7 +1,7 @@
 /**
  * Removes and adds members, rotates keys and restarts orderers under constant load. It then checks
- * that every membership change has a handover, that a proof links block 0 to the latest keys, and
- * that certification kept up.
+ * that every membership change has a handover (a proof of the change, signed by the outgoing
+ * voters), that a proof links block 0 to the latest keys, and that certification kept up.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -3,7 +3,7 @@ import type { ChannelClient } from '@cairn/client';
 import type { TestCluster } from '../support/cluster.ts';
 import { type History, payloadOf } from './history.ts';
 
-/** Submitted after the load has ended. */
+/** The id of the final transaction, which is submitted after the load has ended. */
 export const LAST_ID = 'the-last';
 
 /** Returns the height that all members have reached. */

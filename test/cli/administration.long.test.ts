@@ -185,7 +185,8 @@ describe('a removed orderer', () => {
     expect(await done('member', 'leave', 'orderer1', '-c', 'mychannel')).toMatch(
       /has deleted mychannel/,
     );
-    // The orderer has lost its record of its votes, so it rejoins as a new node.
+    // Deleting the channel also deleted the orderer's record of its votes, so the orderer rejoins
+    // as a new Raft node.
     await done('member', 'add', 'orderer1', '-c', 'mychannel');
     expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
     await done('member', 'remove', 'orderer1', '-c', 'mychannel');
@@ -211,7 +212,7 @@ describe('settings', () => {
     expect(await done('channel', 'config', 'sign', '-f', file)).toMatch(/has 1 signature\.$/m);
     expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(line);
     expect(await done('channel', 'info', '-c', 'mychannel')).toMatch(/after 42 ms/);
-    // After the change is applied, another change based on the previous settings is outdated.
+    // A second change that is based on the old settings is now outdated.
     writeFileSync(file, text);
     const stale = await here('channel', 'config', 'apply', '-f', file);
     expect(stale).toMatchObject({
@@ -358,7 +359,7 @@ describe('channels whose definitions list no members', () => {
   }, 120_000);
 });
 
-test('a channel with a leader and a majority needs no recovery, and no confirmation is requested', async () => {
+test('recover reports that a channel with a leader and a majority needs no recovery, without asking for confirmation', async () => {
   expect(await here('recover', '-c', 'mychannel')).toMatchObject({
     exitCode: 1,
     stderr: expect.stringMatching(/leads mychannel and .*, so it needs no recovery\.\n$/),
@@ -502,7 +503,7 @@ test('this file runs every documented command that changes a channel', () => {
   expect(table.length).toBeGreaterThan(10);
   const examples = pages
     .flatMap(shellCommandsIn)
-    // Multi-line scripts are meant for remote machines.
+    // Skip multi-line scripts, which are meant for remote machines.
     .filter((command) => /^cairn (admin|channel|member|orderer (add|remove)) .*$/.test(command));
   const shown = [...table.map((row) => row.replace(/.*`cairn ([^`]+)`/, '$1')), ...examples];
   const neverRun = shown.filter((command) => {

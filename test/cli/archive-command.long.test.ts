@@ -43,7 +43,7 @@ let nats: TestNatsServer;
 let bus: Bus;
 let folder: GuardedDirectory;
 let channel: ModelChannel;
-/** The blocks that no orderer can read anymore. */
+/** The numbers of the blocks that can no longer be read from any orderer. */
 let lost: ReadonlySet<number> = new Set();
 /** The number of recent blocks that the checkpoint does not cover yet. */
 let unsigned = 0;
@@ -145,8 +145,8 @@ function contents(): Record<string, string> {
 }
 
 test('an archive resumes across a replacement of all voters, and verifies from block 0', async () => {
-  // This note alerts an operator who expected an existing archive, but whose file system is not
-  // mounted.
+  // The note about a new archive warns an operator who meant to continue an existing archive, but
+  // forgot to mount its file system.
   const note = `${join(folder.path, 'archive')} is a new archive.`;
   expect(await archive()).toMatchObject({ exitCode: 0, text: expect.stringContaining(note) });
   expect(Object.keys(contents())).toContain('/blocks/001.p/24');
@@ -333,7 +333,7 @@ test('the archiver stops at valid blocks from a different history, and does not 
   expect(stderr).toContain('Archiving has stopped, but the files are still being served.');
 });
 
-test('only the last two partial files are kept, and a missing one is detected', async () => {
+test('only the two newest partial block files are kept, and missing block files are detected', async () => {
   for (let round = 0; round < 4; round++) {
     expect(await archive()).toMatchObject({ exitCode: 0 });
     channel.grow(3);
@@ -355,7 +355,7 @@ test('an archive is complete just below, at and just above a file boundary', asy
   }
 });
 
-test('partial files that another archiver wrote for its next checkpoint are kept', async () => {
+test('an archiver keeps the partial files that a second archiver wrote for an upcoming checkpoint', async () => {
   const newer = at('blocks', '001.p', '99');
   mkdirSync(dirname(newer), { recursive: true });
   writeFileSync(newer, 'blocks');

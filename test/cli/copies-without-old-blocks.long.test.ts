@@ -37,7 +37,10 @@ async function cut(path: string): Promise<void> {
   await disk.close();
 }
 
-/** The only expected problem is that these orderers have no archive for their pruned blocks. */
+/**
+ * Returns whether all three orderers are up. Status is expected to report one problem for each:
+ * that the orderer has no archive for its pruned blocks.
+ */
 const isVoting = async (): Promise<boolean> => {
   const { channels } = JSON.parse((await here('status', '-c', 'small', '--json')).stdout);
   const { up, problems } = channels[0] as { up: number; problems: { message: string }[] };
@@ -71,7 +74,7 @@ test('pruned data verifies without an archive', async () => {
   await submit(10, 'new');
 }, 120_000);
 
-test('a backup of pruned data lacks the pruned blocks, and an orderer votes again after restoring it', async () => {
+test('a backup of pruned data lacks the pruned blocks, and an orderer that is restored from the backup votes again', async () => {
   const { path } = JSON.parse(await done('backup', 'orderer2', '--json'));
   expect(await done('verify', '--data', path)).toMatch(/small: .* by their hashes/);
   await done('stop', 'orderer2', '--force');

@@ -81,7 +81,8 @@ describe.each(damages)('when a file is %s,', (_, damage) => {
       damage(join(dir, file));
       expect(await here('user', 'remove', 'billing'), file).toMatchObject({ exitCode: 0 });
       const { exitCode } = await here('user', 'remove', 'web');
-      // Orderers reject every token while their list is unusable.
+      // While the list of REST API users is damaged, orderers reject every token, so the user has
+      // no access even if the removal fails.
       if (file !== 'http-users.json') expect(exitCode, file).toBe(0);
       for (const list of [
         'users.json',
@@ -206,7 +207,8 @@ describe('a full disk', () => {
       expect(result, `write ${at}`).toMatchObject(named);
       expect(filesIn(dir).filter((name) => name.endsWith('.tmp'))).toEqual([]);
       await done('user', 'list');
-      // If the pending copy was written, the next command completes the removal.
+      // If the failed command had already recorded the removal as pending, "user list" has
+      // completed it, and repeating the removal exits with 3.
       const { exitCode, stderr } = await here(...words);
       expect(words[1] === 'remove' ? [0, 3] : [0], stderr).toContain(exitCode);
       const users = await done('user', 'list');
@@ -332,7 +334,7 @@ test.each<[string, number, Fault]>([
   expect(await done('user', 'list')).not.toMatch(/leaver|caller/);
 });
 
-test('a directory of release 0.5 gets a route password without a warning', async () => {
+test('init adds a route password to a cluster directory from release 0.5 without a warning', async () => {
   const { dir, here } = stoppedCopy();
   const configuration = join(dir, 'nats/nats-server.conf');
   const header = '# Written by "cairn init" and "cairn up"; changes are lost.';
@@ -428,7 +430,7 @@ test.each(damages)(
 );
 
 test.runIf(process.getuid?.() === 0)(
-  "root does not read its file through a user's link",
+  'a command that runs as root does not follow a symbolic link that another user owns',
   async () => {
     const [secret, shared] = [join(temporaryFolder(), 'secret'), temporaryFolder()];
     const link = join(shared, 'input');

@@ -82,7 +82,7 @@ test('a rebuilt index is intact, and can be converted for release 0.5', async ()
   await done('verify', '--data', data);
 }, 60_000);
 
-test('orderer start fails if a channel stays stopped', async () => {
+test('"orderer start" exits with an error if damaged data keeps a channel stopped', async () => {
   expect(await flipBits(data, 'S')).toBeGreaterThan(0);
   expect(await here('orderer', 'start', 'orderer1')).toMatchObject({
     exitCode: 4,

@@ -66,8 +66,8 @@ async function create(channel: string, voters: number): Promise<void> {
 }
 
 /**
- * An orderer that is still receiving blocks keeps its data and reports that it did, so retry the
- * command.
+ * Removes a channel. The command is retried, because it fails if an orderer is still receiving
+ * blocks and therefore keeps its data.
  */
 const remove = (channel: string) =>
   until(
@@ -179,7 +179,7 @@ test('a rotation waits for a channel removal to finish', async () => {
   expect(existsSync(recordOf('orderer1'))).toBe(false);
 }, 120_000);
 
-test('no channel is recovered until the signatures for all channels are available', async () => {
+test('recover changes no channel until it has the required signatures for every channel', async () => {
   const seeds = [keyFile('admin'), keyFile('admin.spare')].join(',');
   await create('one', 3);
   await create('two', 3);
@@ -207,7 +207,7 @@ test('no channel is recovered until the signatures for all channels are availabl
   await done('channel', 'remove', '-c', 'two', '--yes', '--sign-with', seeds);
 }, 240_000);
 
-/** This test runs last, because it replaces the administrator of only one channel. */
+/** This test runs last, because it replaces the administrator key in only one of the channels. */
 test('all keys are replaced under load, and every block verifies from block 0', async () => {
   const before = names.map((name) => readFileSync(keyFile(name), 'utf8').trim());
   const stop = await startLoad();

@@ -110,18 +110,18 @@ async function answerWith(url: string, blocks: readonly Uint8Array[], channelId:
   return connection;
 }
 
-describe('a program in another language rejects', () => {
+describe('a program in another language', () => {
   const path = join(checkout, 'test', 'vectors', 'chains.json');
   const { channelId, chain: hex, faults } = JSON.parse(readFileSync(path, 'utf8'));
   const chain: Uint8Array[] = hex.map((block: string) => Buffer.from(block, 'hex'));
-  // The remaining rules are checked only by followers.
+  // The example programs check these rules. All other rules are checked only by followers.
   const known =
     /^(SIGNATURE|PROPOSER|NUMBER|CHANNEL_ID|PREVIOUS_HASH|CONFIG_NUMBER|ROOT|CONFIG_SHAPE)$/;
   const [genesis, ...others] = chain as [Uint8Array, ...Uint8Array[]];
   const changedGenesis = Buffer.from(genesis);
   changedGenesis[400]! ^= 1;
-  // A broker that has none of the channel's keys signs with its own key, and puts that key into a
-  // fake configuration.
+  // Simulates a malicious broker that has none of the channel's keys. The broker signs with its own
+  // key, and lists that key in a fake configuration.
   const broker = nodeCrypto.createSigner(nodeCrypto.sha256(utf8('broker')));
   const signedByBroker = (configNumber: number): Uint8Array => {
     const { header, hash } = orThrow(decodeBlock(nodeCrypto, chain[configNumber]!));
@@ -177,7 +177,7 @@ describe('a program in another language rejects', () => {
     await folder?.remove();
   });
 
-  test.each(cases)('%s', async (_, blocks) => {
+  test.each(cases)('rejects %s', async (_, blocks) => {
     const orderer = await answerWith(server.url, blocks, channelId);
     const refusal = expect.objectContaining({ stderr: expect.stringMatching(/does not verify: /) });
     if (hasPython) await expect(runPython('cairn.py', words)).rejects.toEqual(refusal);
@@ -185,7 +185,7 @@ describe('a program in another language rejects', () => {
     await orderer.close();
   });
 
-  test('no valid block', async () => {
+  test('accepts every valid block', async () => {
     const orderer = await answerWith(server.url, chain, channelId);
     const refusal = expect.objectContaining({
       stderr: expect.stringMatching(/another transaction/),

@@ -109,9 +109,9 @@ test('a channel that has lost its majority continues with the remaining orderer'
   for (const orderer of ['orderer1', 'orderer2']) await done('start', orderer);
   await expectWhole();
 
-  // An administrator has approved the recovery, so readers follow it. A proof still needs a trusted
-  // state that lists the remaining voters, because no chain of signatures leads to them from block
-  // 0.
+  // An administrator has approved the recovery, so readers accept the blocks after it. A proof
+  // still needs a trusted state that lists the remaining voters, because no chain of signatures
+  // leads from block 0 to those voters.
   expect((await here('fetch', 'newest', '-c', 'mychannel')).stderr).toBe('');
   await done('submit', '-c', 'mychannel', 'x', '--id', 'late');
   const [state, proof] = ['state', 'proof'].map((name) => join(directory.path, name)) as [

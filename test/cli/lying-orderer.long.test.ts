@@ -175,7 +175,7 @@ describe('the library', () => {
     expect(utf8Decode(payload)).toBe('tx-7');
   });
 
-  test("reports that no majority signed the orderer's own tree", async () => {
+  test("reports that a majority has not signed the lying orderer's Merkle tree", async () => {
     story = lies['a tree that it alone has signed'];
     expect(await reader().block(7)).toMatchObject({ certified: false });
     const refused = { code: 'VERIFICATION_FAILED' };
@@ -230,7 +230,7 @@ describe('the CLI', () => {
     expect(utf8Decode(verifyProof(stdout, { genesis: honest.genesis }).payload)).toBe('tx-7');
   });
 
-  test("reports that no majority signed the orderer's own tree", async () => {
+  test("reports that a majority has not signed the lying orderer's Merkle tree", async () => {
     story = lies['a tree that it alone has signed'];
     const why = '1 of the 3 voters of block 0 signed the checkpoint, but 2 must sign';
     expect((await cairn('verify')).text).toContain(`- 0 of them certified by a majority`);

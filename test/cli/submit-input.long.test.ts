@@ -44,7 +44,7 @@ test('a payload that is too long for a file name is submitted', async () => {
   expect((await cluster.run(['submit', '-c', 'mychannel', payload])).exitCode).toBe(0);
 });
 
-test('a payload that the terminal passes in another encoding is never ordered with characters missing', async () => {
+test('a payload argument that is not valid UTF-8 is rejected instead of being ordered with characters missing', async () => {
   // This is how Node.js decodes "café" in Latin-1.
   const { exitCode, stderr } = await cluster.run(['submit', '-c', 'mychannel', 'caf\ufffd']);
   expect(stderr).toMatch(/not valid UTF-8.*nothing was submitted.*standard input/);
@@ -58,7 +58,7 @@ describe('importing a file', () => {
     return cluster.run(['submit', '-c', 'mychannel', '--lines', path, ...more]);
   };
 
-  test('that was extended, edited, sorted and saved by a spreadsheet orders only its new records', async () => {
+  test('that was extended, edited, sorted and saved by a spreadsheet submits only the new records', async () => {
     const expected = async (file: string | Buffer, ordered: number, known: number) => {
       const { stdout, stderr } = await submit(file);
       const before = known === 0 ? '' : `, ${known} of them by an earlier attempt`;
@@ -76,7 +76,7 @@ describe('importing a file', () => {
     expect(stderr).toMatch(/^Skipped without a receipt, .*: 1 record \(line 1\)/);
   });
 
-  test('orders a JSON string that only resembles an earlier one', async () => {
+  test('treats a JSON record as new if a string value differs, such as 1.10 instead of 1.1', async () => {
     await submit('{"released":"api","version":"1.1"}\n');
     const { stdout } = await submit('{"released":"api","version":"1.10"}\n');
     expect(stdout).toMatch(/^1 transaction ordered in block \d+; 0 rejected\.\n$/);
@@ -86,7 +86,7 @@ describe('importing a file', () => {
     expect(edited.stderr).toMatch(/^line 1: .*"3\.10"\}>, but the ledger has .*"3\.1"/);
   });
 
-  test('in which a number is written differently requires a decision, and a dry run submits nothing', async () => {
+  test('asks the user to decide if a number is only formatted differently, and submits nothing in a dry run', async () => {
     await submit('web,2.1\ncli,7\ndb,8\n');
     const file = 'web,2.10\ncli,7\ndb;8\nnew,9\n';
     const preview = await submit(file, '--dry-run');
@@ -113,7 +113,7 @@ describe('importing a file', () => {
     ).toEqual([true, [200, true], true, [200, false]]);
   });
 
-  test('that shares only some records with another file does not treat it as a newer version', async () => {
+  test('that shares only a few records with an earlier file is not assumed to be a newer version of that file', async () => {
     const ofMonth = (month: string) => `sell ${month}\nrent 500\nbuy ${month}\nwages ${month}\n`;
     expect((await submit(ofMonth('may'))).exitCode).toBe(0);
     const { exitCode, stdout, stderr } = await submit(ofMonth('june'));
@@ -125,7 +125,7 @@ describe('importing a file', () => {
     expect(newer.stdout).toMatch(/^4 transactions ordered .*, 1 of them by an earlier attempt/);
   });
 
-  test('in another locale orders all its records, and a later overlapping file is rejected', async () => {
+  test('in a different locale submits all records, and a later file that overlaps with it is rejected', async () => {
     const inUs = 'Weber,12.60,two boxes\nKaya,7.35,\nNowak,1400.00,\nBauer,89.00,call before\n';
     const inGermany = (no: number) => `Weber;12,6${no};\nNowak;1400,00;\nBauer;89,0${no};am Tor\n`;
     expect((await submit(inUs)).stdout).toMatch(/^4 transactions ordered in blocks? [\d to]+; /);
@@ -146,7 +146,7 @@ describe('importing a file', () => {
     );
   });
 
-  test('that release 0.4 has already imported orders only its new records', async () => {
+  test('that release 0.4 has already imported submits only the new records', async () => {
     const text = 'old 1\nold 2\nold 3\n';
     const prefix = createHash('sha256').update(text).digest('hex').slice(0, 20);
     expect((await submit(text, '--id-prefix', prefix)).exitCode).toBe(0);
@@ -181,13 +181,13 @@ describe('a table', () => {
   test.each([
     ['number,to,pay\n11,alice,5\n13,car', ['--records', 'csv', '--titles', '1'], /line 3 has 2/],
     ['number,to\n11,alice\nnumber,to\n13,bob\n', ['--id-column', 'number'], /line 3 repeats/],
-  ])('%j with a malformed row is rejected as a whole', async (text, flags, message) => {
+  ])('with a malformed row is rejected as a whole: %j', async (text, flags, message) => {
     const { exitCode, stdout, stderr } = await submit(text, ...flags);
     expect([exitCode, stdout, stderr]).toEqual([2, '', expect.stringMatching(message)]);
   });
 
   test.each(['csv', 'lines'])(
-    'that was submitted with --records %s cannot be resubmitted in the other mode',
+    'that was submitted with --records %s cannot be resubmitted with a different --records mode',
     async (first) => {
       const text = `item,note\n1,${first}\n17,"two\n${first}"\n18,${first}\n`;
       const other = first === 'csv' ? 'lines' : 'csv';

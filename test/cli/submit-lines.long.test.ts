@@ -71,7 +71,8 @@ describe('submit --lines', () => {
   test('stops without a majority, and suggests a command that completes the run', async () => {
     const content = lines(10_000, 'paused');
     const input = `${content.join('\n')}\n`;
-    // A file is compared with the channel first, but a pipe is submitted immediately.
+    // A file is compared with the channel's contents before anything is submitted, but piped input
+    // is submitted immediately.
     const unasked = fileWith('unasked.txt', content);
     const piped = ['submit', '-c', 'audit', '--lines', '-', '--id-prefix', 'paused'];
     const paused = cluster.clusterJson().orderers.slice(1);
@@ -114,7 +115,7 @@ describe('submit --lines', () => {
     expect(await payloadsOf('audit', 'begun')).toEqual(['begun 2', 'begun 3']);
   });
 
-  test('completes an import after its rejected line is fixed, even with a prefix', async () => {
+  test('completes an import after a rejected line is fixed, with or without --id-prefix', async () => {
     const long = 'x'.repeat(2 ** 20);
     for (const prefix of [[], ['--id-prefix', 'edited']]) {
       const word = `edited${prefix.length}`;

@@ -27,7 +27,7 @@ function pidOf(dir: string, name: string): number {
     .pid;
 }
 
-/** Submits the same transaction each time, so its receipt shows whether the data was kept. */
+/** Submits the same transaction on every call, so the receipt shows whether the data was kept. */
 const submitKept = (dir: string) =>
   cairnHere(['submit', '-c', 'mychannel', 'x', '--id', 'kept', '--json', '--dir', dir]);
 
@@ -160,7 +160,7 @@ test('an orderer without NATS exits with code 4 and a short message', async () =
   expect(stderr).toMatch(/^cairn: No NATS server answers[^\n]*\n$/);
 }, 60_000);
 
-test('the tour orders, shows and verifies real input, and finds it again on a second run', async () => {
+test('"cairn tour" orders, shows and verifies real input, and a second run reports the input as already ordered', async () => {
   const dir = temporaryHome();
   const words = ['tour', '--exit', '--dir', dir];
   const first = await cairn([...words, '--orderers', '3', ...anyFreePorts]);

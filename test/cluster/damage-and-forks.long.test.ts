@@ -86,7 +86,7 @@ describe('A restored old copy of a data directory', () => {
 
   afterAll(() => cluster?.close());
 
-  test('causes a fork, which stops the channel on the orderer that has the lost block', async () => {
+  test('causes a fork, which stops the channel on the only orderer that still has the overwritten block', async () => {
     const alone = await cluster.waitForLeader();
     const [a, b] = cluster.names.filter((name) => name !== alone) as [string, string];
     const channel = (await cluster.sdk()).channel('mychannel');
@@ -96,12 +96,13 @@ describe('A restored old copy of a data directory', () => {
     const { data } = cluster.place(a);
     const copy = join(cluster.directory, 'copy');
     copyData(data, copy);
-    // Otherwise, this orderer would detect the old copy.
+    // If this orderer kept running, it would later detect that the restored copy is outdated.
     await cluster.stop(b);
     await cluster.start(a);
     expect((await channel.submit('lost')).block).toBe(2);
     await cluster.waitForHeight(3, [alone, a]);
-    // The reader sees only what the commit index on disk covers.
+    // A block can be read only once the commit index on disk covers it, so this read waits until
+    // the commit is durable.
     await channel.blockOf(alone, 2);
     await Promise.all([cluster.kill(alone), cluster.kill(a)]);
     rmSync(data, { recursive: true });

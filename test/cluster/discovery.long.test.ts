@@ -48,7 +48,7 @@ describe('Discovery', () => {
     return found;
   };
 
-  test("$SRV.PING finds each orderer, its channel service, and the leader's extra service", async () => {
+  test('$SRV.PING finds one service per orderer, one per channel member, and one more on the leader', async () => {
     const all = await discover('PING');
     const found = all.filter(({ metadata }) => metadata.channel !== undefined);
     const ownNames = all

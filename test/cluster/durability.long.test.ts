@@ -78,8 +78,8 @@ describe.skipIf(!hasStrace)('Durability', () => {
 const BLOCK_BYTES = 2_000;
 
 /**
- * Returns the system calls between each append with a block and the next Raft message to the
- * leader.
+ * For each append that carries a block, returns the system calls that the follower made between
+ * receiving the append and sending its next Raft message to the leader.
  */
 function roundsOf(
   calls: readonly SystemCall[],
@@ -204,7 +204,7 @@ describe('An orderer that cannot start reports why', () => {
     await until(`${follower} is ready`, async () => {
       return (await cluster.readiness(follower))?.ready === true;
     });
-    // A majority of three now needs its vote.
+    // With the other follower stopped, a commit needs this follower's acknowledgement.
     const other = cluster.names.find((name) => name !== follower && name !== leader)!;
     await cluster.stop(other);
     await channel.submit('acknowledged by the follower');

@@ -37,8 +37,8 @@ const submit = (payload: string | Uint8Array, fields: Record<string, string> = {
   askAnswered(nats, 'cairn.mychannel.submit', payload, fields);
 
 /**
- * An error must have the same code in its body and its NATS service headers, and identify its
- * channel.
+ * Checks an error reply. Its body and its NATS service headers must agree, and the body must
+ * identify the channel.
  */
 function expectRefusal(answer: Answer, status: number, code: string): void {
   expect(answer.json).toMatchObject({ status, channelId, error: { code } });
@@ -218,7 +218,7 @@ describe('The batch endpoint', () => {
   });
 });
 
-/** Builds a batch of one transaction that claims to have `count`. */
+/** Builds a batch that holds one transaction, but whose header claims `count` transactions. */
 function withCount(count: number): Buffer {
   const frame = batchFrame([transactionBytes('count-1', 'x')]);
   frame.writeUInt32BE(count, 1);

@@ -76,7 +76,7 @@ describe.sequential('after an unknown outcome', () => {
     ['the same leader goes on', false],
     ['another leader takes over', true],
   ])(
-    'no rejection is contradicted: %s',
+    'a rejected transaction never appears in a block: %s',
     async (name, isReplaced) => {
       const leader = await cluster.waitForLeader();
       const followers = cluster.names.filter((each) => each !== leader);

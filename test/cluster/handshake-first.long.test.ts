@@ -9,7 +9,7 @@ import { makeAuthority } from '../support/authority.ts';
 import { makeCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
 
-test('one variable lets the orderer, the CLI and the doctor use handshake_first', async () => {
+test('one environment variable lets the orderer, the CLI and doctor connect to a handshake_first server', async () => {
   const cluster = await makeCluster({ orderers: 1 });
   onTestFinished(() => cluster.close());
   await cluster.startNats();

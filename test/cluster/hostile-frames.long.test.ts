@@ -16,7 +16,10 @@ import { until } from '../support/until.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
 const COPIES = 10_000;
-/** The limit on frames that the receiver has not counted yet, so that no connection overflows. */
+/**
+ * The most frames that the test sends before the receiver has counted them. The limit keeps the
+ * connections from overflowing.
+ */
 const AHEAD = 20_000;
 
 describe("frames of every kind without their sender's signing key", () => {
@@ -42,7 +45,7 @@ describe("frames of every kind without their sender's signing key", () => {
     const receiver = await cluster.bare(to);
     for await (const { data } of receiver.subscribe(target.subjects.heartbeat({ to, from }))) {
       const frame = readMacs(data);
-      // An empty message is a probe.
+      // Skip empty messages, which only probe whether the receiver is subscribed.
       if (typeof frame !== 'string') return frame;
     }
     throw new Error(`${from} is silent`);

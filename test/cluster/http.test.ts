@@ -150,7 +150,7 @@ describe('Submitting a batch over HTTP', () => {
     expect(json.outcomes).toMatchObject([{ duplicate: true }, { duplicate: true }]);
   });
 
-  test('to an unknown channel reports that the transactions may have been ordered earlier', async () => {
+  test('to an unknown channel returns an unknown outcome, because an earlier request may have ordered the transactions', async () => {
     const transactions = [{ id: 'many-1', text: 'x' }];
     const { json } = await postMany({ transactions }, '/v1/channels/nowhere/batches');
     expect(json.outcomes).toMatchObject([

@@ -14,7 +14,10 @@ describe('With the login of one orderer', () => {
   let cluster: TestCluster;
   let nats: NatsConnection;
   let channelId: Uint8Array;
-  /** The hostile orderer's data directory number, without which its frames are ignored. */
+  /**
+   * The number that identifies the impersonated orderer's data directory. Receivers ignore frames
+   * that do not carry this number.
+   */
   let directory = 0;
 
   const publish = (to: string, bytes: Uint8Array) =>
@@ -71,7 +74,7 @@ describe('With the login of one orderer', () => {
     await expectWell('after the snapshot');
   });
 
-  test('a false notice of lost data stops no orderer', async () => {
+  test('a forged notice that an orderer has lost its data stops no orderer', async () => {
     const position = { term: 2 ** 50, index: 2 ** 50, seal: new Uint8Array(8) };
     for (const notice of [
       { kind: 'invitation', replaced: 2 },

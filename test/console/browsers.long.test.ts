@@ -106,7 +106,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     expect(longestMs).toBeLessThan(REQUEST_MS_MAX);
   }, 240_000);
 
-  test('remembers keys across pages even if no storage is available', async () => {
+  test('remembers the console key across pages even if no browser storage is available', async () => {
     const context = await newContext();
     await context.addInitScript(withoutMemory);
     const key = readFileSync(join(cluster.dir, 'keys', 'console.key'), 'utf8').trim();
@@ -146,7 +146,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     ['framed by an assistant', wrap],
     ['both', `${translate};${wrap}`],
   ])(
-    '%s, it keeps showing the same content as an unmodified page',
+    'shows the same content as an unmodified page after being modified (%s)',
     async (_, change) => {
       const context = await newContext({ viewport: { width: 1280, height: 900 } });
       const [touched, untouched] = [

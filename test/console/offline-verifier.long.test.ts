@@ -53,7 +53,7 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
     expect(verdicts).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
   }, 180_000);
 
-  test('reports the facts in UTC, even if the files are mixed up', async () => {
+  test('shows the verified details with times in UTC, even if the proof and block 0 are swapped', async () => {
     const { channel, proof } = proofOf('<img src=x> pay 5');
     const page = await open();
     expect(await violationsIn(page)).toEqual([]);

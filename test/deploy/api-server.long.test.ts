@@ -72,7 +72,7 @@ describe.skipIf(missingPrograms.length > 0)(
     test.each([
       ['development', 'cairn-development', 3],
       ['production', 'cairn', 5],
-    ])('accepts the %s overlay twice, and admits all its pods', async (name, namespace, count) => {
+    ])('applies the %s overlay twice, and admits its pods', async (name, namespace, count) => {
       const overlay = join(directory.path, 'deploy', 'kubernetes', 'overlays', name);
       const words = ['init', '--dir', join(overlay, 'cluster'), '--orderers', `${count}`];
       const made = await cairnHere([...words, '--channels-dir', join(checkout, 'channels')]);

@@ -70,7 +70,8 @@ describe.each([
       for (const file of ['module.mjs', 'common.cjs', 'typed.cjs']) {
         expect(done(project, process.execPath, file), file).toBe('200\n');
       }
-      // `test/console/verification.long.test.ts` opens such pages.
+      // These browser bundles are only inspected here. `test/console/verification.long.test.ts`
+      // runs the same kind of bundle in a browser.
       for (const script of Object.values(await pagesOf(project))) {
         expect(script).toContain('c2sp.org/tlog-proof@v1');
       }

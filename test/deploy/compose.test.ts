@@ -56,7 +56,7 @@ describe('the compose file', () => {
     expect(new Set(published).size).toBe(published.length);
   });
 
-  test('makes another service depend on each one-off service, because "up --wait" fails otherwise', () => {
+  test('has a dependent service for every service that runs once and exits, because "up --wait" fails otherwise', () => {
     const started = Object.entries(services).filter(([, { profiles }]) => profiles === undefined);
     const ending = started.filter(([, { restart }]) => restart !== 'unless-stopped');
     expect(ending.map(([name]) => name).sort()).toEqual(['founding', 'init']);
@@ -218,7 +218,7 @@ describe('the service settings', () => {
     expect(ports?.map((port) => port.split(':').at(-1))).toEqual(['8080', '9100']);
   });
 
-  test('use only variables that are settings', () => {
+  test('use only environment variables that the orderer recognizes', () => {
     const known = ordererSettings.map(({ variable }) => variable);
     const used = ordererNames.flatMap((name) => Object.keys(services[name]!.environment!));
     expect(used.filter((variable) => !known.includes(variable))).toEqual([]);

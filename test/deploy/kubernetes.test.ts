@@ -229,7 +229,7 @@ describe.each([
     }
   });
 
-  test('creates the channels on all orderers on request', () => {
+  test('has a job that an operator can run to create the channels on all orderers', () => {
     const { spec } = find('CronJob', 'found-channels');
     expect(spec).toMatchObject({ suspend: true });
     const [{ args, env }] = spec.jobTemplate.spec.template.spec.containers;
@@ -240,7 +240,8 @@ describe.each([
     expect(Object.keys(definitions)).toEqual(['audit.yaml', 'mychannel.yaml']);
     const keys = find('Secret', 'administrator-key').data;
     expect(Object.keys(keys)).toEqual(['admin.nk', 'administrators.pub']);
-    // Two administrators ensure that one stolen orderer seed cannot start a second history.
+    // The channels are created with two administrator keys, so that one stolen orderer seed is not
+    // enough to start a second history.
     const administrators = Buffer.from(keys['administrators.pub'], 'base64').toString();
     expect(administrators).toMatch(/^(U[A-Z2-7]{55}\n){2}$/);
     expect(args).toContain('--dir=/var/lib/cairn');

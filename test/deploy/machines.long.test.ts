@@ -33,7 +33,10 @@ const [, rotateKey] = commandsAfter('operations/maintain.md', '## Rotate a signi
 const [replaceDisk] = commandsAfter('operations/recover.md', '## Replace a failed disk');
 const [moveData] = commandsAfter('operations/maintain.md', '## Move an orderer');
 const [fetchCopy, putBack] = commandsAfter('operations/recover.md', '### Back up a remote orderer');
-/** An administrator uses one shell, but each block here gets its own, so repeat the variables. */
+/**
+ * The manual's exported variables. A reader stays in one shell, but the test runs each code block
+ * in a new shell, so it repeats the exports.
+ */
 const variables = channels.match(/^export .*$/gm)?.join('\n');
 
 /** Submits until /tmp/over exists, and stops at the first error. */
@@ -152,7 +155,7 @@ describe.skipIf(obstacle !== null)(
       await untilWell();
     });
 
-    test('a NATS server sends its clients to the others before it stops', async () => {
+    test('a NATS server redirects its clients to the other servers before it stops', async () => {
       // Upgrade only one server, because each takes half a minute.
       const one = upgradeNats?.replace(orderers.join(' '), 'orderer1');
       expect(one).not.toBe(upgradeNats);
@@ -190,7 +193,7 @@ describe.skipIf(obstacle !== null)(
       },
     );
 
-    test('a new user is known to all servers, even after their certificates were renewed', async () => {
+    test('a new user is added on all NATS servers, even after their certificates were renewed', async () => {
       const renew = keys?.match(/^openssl [^\n]*\n[^\n]*CN=nats (?:[^\n]*\\\n)*[^\n]*/m)?.[0];
       expect(renew).toContain('cluster/tls/nats.key');
       const send = `tar -C cluster -c tls/nats.pem tls/nats.key |

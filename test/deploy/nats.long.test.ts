@@ -97,7 +97,7 @@ async function connectThroughRoute(login: string) {
 const routePassword = (): string => readFileSync(join(options.generated, 'route.password'), 'utf8');
 
 describe('three clustered servers with the configuration that compose uses', () => {
-  test('turn a submission on one server into a block on another', async () => {
+  test('order a transaction that is submitted through one server, and serve its block through another', async () => {
     const first = await connectAt(1, 'client');
     const receipt = await ask(first.nats, 'cairn.mychannel.submit', 'hello');
     expect(receipt).toMatchObject({ json: { status: 200 } });

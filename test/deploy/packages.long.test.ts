@@ -43,7 +43,7 @@ function done(command: string, ...words: readonly string[]): string {
 
 const install = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--fetch-retries=0'];
 
-/** This version is not cached locally, and the registry may be unreachable. */
+/** These versions are not in the local cache, so installing them fails without the registry. */
 const oldCompiler = ['typescript@5.0.4', '@types/node@20.19.25'];
 let hasOldCompiler: boolean;
 
@@ -121,8 +121,8 @@ test('each package has a software bill of materials', () => {
 
 describe('in an empty project', () => {
   test.each(snippets.map(({ name }, i) => [name, i] as const))('%s runs', (_name, i) => {
-    // A program that follows a channel stops on Ctrl-C. Without `--foreground`, it can receive a
-    // second signal, which kills it.
+    // A program that follows a channel runs until Ctrl-C. Without `--foreground`, `timeout` can
+    // deliver the signal twice, and the second signal kills the program.
     const isEndless = snippets[i]!.code.includes('SIGINT');
     const program = [process.execPath, `snippet${i}.js`];
     const [command, ...words] = isEndless

@@ -35,7 +35,7 @@ describe.skipIf(!hasSystemd)('a unit', () => {
     expect(analyze('verify', file)).toEqual({ status: 0, output: '' });
   });
 
-  test('would be reported if it had an unknown directive', () => {
+  test('with an unknown directive is reported by systemd, which shows that the check works', () => {
     const changed = join(directory.path, 'cairn@.service');
     writeFileSync(changed, unit.replace('NoNewPrivileges', 'NoMorePrivileges'));
     expect(analyze('verify', changed).output).toMatch(/Unknown key .*NoMorePrivileges/);

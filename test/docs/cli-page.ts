@@ -87,7 +87,10 @@ function sharedText({ options }: Command): string {
 
 const titleOf = ({ name, positionals }: Command): string => `cairn ${name} ${positionals}`.trim();
 
-/** Returns the options that few commands share, except arguments that the title describes. */
+/**
+ * Returns the options that are listed under this command instead of with the shared options. The
+ * orderer name is omitted, because the command's heading already shows it.
+ */
 const ownOf = ({ options }: Command): Option[] =>
   options.filter((each) => !isShared(each) && each.description !== 'Name of the orderer');
 

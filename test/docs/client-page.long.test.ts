@@ -30,7 +30,7 @@ async function run(words: string, change = (code: string): string => code) {
   return await cairn([], { program, directory, environment, timeoutMs: 30_000 });
 }
 
-test('the import can be repeated, and a rejection changes its exit code', async () => {
+test('the import example can be run twice, and exits with 1 if a transaction is rejected', async () => {
   const words = 'const invoices';
   for (let times = 0; times < 2; times++) expect(await run(words)).toMatchObject({ exitCode: 0 });
   const refused = await run(words, (code) => code.replace('pay: 6', 'pay: 7'));
@@ -40,7 +40,7 @@ test('the import can be repeated, and a rejection changes its exit code', async 
   });
 });
 
-test('the follower starts from an empty position file, and saves a complete position', async () => {
+test('the example that follows a channel starts from an empty position file, and saves a block number and hash', async () => {
   writeFileSync(join(directory, 'position.json'), '');
   await cluster.run(['submit', '-c', 'mychannel', '{"pay":5}']);
   const once = (code: string) =>

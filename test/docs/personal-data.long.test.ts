@@ -30,7 +30,7 @@ const [withoutDatabase = '', prove = '', freeze = '', remove = ''] = fencesIn(
   'sh',
 );
 
-describe.skipIf(findPostgres() === null)('the guide', () => {
+describe.skipIf(findPostgres() === null)('in the guide', () => {
   let cluster: LocalCluster;
   let server: PostgresServer;
   let connector: GuardedProcess;
@@ -87,7 +87,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     await Promise.all([cluster?.close(), server?.close()]);
   });
 
-  test('on keys appends a version through the outbox', async () => {
+  test('on keys, the SQL appends a version through the outbox', async () => {
     const [append = '', history = ''] = fencesIn('keys.md', 'sql');
     sql(append);
     await expect.poll(() => sql(history)).toMatch(/^1\|.*deposit-1/);
@@ -95,7 +95,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     expect(() => sql(append.slice(append.indexOf('BEGIN')))).toThrow('wallet_events_pkey');
   });
 
-  test('records and proves erasable data, which never reaches an orderer', async () => {
+  test('on personal data, erasable data is recorded and proved without reaching an orderer', async () => {
     sql(pay);
     await expect.poll(() => sql(read)).toBe('payment-17|5|Alice, 1 High Street');
     const hash = sql('SELECT hash FROM erasable');
@@ -106,12 +106,12 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     expect(filesWith('High Street', cluster.dir)).toEqual([]);
   });
 
-  test('leaves no row after a repeated id', () => {
+  test('on personal data, a payment with a repeated id leaves no extra row', () => {
     expect(() => sql(pay)).toThrow('ERROR');
     expect(sql('SELECT count(*) FROM erasable')).toBe('1');
   });
 
-  test('needs only INSERT, and hashes any text as sha256sum does', () => {
+  test('on personal data, keep_erasable needs only the INSERT privilege, and hashes any text as sha256sum does', () => {
     const content = 'Zoë\r\n\\ 東京';
     const [hash, salt] = sql(`BEGIN; CREATE ROLE writer; GRANT INSERT ON erasable TO writer;
       SET ROLE writer; SELECT keep_erasable('p-7', E'Zoë\\r\\n\\\\ 東京'); RESET ROLE;
@@ -119,7 +119,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     expect(hash).toBe(createHash('sha256').update(`${salt}\n${content}\n`).digest('hex'));
   });
 
-  test("has an auditor's query that finds modified content and a shifted salt", async () => {
+  test('on personal data, the audit query finds modified content, and text moved from the content into the salt', async () => {
     const after = (change: string) =>
       sql(
         `BEGIN; ALTER TABLE erasable DROP CONSTRAINT erasable_check; ${change}; ${audit} ROLLBACK`,
@@ -133,7 +133,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     await expect.poll(() => after(shift)).toBe('payment-20|modified');
   });
 
-  test('erases a person, even after a restore, and everything still verifies', async () => {
+  test('on personal data, a person is erased, even after a restore, and everything still verifies', async () => {
     sql('CREATE TABLE backup AS TABLE erasable');
     sql(erase);
     expect([sql(read), sql(audit)]).toEqual(['payment-17|5|', 'payment-17|missing']);
@@ -144,7 +144,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     await done('verify', '--postgres', server.address('shop'), '--genesis', genesis);
   });
 
-  test('destroys a leaked secret, and keeps the other transactions', {
+  test('on personal data, a leaked secret is destroyed, and the other transactions are kept', {
     timeout: 280_000,
   }, async () => {
     const secret = 'password=correct-horse-battery';

@@ -31,7 +31,7 @@ describe("the README's transcript", () => {
     mkdirSync(reader);
     symlinkSync(cluster.directory, join(reader, '.cairn'));
     process.chdir(reader);
-    // `npm start` fills block 1.
+    // A reader has run `npm start`, whose tour creates block 1, so create that block here too.
     await cairnHere(['submit', '-c', 'mychannel', 'the tour']);
   });
   afterAll(async () => {

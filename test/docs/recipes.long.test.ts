@@ -136,7 +136,7 @@ describe('docs/guides/writers.md', () => {
       .replace(/\bU[A-Z2-7]{55}\b/g, 'UBILLING')
       .replace(/of block \d+/, 'of block 2');
 
-  test('leads from the first key to the first rejection', async () => {
+  test('has commands that print what the page shows, from creating a key to a rejected submission', async () => {
     expect(steps.length).toBe(4);
     for (const { command, words, output } of steps) {
       const { stdout, stderr } = await cluster.run(words);

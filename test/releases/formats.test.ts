@@ -139,8 +139,8 @@ function withBlocks(count: number) {
 }
 
 /**
- * Returns the tree's records. Older releases read the first as a number record, and ignore the
- * rest.
+ * Returns the Merkle tree's records. Older releases read the first of them as an ordinary block
+ * number record, and ignore the rest.
  */
 function treeRecords(): Samples {
   const { disk, channel, done } = withBlocks(256);
@@ -169,8 +169,8 @@ function cutRecords(): Samples {
 }
 
 /**
- * The id index after blocks above the legacy mark were pruned. It has a merged run and the garbage
- * left by the merge.
+ * Returns the id index's records after pruning has passed the last block that the legacy index
+ * covers. They include a merged run, and the obsolete records that the merge left behind.
  */
 function indexRecords(): Samples {
   const { disk, store, channel, done } = withBlocks(512);

@@ -92,7 +92,7 @@ describe.each(releases)('settings of $name', ({ name, folder }) => {
   test('are read from a file and from variables', () => {
     const lines = readFileSync(join(folder, 'settings.env'), 'utf8').trim().split('\n');
     const environment = Object.fromEntries(lines.map((line) => line.split('=')));
-    // The test needs only the file to exist.
+    // The file only has to exist. Its content does not matter.
     writeFileSync(join(cluster.directory, 'channels', 'mychannel.genesis'), '', { flag: 'a' });
     const path = join(cluster.directory, 'orderers', `${name}.yaml`);
     writeFileSync(path, readFileSync(join(folder, 'orderer.yaml')));

@@ -41,7 +41,9 @@ import {
 import { signerOf } from '../simulation/world/crypto.ts';
 import type { Rng } from '../simulation/world/random.ts';
 
-/** Key seeds. Orderers use their own numbers as seeds. */
+/**
+ * The numbers from which keys are derived. An orderer's key is derived from the orderer's number.
+ */
 const ADMINS = [31, 32];
 const WRITERS = [41, 42];
 const STRANGER = 51;
@@ -204,7 +206,7 @@ export class RandomBlocks {
     return { approvals: sorted(approvals), config: next };
   }
 
-  /** Adds a node for a member's new data directory. */
+  /** Builds a config change that adds a Raft node for a member's new data directory. */
   #node({ config: { config }, channelId }: ChainState): Loose<object> {
     const { name } = this.#rng.pick(config.members);
     const directory = this.#rng.between(1, 2 ** 31);

@@ -50,7 +50,10 @@ describe.each(releases)('blocks that release %s accepts', (release) => {
   });
 });
 
-/** A block whose header miscounts its body is already rejected as malformed. */
+/**
+ * Rules that random blocks cannot reach. A block whose header has the wrong body size is rejected
+ * as malformed before the rules are checked.
+ */
 const ofOtherCallers = ['BODY_BYTES'];
 
 test(`release ${newest} accepts every block that the current code accepts`, async ({ skip }) => {

@@ -60,7 +60,11 @@ export interface Comparison {
   readonly reasons: ReadonlySet<string>;
 }
 
-/** A field cannot be set while any member does not support it (see `orderer/src/release.ts`). */
+/**
+ * Returns whether the older release rejected a block for an unknown configuration field. This is
+ * not a real difference, because a field cannot be set until every member supports it (see
+ * `orderer/src/release.ts`).
+ */
 const hasNewField = (then: ChainVerdict): boolean =>
   !then.ok && / has an unknown field /.test(then.message);
 

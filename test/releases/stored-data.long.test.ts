@@ -103,7 +103,7 @@ test.each(['damaged', 'missing'])(
   },
 );
 
-test('a migrated directory keeps its voting identity only if it never lost data', async () => {
+test('a migrated data directory keeps its identity as a Raft voter only if it never lost data', async () => {
   const data = unpack('ff68859');
   try {
     for (const [name, directory] of [

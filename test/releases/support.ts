@@ -10,7 +10,7 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 
 const archiveOf = (release: string): string => join(folder, release, 'data', 'cluster.tar.gz');
 
-/** Overrides the archives with larger clusters from `write-data.js --keep`. */
+/** RELEASE_DATA replaces the committed data with larger clusters from `write-data.js --keep`. */
 const given = process.env.RELEASE_DATA?.split(',');
 
 export const releases: readonly string[] =

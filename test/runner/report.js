@@ -15,7 +15,10 @@ export const hasFailed = ({ status }) => status === 'failed';
 
 export const testsIn = (files) => files.flatMap(({ assertionResults }) => assertionResults);
 
-/** A file that failed without a failing test, for example because it did not load, counts once. */
+/**
+ * Counts the failed tests. A file that failed without a failing test, for example because it did
+ * not load, counts as one failure.
+ */
 export function countFailures(files) {
   return files
     .filter(hasFailed)

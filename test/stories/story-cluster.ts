@@ -29,8 +29,8 @@ const SEED = 1;
 const TIMEOUT_MS = 15_000;
 const ANSWER_MS = 10_000;
 /**
- * Added to the minimum election timeout of 10 ticks. Even the shortest resulting timeout lets all
- * leases expire.
+ * Ticks that are added to the minimum election timeout of 10 ticks. Even the shortest resulting
+ * timeout is long enough for all leader leases to expire.
  */
 const EARLY_TICKS = 2;
 const SECOND_TICKS = 5;
@@ -71,7 +71,7 @@ export class StoryCluster {
     Object.assign(observer, observerOf([this.recorder, this.#memory(), ...oracles]));
     this.#client = this.cluster.connectClient('client');
     this.#makeSlow();
-    // The elections in the Raft paper start with a timeout.
+    // Do not report exited nodes, so that elections start with a timeout, as in the Raft paper.
     this.cluster.memberNetwork.reportsExitedNodes = false;
     for (const { disk } of this.cluster.nodes) disk.behaviour.meanMs = 0;
     this.timeOutFirst([]);

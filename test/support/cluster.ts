@@ -65,7 +65,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     await cluster.startNats();
     if (options.apartMs) await cluster.separate(options.apartMs);
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
-    // The listeners respond before an orderer has connected to NATS, but `/metrics` does not.
+    // Poll `/metrics`, because it succeeds only once the orderer has connected to NATS. The other
+    // routes respond earlier.
     for (const name of cluster.names) {
       const url = `${cluster.place(name).operations}/metrics`;
       await until(`${name} has started`, async () => (await fetch(url)).ok, readyTimeoutMs);

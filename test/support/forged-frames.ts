@@ -45,8 +45,9 @@ export interface Owner {
 
 const KEPT = 300;
 /**
- * How far forged sequence numbers may run ahead. The orderer's own frames with those numbers are
- * dropped, so running further ahead would silence the orderer until it restarts.
+ * How far forged sequence numbers may run ahead of the orderer's own. Receivers drop the orderer's
+ * genuine frames with numbers that were already used, so running further ahead would silence the
+ * orderer until it restarts.
  */
 const AHEAD_MAX = 20;
 

@@ -20,7 +20,10 @@ export interface SampleOptions {
   readonly origin: FrameOrigin;
   /** The term for Raft messages. */
   readonly term: number;
-  /** The channel for heartbeats, and the sender's data directory for multi-channel frames. */
+  /**
+   * The channel id to put in heartbeats. `directory` identifies the sender's data directory in
+   * frames that cover several channels.
+   */
   readonly heartbeatOf: Uint8Array;
   readonly directory: number;
   /** The receivers of frames that are addressed to several members. */

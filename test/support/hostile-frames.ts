@@ -88,7 +88,7 @@ function withCode(frame: Uint8Array, target: Target, attack: Attack): Uint8Array
   const { start, count } = target.newest;
   const numbers = {
     start: attack.number === 'of another process' ? (start ^ 1) >>> 0 : start,
-    // Far ahead, so that it does not collide with the sender's own sequence numbers.
+    // Use a number far ahead, so that it does not collide with the sender's own sequence numbers.
     count: attack.number === 'arrived' ? count : count + 2 ** 40,
   };
   const keys = [macKeysOf(nodeCrypto, signer, receiver).sending];

@@ -159,7 +159,7 @@ export class ModelChannel {
     this.#propose('config', [configBlockPart(parseBlockNumber(this.size), next, approvals)]);
   }
 
-  /** Adds a node for the orderer's new data directory, with the orderer's signature. */
+  /** Adds a Raft node for the orderer's new data directory. The orderer signs the change. */
   #addNode({ name, key }: ChannelConfig['members'][number]): void {
     const { config } = this;
     const directory = ++this.#directories;

@@ -39,7 +39,10 @@ export interface TestNatsServer {
 
 const startTimeoutMs = 10_000;
 
-/** Ignores signals and exits only when its input closes. `ended` marks that the server exited. */
+/**
+ * The guard script ignores signals, and exits only when its input closes. It writes the file
+ * `ended` when the server exits.
+ */
 const guardScript = `
   trap '' INT TERM HUP
   directory="$1"; shift

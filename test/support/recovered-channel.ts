@@ -1,4 +1,4 @@
-/** A channel whose voters changed without a handover, as after `cairn recover`. */
+/** A channel whose voters changed without the old voters' signatures, as after `cairn recover`. */
 import { LightClient } from '@cairn/client/verification';
 import { utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';

@@ -60,8 +60,8 @@ const readerOf =
   };
 
 /**
- * Returns a checkpoint of the whole ledger, signed by these voters. The first voter also signs as
- * the log.
+ * Returns a checkpoint of the whole ledger, cosigned by these voters. The first voter also adds the
+ * log's own signature.
  */
 export function certify(ledger: Ledger, by: readonly Voter[]): SignedCheckpoint {
   const { origin, blocks } = ledger;

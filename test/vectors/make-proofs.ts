@@ -320,8 +320,8 @@ const ofThieves = documentOf(withThieves);
 const short = JSON.stringify({ config: { nodes: withThieves.nodes } });
 
 /**
- * Builds a proof signed by thieves. It follows a block that makes the thieves voters, and that
- * `signers` certified.
+ * Builds a proof that attackers have signed. It relies on the block `next`, which claims to make
+ * the attackers voters, and which `signers` have certified.
  */
 function forged(next: NextBlock, signers = firstVoters): string {
   const ledger = withBlock(young, next);

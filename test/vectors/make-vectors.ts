@@ -161,7 +161,10 @@ function follow(
   return plain.block(fields, transactions, seed);
 }
 
-/** Orderer 4 replaces orderer 3: the settings, its node, and the two steps of the voter change. */
+/**
+ * Orderer 4 replaces orderer 3 in four configurations: the new member list, orderer 4's Raft node,
+ * the joint configuration, and the final configuration.
+ */
 const newcomer = memberOf('orderer4');
 const settled = { ...config, members: [...members.slice(0, 2), newcomer] };
 const newNode = { id: 4, name: 'orderer4', key: newcomer.key, directory: 7, votes: false };
@@ -239,7 +242,7 @@ export function blockVectors() {
       hostile('a length of 0', patch(block1, lengthAt, 0, 0, 0, 0), 'TX_TRUNCATED'),
       hostile('a length that includes the 0x00', patch(block1, lengthAt + 3, 17), 'TX_TRUNCATED'),
       hostile('a transaction of version 2', patch(block1, lengthAt + 5, 2), 'TX_VERSION'),
-      // Stands for that many zeros, which would be too long to write out.
+      // `zeros:N` stands for N zero bytes, which would be too long to write out.
       { name: 'over 640 KiB', bytes: 'zeros:655361', code: 'BLOCK_TOO_LARGE' },
     ],
   };

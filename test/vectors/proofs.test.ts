@@ -90,7 +90,10 @@ function verifyWithCli([proof = '', genesis = '', state]: readonly string[]) {
 
 const byCommand: Verifier = async (vector) => (await verifyWithCli(pathsOf(vector))).exitCode === 0;
 
-/** The CLI abbreviates long payloads, because it has `--json`. The examples print all of them. */
+/**
+ * Compares an example program's report with the CLI's. A long payload is left out of the
+ * comparison, because the CLI abbreviates it and the examples print it in full.
+ */
 async function expectSameFacts(report: string, paths: readonly string[]): Promise<void> {
   const { stdout } = await verifyWithCli(paths);
   const isAbbreviated = stdout.includes('use --json');

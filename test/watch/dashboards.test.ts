@@ -82,7 +82,7 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
     expect(dashboard.graphTooltip).toBe(1);
   });
 
-  test('has variables for the data source, the cluster and its subject', () => {
+  test('has variables to select the data source, the cluster, and the channel or orderer', () => {
     const [source, ...variables] = dashboard.templating.list;
     expect(source).toMatchObject({ name: 'datasource', type: 'datasource' });
     const chosen = variables.splice(4);
@@ -105,7 +105,8 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
     }
   });
 
-  // The next tests state facts about code that @grafana/data does not contain. Each names its source.
+  // The next tests rely on Grafana behavior that cannot be run here, because it is not part of
+  // @grafana/data. A comment above each test cites the source of that behavior.
 
   // Grafana: prepareTimelineFields in public/app/core/components/TimelineChart/utils.ts.
   test('does not color a timeline by thresholds, because Grafana would then ignore its value mappings', () => {
@@ -128,7 +129,7 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
   });
 
   // @grafana/scenes: MultiValueVariable keeps a value from the URL, even "All" in a single-valued variable.
-  test('links to the other dashboards with the cluster, but never with a selection such as "All"', () => {
+  test('passes the selected cluster in its links to the other dashboards, but never a channel or orderer selection such as "All"', () => {
     expect(dashboard.links.filter(({ includeVars }) => includeVars)).toEqual([]);
     const passed = ['datasource', 'job', 'cluster', 'namespace', 'filters'];
     const search = passed.map((name) => `\${${name}:queryparam}`).join('&');

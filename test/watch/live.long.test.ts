@@ -210,8 +210,8 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
       ...['cairn kill', submit, 'cairn start', submit],
     ]);
     const timesSeen = (part: string): number => seen.filter((what) => what.includes(part)).length;
-    // Five writes at first. Each of the two failovers then adds four while one orderer is down, one
-    // when it returns, and five more.
+    // The first block is written by five orderers. Each of the two failovers then adds ten writes:
+    // four while one orderer is down, one when that orderer returns, and five for the next block.
     expect(timesSeen('Writing block [#] (Raft index: #) to ledger')).toBe(25);
     expect(timesSeen('Created block [#], there are # blocks in flight')).toBe(5);
     expect(timesSeen('became leader at term #')).toBe(3);

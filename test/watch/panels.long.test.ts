@@ -142,7 +142,7 @@ async function expectPanels(
 const withRows = (...rows: object[]) =>
   expect.arrayContaining(rows.map((row) => expect.objectContaining(row)));
 
-/** The same state for every orderer, except for those that are stopped. */
+/** Maps each running orderer to `state`, and each stopped orderer to "down". */
 const states = (state: string) =>
   Object.fromEntries(
     cluster.names.map((name) => [name, cluster.isRunning(name) ? state : 'down [red]']),
@@ -174,7 +174,8 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
         'p99 to commit': expect.stringMatching(/^[\d.]+ m?s$/),
       }),
     }));
-    // A busy machine can raise alerts, so this selects a cluster that does not exist.
+    // A busy machine can raise real alerts, so test the empty alert table by selecting a cluster
+    // that does not exist.
     await expectPanels('overview', () => ({ 'Alerts (table)': 'No alerts.' }), { job: 'none' });
     await expectPanels('orderer', () => ({
       'Connected to NATS (stat)': cluster.names.map((name) => `${name} yes [green]`).join(', '),
@@ -285,7 +286,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     expect(JSON.stringify(alerts)).not.toContain('No alerts.');
   });
 
-  test('the second of two clusters as healthy, although the first has the same names', async () => {
+  test('a healthy cluster as healthy, although a failing cluster has the same channel and orderer names', async () => {
     const job = 'other-cairn';
     await expectPanels(
       'channel',

@@ -37,10 +37,10 @@ describe.skipIf(!hasPromtool)('promtool', () => {
   });
 });
 
-describe('every rule has a test', () => {
+describe('in the rule tests,', () => {
   const alertTests = ruleTests.flatMap(({ alert_rule_test = [] }) => alert_rule_test);
 
-  test.each(alerts)('%s fires in one test, and is silent in a healthy cluster', (alert) => {
+  test.each(alerts)('%s fires at least once, and is silent in a healthy cluster', (alert) => {
     const own = alertTests.filter(({ alertname }) => alertname === alert);
     expect(own.some(({ exp_alerts = [] }) => exp_alerts.length > 0)).toBe(true);
     const well = ruleTests.find(({ name }) => name === 'nothing fires while all is well');
@@ -49,7 +49,7 @@ describe('every rule has a test', () => {
     expect(silent?.exp_alerts ?? []).toEqual([]);
   });
 
-  test('including the recording rules', () => {
+  test('every recording rule is evaluated', () => {
     const asked = new Set(
       ruleTests.flatMap(({ promql_expr_test = [] }) => promql_expr_test.map(({ expr }) => expr)),
     );

@@ -28,7 +28,10 @@ interface RuleTest {
 
 type Labels = Readonly<Record<string, string>>;
 
-/** The labels that distinguish a healthy cluster from the faulty one, apart from its ledger ids. */
+/**
+ * For each healthy cluster, the labels that distinguish it from the faulty cluster. The ledger ids
+ * always differ too.
+ */
 const others: readonly Labels[] = [
   // A custom label. A rule that handles a custom label also handles the usual labels.
   { site: 'other' },
@@ -63,8 +66,8 @@ function withLedgers(series: readonly Series[], ledger: string): readonly Series
 }
 
 /**
- * Returns a copy of the cluster with different labels. The copy exists for the whole duration of
- * any test.
+ * Returns a copy of the cluster's series with different labels. The copied series last long enough
+ * to cover any test.
  */
 function besides(series: readonly Series[], labels: Labels, at: number): readonly Series[] {
   const moved = series.map((one) => {

@@ -24,7 +24,7 @@ type ConsoleFlags = Values<typeof flags>;
 
 const LONG = 'long-chain';
 const FULL = 'full-blocks';
-/** With 256-byte payloads, this many fit into the default block size of 512 KiB. */
+/** The number of transactions with 256-byte payloads that fit into a default block of 512 KiB. */
 const FULL_BLOCK_TRANSACTIONS = 1_800;
 const ROW = '.transactions tbody tr';
 const HIDDEN_MS = 20_000;

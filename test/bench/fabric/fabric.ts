@@ -51,7 +51,7 @@ async function broadcast(client: Client, envelopes: common.Envelope[], openMax: 
   }
 }
 
-/** Lets deferred writes finish, so that their CPU time is counted. */
+/** The wait after the load. It lets deferred writes finish, so that their CPU time is counted. */
 const SETTLE_MS = 1_500;
 
 async function measure(

@@ -154,7 +154,7 @@ export class Network {
     return { ports, processes, genesis: block, close: () => end(orderers) };
   }
 
-  /** `program`: `bin/cairn.js` of a built checkout. */
+  /** Starts Cairn as the ordering service. `program` is the path of a built `bin/cairn.js`. */
   async cairn(batchTimeout: string, program = cairnProgram): Promise<Service> {
     const folder = mkdtempSync(join(this.folder, 'cairn-'));
     const channels = { [CHANNEL]: `channel: ${CHANNEL}\n` };

@@ -15,7 +15,8 @@ const ID_BYTES = 4;
 const [role, url, path] = process.argv.slice(2) as [string, string, string];
 
 /**
- * Overwrites a fixed-size file, as a database reuses pages. A growing file would sync more slowly.
+ * Writes go to a preallocated file and overwrite it, just as a database reuses its pages. A growing
+ * file would take longer to sync.
  */
 const file = openSync(path, 'w');
 writeSync(file, Buffer.alloc(FILE_BYTES));

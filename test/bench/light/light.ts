@@ -31,8 +31,8 @@ const flags = {
 type LightFlags = Values<typeof flags>;
 
 /**
- * The wait before an idle measurement, during which pending writes finish and orderers start to
- * wake less often.
+ * How long to wait before measuring an idle cluster. During the wait, pending writes finish and the
+ * orderers start to wake less often.
  */
 const SETTLE_MS = 10_000;
 const TITLE_WIDTH = 34;

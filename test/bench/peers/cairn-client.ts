@@ -9,7 +9,10 @@ import { CHANNEL } from './cairn-cluster.ts';
 import { payloadOf } from './payload.ts';
 import { type LoadPlan, Meter, runAsClient } from './protocol.ts';
 
-/** Higher than the library's default, and than any window used here. */
+/**
+ * The capacity of the queue. It exceeds both the library's default limit on in-flight transactions
+ * and any limit that the benchmarks set.
+ */
 const OPEN_MAX = 1_000_000;
 
 /** A queue of submission times. Outcomes arrive in the same order. */

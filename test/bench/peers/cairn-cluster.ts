@@ -40,7 +40,9 @@ export interface CairnOptions {
   readonly nodeOptions?: (name: string) => readonly string[];
   readonly batch?: Wish['batch'];
   readonly policies?: Wish['policies'];
-  /** The round-trip time between orderers, which includes four hops to or from the broker. */
+  /**
+   * The round-trip time between orderers. A round trip has four hops, each to or from the broker.
+   */
   readonly apartMs?: number;
   /** Channels in addition to the one under load. */
   readonly idleChannels?: readonly string[];

@@ -71,7 +71,7 @@ function configurationOf(
   `;
 }
 
-/** Returns the name of the server that leads the stream. */
+/** Creates the stream, and returns the name of the server that leads it. */
 async function createStream(servers: string[]): Promise<string> {
   const connection = await connect({ servers, noAsyncTraces: true });
   try {

@@ -133,7 +133,7 @@ async function jetStreamPlan(values: PeersFlags): Promise<RoundPlan> {
   return values.window > 0 ? plan : { ...plan, windowSize: await bestWindow(plan) };
 }
 
-/** Finds the window size at which the other system is fastest on this machine. */
+/** Finds the number of in-flight messages at which JetStream is fastest on this machine. */
 async function bestWindow(plan: RoundPlan): Promise<number> {
   const rates: number[] = [];
   for (const windowSize of WINDOWS) {

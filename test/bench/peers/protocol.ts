@@ -15,7 +15,10 @@ export interface LoadPlan {
   /** The subject to which plain NATS clients publish. */
   readonly subject: string;
   readonly sizeBytes: number;
-  /** In-flight transactions for Cairn (0 for the library's default), or messages for JetStream. */
+  /**
+   * The number of transactions that a Cairn client keeps in flight (0 for the library's default),
+   * or the number of messages that a JetStream client keeps in flight.
+   */
   readonly windowSize: number;
   /** Transactions per JetStream message, or records per Cairn transaction. */
   readonly packedTransactions: number;

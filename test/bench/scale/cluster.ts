@@ -61,7 +61,7 @@ export class Orderer {
     return this.#start(cliOf(checkout), 'orderer', '--config', this.#configFile);
   }
 
-  /** Starts this checkout's orderer, and lets it prune blocks as soon as the archive has them. */
+  /** Starts the orderer from this checkout, set up to prune blocks as soon as they are archived. */
   startPruning(archiveUrl: string): Promise<void> {
     const script = fileURLToPath(new URL('./pruning-orderer.js', import.meta.url));
     return this.#start(script, this.#configFile, archiveUrl);

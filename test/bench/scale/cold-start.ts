@@ -44,8 +44,8 @@ export async function measureColdStart(large: ScaleCluster, options: ScaleOption
 }
 
 /**
- * Adds the missing data through a channel that only orderer1 stores, which avoids writing two more
- * copies.
+ * Grows orderer1's data directory to `targetBytes`. The filler goes into a channel that only
+ * orderer1 stores, so that the other two orderers need not write copies.
  */
 async function fill(cluster: ScaleCluster, targetBytes: number): Promise<void> {
   const { name, directory } = cluster.orderers[0]!;

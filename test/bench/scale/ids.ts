@@ -43,12 +43,12 @@ interface Step {
   readonly transactions: number;
   readonly seconds: number;
   readonly settleSeconds: number;
-  /** CPU time and bytes written are the mean of the orderers. */
+  /** CPU time and bytes written are averaged over the orderers. */
   readonly cpuSeconds: number;
   readonly writtenBytes: number;
   readonly leaderChanges: number;
   readonly stallMs: number;
-  /** The peak of each orderer. */
+  /** The peak memory use of each orderer. */
   readonly memoryMiB: readonly number[];
 }
 
@@ -181,7 +181,10 @@ function combine(steps: readonly Step[]): Step {
   };
 }
 
-/** Merges come in bursts, so the summary compares several steps at each end instead of one. */
+/**
+ * Compares the first fifth of the steps with the last fifth. A single step would be misleading,
+ * because index merges come in bursts.
+ */
 function printSummary(all: readonly Series[], stepCount: number): void {
   const width = Math.ceil(stepCount / 5);
   const baseline = all.find(({ kind }) => kind === 'ascending');

@@ -20,7 +20,10 @@ import { addChannel, format } from './load.ts';
 const OLD_IDS = 150_000;
 const BATCH_IDS = 500;
 const PAUSE_MS_MAX = 300;
-/** A channel's keys start with this byte, then its slot, and then one letter for the table. */
+/**
+ * The database key of a channel's record consists of this byte, the channel's slot number, one
+ * letter for the table, and the key within that table.
+ */
 const CHANNEL_RECORDS = 0x10;
 const TABLE_AT = 5;
 const INDEX_TABLES = 'Xefp';
@@ -35,7 +38,7 @@ export async function measureKills(folder: string, options: ScaleOptions): Promi
   }
 }
 
-/** Remembers the position in each id's first receipt, and checks all later ones against it. */
+/** Remembers the position in each id's first receipt, and checks later receipts against it. */
 export class Receipts {
   readonly ids: string[] = [];
   readonly positions = new Map<string, string>();
@@ -128,7 +131,7 @@ async function killRepeatedly(
   say(`  ${duringBackgroundWork} kills during a migration or merge; ${flips} flipped bits.`);
 }
 
-/** Damages one of the first `recordsMax` records of one of the tables. */
+/** Flips a bit in the id index, in one of the first `recordsMax` records of one of `tables`. */
 export async function flipIndexBit(
   { directory }: Orderer,
   tables = INDEX_TABLES,

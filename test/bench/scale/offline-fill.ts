@@ -34,9 +34,9 @@ export function rethrow(error: unknown): never {
 }
 
 /**
- * Adds random UUIDs to the orderers' only channel, whose log must end in the same indexed data
- * block on all of them. Returns the position of one id from each block. Each transaction's payload
- * is its id.
+ * Appends transactions with random UUIDs as their ids and payloads to the orderers' only channel.
+ * Every orderer's log must end with the same data block, and that block must already be indexed.
+ * Returns the position of one id from each new block.
  */
 export async function fillOffline(
   orderers: readonly Orderer[],

@@ -1,6 +1,7 @@
 /**
- * Compares this checkout with another on ascending ids, lone transactions and idle CPU time. Both
- * clusters stay up throughout and take turns under load, each driven by its own client library.
+ * Compares this checkout with another on throughput with ascending ids, the latency of single
+ * transactions, and idle CPU time. Both clusters stay up throughout. They are loaded alternately,
+ * each through its own client library.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,7 +17,7 @@ import { cpuSeconds, preciseCpuMs, sum, waitUntilQuiet } from './resources.ts';
 
 /** Orderers wake less often after five seconds without transactions. */
 const IDLE_AFTER_MS = 10_000;
-/** V8 needs this many rounds of lone transactions to optimize their code path. */
+/** The number of warm-up rounds that V8 needs to optimize the code path of a single transaction. */
 const LONE_WARM_UP_ROUNDS = 4;
 
 interface Side {

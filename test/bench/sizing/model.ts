@@ -69,8 +69,8 @@ export interface Costs {
   readonly follower: Coefficients;
   readonly broker: Coefficients;
   /**
-   * The cost of a block when many channels are busy. It is higher than with one channel, where
-   * consecutive blocks share messages and writes.
+   * The cost of a block when many channels are busy. A block costs less with only one busy channel,
+   * because that channel's consecutive blocks share messages and writes.
    */
   readonly blockAmongMany: Shares;
   /** The microseconds per second that an idle channel costs one orderer. */

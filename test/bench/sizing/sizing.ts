@@ -62,8 +62,8 @@ type Role = (typeof ROLES)[number];
 
 const IDLE_MS = 20_000;
 /**
- * Until this time has passed, leadership of new channels is still being balanced, and heartbeats
- * are more frequent.
+ * How long to wait after creating channels. Until then, the orderers are still balancing
+ * leadership, and send heartbeats more often.
  */
 const SETTLED_MS = 60_000;
 
@@ -151,7 +151,7 @@ async function startWithChannels(count: number) {
 
 interface Busy {
   readonly channels: number;
-  /** The number of in-flight transactions per channel, which is also the number per block. */
+  /** The number of in-flight transactions per channel. Each block holds this many transactions. */
   readonly open: number;
 }
 

@@ -15,7 +15,10 @@ export interface Folder {
   remove(): Promise<void>;
 }
 
-/** If the benchmark was killed, the delay lets the other guards stop their processes first. */
+/**
+ * The script waits briefly before removing the directory. If the benchmark was killed, that gives
+ * the guard scripts of its processes time to stop them.
+ */
 const guardScript = `
   trap '' INT TERM HUP
   cat > /dev/null

@@ -153,7 +153,8 @@ export class HarnessNode {
   }
 
   /**
-   * A role change picks a new timeout. A new leader assumes that any entry may be a pending change.
+   * Mirrors etcd on a role change: the election timeout is reset, and a new leader assumes that any
+   * entry in its log might be a pending configuration change.
    */
   #observe(event: RaftEvent): void {
     if (event.type !== 'role') return;

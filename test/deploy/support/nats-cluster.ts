@@ -17,7 +17,9 @@ export interface NatsPlace {
   readonly monitoringPort: number;
 }
 
-/** The offset of the first port that a test cluster of at most four orderers does not use. */
+/**
+ * The offset of the first spare port. A test cluster of up to four orderers uses only lower ports.
+ */
 const SPARE_PORTS = 20;
 
 /** The first server uses the port of the test cluster's own NATS server. */

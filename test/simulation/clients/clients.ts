@@ -325,8 +325,8 @@ export class Clients {
     else if (request.onceWithinMs !== null)
       request.outcome = request.uncertain ? 'unknown' : 'refused';
     if (request.outcome !== 'open') this.#openCount -= 1;
-    // A receipt at the very end of a run could refer to a block that some orderers do not serve
-    // yet.
+    // Send no follow-up submissions once the load has ended. A receipt at the very end of a run
+    // could refer to a block that some orderers do not serve yet.
     if (this.#cluster.world.nowMs > this.#untilMs) return;
     const { repeatRate = 0, namelessRate = 0 } = this.#behaviour;
     const isInDoubt = status === 504 && error?.code === 'OUTCOME_UNKNOWN';

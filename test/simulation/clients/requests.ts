@@ -8,7 +8,9 @@ export interface Place {
   readonly blockHash: string;
 }
 
-/** How a transaction's signature is invalid. */
+/**
+ * The ways to sign a transaction invalidly: not at all, with an unauthorized key, or by forgery.
+ */
 export type InvalidSigner = 'none' | 'stranger' | 'forged';
 
 export interface ClientRequest {
@@ -21,7 +23,7 @@ export interface ClientRequest {
   readonly onceWithinMs: number | null;
   /** The transaction is invalid and must never appear in a block. */
   readonly isInvalid: boolean;
-  /** If null, the channel's writer signs the transaction, provided that there is a writer. */
+  /** How to sign the transaction invalidly. If null, the channel's writer (if any) signs it. */
   readonly invalidSigner: InvalidSigner | null;
   attempts: number;
   /** An attempt ended with an unknown outcome, so the transaction may be in the chain. */

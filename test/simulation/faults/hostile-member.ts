@@ -29,8 +29,8 @@ const HUGE = 2 ** 53 - 2;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Shorter than any other log. Claiming a longer log could win votes for the real orderer in that
- * term.
+ * A log position that is behind every real log. If the forged vote requests claimed a longer log,
+ * the orderer that they impersonate could win votes in that term.
  */
 const SHORTEST_LOG = { lastIndex: 1 as Index, lastTerm: 1 as Term };
 

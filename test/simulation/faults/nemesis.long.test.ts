@@ -28,7 +28,7 @@ const nodes = ['orderer1', 'orderer2', 'orderer3'] as const;
 
 describe('when a disk fakes its syncs', () => {
   test.each(nodes)(
-    '%s is rejected by the leader to which it acknowledged the lost entries',
+    '%s is rejected by the leader that received its acknowledgements for the lost entries',
     (node) => {
       const deposed: PlannedAction = [
         2_000,
@@ -44,7 +44,7 @@ describe('when a disk fakes its syncs', () => {
     },
   );
 
-  test('a leader with that disk restarts after a crash only when another leader has been elected', () => {
+  test('a leader whose disk lost writes stays down after a crash until another leader has been elected', () => {
     const leader = 'leader' as const;
     const { failure, lines } = play([
       [4_000, { ...lie, node: leader }],
@@ -70,7 +70,7 @@ describe('when a disk fakes its syncs', () => {
   });
 });
 
-test('a restored older copy is rejected by a leader that knows of newer data', () => {
+test('a node that is restored from an older copy is rejected by a leader that knows of the newer data', () => {
   const { failure, marks } = play([
     [2_000, { kind: 'transfer', to: 'orderer1' }],
     [4_000, { kind: 'backUp', node: 'orderer2' }],
@@ -97,7 +97,7 @@ test('a crash trigger that never fired is removed when the cluster is healed', (
   ).toBeNull();
 });
 
-test('an administrative action is observed immediately, and not attributed to the next message', () => {
+test('the effects of an administrative action are observed immediately, and not attributed to the next message', () => {
   const cluster = new Cluster({ seed: 1, orderers: 1 }, observerOf([]));
   const node = cluster.node('orderer1');
   node.start();

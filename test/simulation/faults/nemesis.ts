@@ -44,8 +44,7 @@ export class Nemesis implements Partial<Observer> {
   /** Nodes whose data was wiped, rolled back or discarded. */
   readonly nodesWithLostData = new Set<NodeName>();
   /**
-   * The channels in which each node's removal was proposed, and might therefore have been
-   * committed.
+   * For each node, the channels in which its removal was proposed and might have been committed.
    */
   readonly #removals = new Map<NodeName, Set<string>>();
 
@@ -85,7 +84,7 @@ export class Nemesis implements Partial<Observer> {
     }
     if (event.kind !== 'crashed' && event.kind !== 'stopped' && event.kind !== 'fatal') return;
     this.#endAbandoned();
-    // A graceful stop may finish after the faults are healed.
+    // A graceful stop can finish after the faults are healed. The node then restarts promptly.
     const downMs = this.#healed ? RESTART_MS : (this.#downMs.get(name) ?? RESTART_MS);
     this.#downMs.delete(name);
     this.#cluster.world.in(downMs, () => this.#startAgain(name));

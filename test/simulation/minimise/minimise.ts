@@ -122,7 +122,8 @@ class Minimiser {
 
   #fewerActions(): void {
     shortest(this.#plan.actions, (actions) => {
-      // An accepted candidate may have failed earlier, which also removed its later actions.
+      // An accepted candidate can fail earlier than the original plan, which shortens the run. Drop
+      // the actions that now fall after the end.
       const { safetyMs } = this.#plan;
       const fewer = cutAt({ ...this.#plan, actions }, safetyMs);
       return fewer.actions.length === this.#plan.actions.length || this.#tryCandidate(fewer);

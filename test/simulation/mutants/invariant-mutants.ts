@@ -1,7 +1,7 @@
 /**
- * Mutants for the invariants that no mutant in the catalog violates. The catalog's bugs are modeled
- * on those of other systems, and a production assertion often stops them before they violate an
- * invariant.
+ * Extra mutants for those invariants that the main catalog of mutants leaves untested. The catalog
+ * is modeled on bugs in other systems, and a production assertion often stops such a bug before it
+ * violates an invariant.
  */
 import type { Mutant } from './mutant.ts';
 

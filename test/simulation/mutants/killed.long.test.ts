@@ -28,7 +28,10 @@ const releaseWorker = (worker: WorkerHandle): void => {
   else next(worker);
 };
 
-/** Any one trial is enough, because a change to the code can shift a seed's random draws. */
+/**
+ * Returns whether any of the trials detects the mutant. One is enough, because a code change can
+ * shift a seed's random draws and make the other trials miss.
+ */
 async function isKilled(name: string, trials: readonly Trial[]): Promise<boolean> {
   const worker = await acquireWorker();
   try {
@@ -56,7 +59,10 @@ test('every mutant has a recorded kill', () => {
 const recordedTrials = (name: string): Trial[] =>
   known[name]?.kills.map(({ order }) => order) ?? [];
 
-/** Additional trials, because a recorded kill might be due to a different invariant. */
+/**
+ * Returns trials to run after the recorded ones, which might detect the mutant through a different
+ * invariant than the one under test.
+ */
 function extraTrials(name: string): Trial[] {
   const { scenario, profile = 'swarm' } = mutantNamed(name);
   return Array.from({ length: 20 }, (_, at) =>
@@ -70,7 +76,7 @@ const documented = readInvariantPage();
 
 describe.concurrent('the list of invariants', () => {
   test.for(documented)(
-    'is right that the mutant $mutant violates $invariant ($name)',
+    'correctly states that the mutant $mutant violates $invariant ($name)',
     { timeout: 300_000 },
     async ({ invariant, mutant }, context) => {
       const trials = [...recordedTrials(mutant), ...extraTrials(mutant)].map((trial) => ({

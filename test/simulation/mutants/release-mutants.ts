@@ -1,7 +1,7 @@
 /**
- * Mutants that give the next release a new rule in a mixed cluster: reject transactions over 200
- * bytes (`NEW_BYTES_MAX`). The rule is added either in the wrong place, or where "Where to make
- * changes" in docs/internals/architecture.md recommends.
+ * Mutants for a cluster that runs two releases. Each gives the next release a new rule: reject
+ * transactions over 200 bytes (`NEW_BYTES_MAX`). Some add the rule in the wrong place. Others add
+ * it in the place that docs/internals/architecture.md recommends under "Where to make changes".
  */
 import type { Mutant } from './mutant.ts';
 

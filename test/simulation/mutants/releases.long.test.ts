@@ -1,6 +1,6 @@
 /**
- * A stricter next release works with the current one, provided that only its leaders apply the
- * rule.
+ * A next release with a stricter rule can share a cluster with the current release, provided that
+ * its orderers apply the rule only when they lead.
  */
 import { afterAll, expect, test } from 'vitest';
 import { soundReleases } from './release-mutants.ts';

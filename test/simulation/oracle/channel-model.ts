@@ -61,7 +61,7 @@ export class ChannelModel {
     return replica;
   }
 
-  /** Returns undefined if the id is unknown, or if its data directory has been replaced. */
+  /** Returns undefined if the Raft id is unknown, or if that node's data directory was replaced. */
   replicaOfNode(id: number): Replica | undefined {
     const node = this.#nodes.get(id);
     if (node === undefined || this.#directoryOf(node.name, this.name) !== node.directory)

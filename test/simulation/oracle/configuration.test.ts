@@ -32,7 +32,7 @@ describe('the configuration checker reports I-14 if', () => {
     expect(fixture.violated).toBe('I-14');
   });
 
-  test('a majority depends on the vote of a non-voter', () => {
+  test('a candidate reaches a majority only by counting the vote of a non-voter', () => {
     const fixture = OracleFixture.led();
     const config = configWith(3);
     fixture.configs.set('config 1', { ...config, nodes: config.nodes.slice(0, 2) });

@@ -125,7 +125,8 @@ class Configuration implements Checker {
     const end = issued.entries[Math.min(commit, issued.last)];
     const begin = issued.entries[applied];
     if (end === undefined || begin === undefined || end.configCount === begin.configCount) return;
-    // With a slow disk, the in-memory log might have been replaced before any write was issued.
+    // Skip the check if the last written log is not the committed one. With a slow disk, the node
+    // might have replaced its in-memory log without having issued a write yet.
     if (this.#model.channel(channel).committed[end.index] !== end) return;
     const text = `${node} is ${role} in ${channel} with applied ${applied} and commit ${commit}`;
     this.#fail(`${text}, and configuration ${end.config!.index} between: apply it first`);

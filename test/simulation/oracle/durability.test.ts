@@ -130,7 +130,7 @@ describe('the durability checker', () => {
   test.each([
     { where: 'in the middle', terms: [1, 130, 2] },
     { where: 'at the end', terms: [1, 2, 66] },
-  ])('uses the original entries of a restored copy with a corrupted term $where', ({ terms }) => {
+  ])('recognizes the entries of a restored copy with a corrupted term $where', ({ terms }) => {
     const fixture = replicated(OracleFixture.led());
     fixture.crash(C);
     const copy = terms.map((term, at) => entry(at + 1, term, at === 0 ? 'config 0' : undefined));

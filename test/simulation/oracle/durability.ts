@@ -57,8 +57,8 @@ class Durability implements Checker {
   }
 
   /**
-   * Returns the stored vote if it is for the receiver. The sender might know the receiver by an
-   * older id.
+   * Returns the id under which the sender knows the receiver. That is the sender's stored vote if
+   * the vote refers to the receiver, possibly by an older id, and otherwise the id in the message.
    */
   #voteFor({ from, to, channel, message }: SentMessage): number {
     const { vote } = this.#replica(from, channel).durable.hard;
@@ -124,8 +124,8 @@ class Durability implements Checker {
   }
 
   /**
-   * Returns undefined if the leader has not written the entry yet, and null if the leader no longer
-   * exists.
+   * Returns the entry at this index in the log of the term's leader. Returns undefined if the
+   * leader has not written the entry yet, and null if no node leads that term anymore.
    */
   #leaderEntry(channelName: string, term: number, index: number) {
     const channel = this.#model.channel(channelName);
@@ -140,7 +140,10 @@ class Durability implements Checker {
     if (now.role === 'leader' && now.commit !== before?.commit) this.#checkMatches(node, channel);
   };
 
-  /** A sole voter campaigns immediately, so it may be a candidate by the end of its first event. */
+  /**
+   * Checks that a process starts with the state on its disk. The term may be one higher, because a
+   * sole voter campaigns immediately.
+   */
   #checkRecovery({ node, channel, durable }: Replica, now: NonNullable<Replica['view']>): void {
     const { hard, last } = durable;
     const isCampaigning = now.role === 'candidate' && now.term === hard.term + 1;

@@ -41,7 +41,7 @@ describe('the log checker', () => {
     expect(fixture.violated).toBe('I-7');
   });
 
-  test('reports I-7 if a follower truncates an entry without knowing that it is committed', () => {
+  test('reports I-7 if a follower truncates a committed entry, even if it does not know of the commit', () => {
     const fixture = replicated(OracleFixture.led());
     fixture.view(A, { commit: 3 });
     fixture.write(B, { term: 3 }, [entry(3, 3)]);

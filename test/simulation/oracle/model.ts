@@ -32,7 +32,7 @@ export interface ClusterProbe {
   /** The disk's entire content, as one transaction. */
   stored(node: NodeName): DiskTransaction;
   configIn(block: Uint8Array): ChannelConfig;
-  /** The number of the node's current or most recent data directory in the channel. */
+  /** The number that identifies the node's current or most recent data directory in the channel. */
   directoryOf(node: NodeName, channel: string): number;
   hashOf(block: Uint8Array): string;
   idsIn(block: Uint8Array): readonly string[];
@@ -73,12 +73,16 @@ export interface CommitRaise {
 
 export interface Checker extends Partial<Observer> {
   wrote?(write: SeenWrite): void;
-  /** A process was first seen leading a term. `before` is any earlier leader of that term. */
+  /**
+   * Called when a process is first seen leading a term. `before` is any earlier leader of that
+   * term.
+   */
   led?(channel: ChannelModel, leading: Leading, before: Leading | undefined): void;
   leaderCommitted?(raise: CommitRaise): void;
   committed?(channel: ChannelModel, entry: LogEntry): void;
   /**
-   * The node lost or discarded its data for the channel, so its earlier messages no longer bind it.
+   * Called when the node has lost or discarded its data for the channel. Its earlier votes and
+   * acknowledgements are then no longer checked against its state.
    */
   forgot?(node: NodeName, channel: string): void;
 }
@@ -134,9 +138,7 @@ export class Model implements Partial<Observer> {
     return this.#lives.get(node) ?? 0;
   }
 
-  /**
-   * Returns whether the node has lost durable data, so that its earlier messages no longer bind it.
-   */
+  /** Returns whether the node has lost durable data, and so may have forgotten earlier messages. */
   hasLostData(node: NodeName): boolean {
     return [...this.channels.values()].some((each) => each.replica(node).hasLostData);
   }

@@ -71,7 +71,10 @@ export type LifeEvent =
       readonly code: string;
       readonly message: string;
     }
-  /** A failed channel resumed on this node, after being fetched again under a new number. */
+  /**
+   * A failed channel resumed on this node, after the node discarded the channel's data and rejoined
+   * as a new Raft node.
+   */
   | { readonly kind: 'channelRenewed'; readonly channel: string };
 
 /** A channel's status after an event on its node. */
@@ -100,7 +103,10 @@ export interface Answer {
   readonly status: number;
   readonly code: string | null;
   readonly duplicate: boolean;
-  /** Why this attempt was not ordered, although an earlier one under the same id may be. */
+  /**
+   * The reason why this attempt was not ordered. An earlier attempt with the same id might still be
+   * ordered.
+   */
   readonly cause?: string | null;
   /** False if the reply does not refer to the transaction's id. */
   readonly isOfId?: boolean;

@@ -63,7 +63,7 @@ export class Replica {
   life = 0;
   /** The latest term in which the current process was seen leading. */
   ledTerm = 0;
-  /** The highest index that was acknowledged in the latest term with any acknowledgement. */
+  /** The latest term in which this replica acknowledged entries, and the highest such index. */
   acknowledged = { term: 0, index: 0 };
   /** The last commit index that was checked for this replica as a leader. */
   leaderCommit = 0;

@@ -19,7 +19,7 @@ describe('the oracle', () => {
 
   const place = { block: 1, index: 0, blockHash: 'hash of a' };
 
-  test('allows a leader that crashes while committing to have notified only its client', () => {
+  test('accepts a receipt from a leader that crashed before it reported the commit to anyone else', () => {
     const fixture = OracleFixture.led();
     const submission = fixture.submit('a');
     replicated(fixture);

@@ -159,7 +159,8 @@ const keyOf = ({ client, attempt, request = 0 }: Submission): string =>
   `${client}/${request}/${attempt}`;
 
 /**
- * Returns the latest entry from this node's own terms that is on a quorum but not yet committed.
+ * Returns the latest entry that this node created as leader and that a quorum has stored, but that
+ * has not been reported as committed.
  */
 function lastReplicatedEntry(
   channel: ChannelModel,

@@ -27,7 +27,7 @@ describe("a block's timestamp (I-25)", () => {
     },
   );
 
-  test('is allowed to be far off if two of three clocks are wrong, and a few seconds off at any time', () => {
+  test('may be far off if two of three clocks are wrong, and may always be off by a few seconds', () => {
     expect(committedWith(DAY_MS, A, B)).toBeNull();
     expect(committedWith(10_000)).toBeNull();
   });

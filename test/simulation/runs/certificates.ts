@@ -1,5 +1,6 @@
 /**
- * Checks certified checkpoints (I-26) and handovers (I-27).
+ * Checks certified checkpoints (I-26) and handovers (I-27). A handover is the proof of a change of
+ * voters, signed by a majority of the outgoing voters.
  *
  * A certified checkpoint is a prefix of the final chain, signed by a majority of the voters. During
  * a membership change, a majority of the outgoing voters must also sign. Certification lags by only
@@ -38,7 +39,10 @@ const POLL_MS = 250;
 /** The longest time to certify a block while all orderers are running and connected. */
 const LATE_MS = 3_000;
 const REACH_MS = 2_000;
-/** Missing handovers are requested from one member at a time, which can be slow. */
+/**
+ * How long to wait for an orderer to fetch its missing handovers. It asks one member at a time,
+ * which can be slow.
+ */
 const HANDOVERS_MS = 20_000;
 
 interface Seen {
@@ -77,7 +81,8 @@ export class Certificates {
   #poll(node: SimulatedNode): void {
     const checkpoint = node.channel(this.#channel)?.certification.newest;
     if (checkpoint == null) return;
-    // Keep the first version of each checkpoint, because later versions gain signatures.
+    // Keep each checkpoint as it was first seen. It gains signatures later, which could hide that
+    // it was certified with too few.
     const key = `${node.name} ${checkpoint.text}`;
     if (!this.#seen.has(key)) this.#seen.set(key, { node: node.name, checkpoint });
   }
@@ -101,7 +106,10 @@ export class Certificates {
     this.#verdict.fail('I-26', text);
   }
 
-  /** After all faults are healed, waits for the core members to certify all their blocks. */
+  /**
+   * After all faults are healed, waits until the members among `core` (the nodes that are expected
+   * to serve clients) have certified all their blocks.
+   */
   awaitCertification(core: readonly SimulatedNode[]): void {
     const { world } = this.#cluster;
     const behind = () =>

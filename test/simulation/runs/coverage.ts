@@ -232,7 +232,7 @@ const marksOfCodes: Readonly<Record<string, MarkName>> = {
   DATA_OLDER_THAN_ACKNOWLEDGED: 'rolled back voter refused',
 };
 
-/** A shortcut for the most common log lines, none of which is a coverage mark. */
+/** Matches the most common log lines, which are skipped because none indicates a coverage mark. */
 const blockLogLine = /^(?:Writing|Created) block /;
 
 const marksOfLogLines: readonly (readonly [RegExp, MarkName])[] = [

@@ -48,7 +48,7 @@ function termsOf(cluster: Cluster, core: readonly SimulatedNode[]): number[] {
   );
 }
 
-/** Returns whether all core members have the same committed log and the same leader. */
+/** Returns whether all members that kept their data have the same committed log and leader. */
 function isAgreed(cluster: Cluster, core: readonly SimulatedNode[]): boolean {
   return cluster.channels.every((channel) => {
     const leading = cluster.leader(channel);
@@ -65,7 +65,10 @@ function isAgreed(cluster: Cluster, core: readonly SimulatedNode[]): boolean {
   });
 }
 
-/** Returns the core nodes that are still members. A removed node may never learn of its removal. */
+/**
+ * Returns the nodes in `core` that the configuration still lists. The nodes are not asked, because
+ * a removed node might never learn of its removal.
+ */
 function membersOf({ config }: Channel, core: readonly SimulatedNode[]): SimulatedNode[] {
   return core.filter(({ name }) => config.members.some((member) => member.name === name));
 }

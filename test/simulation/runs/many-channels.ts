@@ -48,7 +48,10 @@ const SETTLE_MS = 30_000;
 const VISIBLE_MS = 500;
 /** Allows for occasional split votes. */
 const TERMS_FOR_EACH_FAULT = 5;
-/** The minimum average per channel. It is low because many faults miss a channel's leader. */
+/**
+ * The minimum number of elections per fault and channel, on average. It is low because many faults
+ * do not affect a given channel's leader.
+ */
 const ELECTIONS_FOR_EACH_FAULT = 0.1;
 const FAILURES_MAX = 20;
 

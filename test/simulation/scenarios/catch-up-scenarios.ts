@@ -5,8 +5,9 @@ import type { Scenario } from './scenario.ts';
 
 const NEWCOMER = 'orderer3';
 /**
- * Enough data for several appends. After the first append, the new orderer's configuration still
- * contains its former node, so the orderer answers each heartbeat twice in one frame.
+ * Enough blocks to need several appends. After the first append, the wiped orderer's configuration
+ * still lists the Raft node that it was before the wipe. The orderer therefore answers each
+ * heartbeat twice in one frame.
  */
 const LARGE_BLOCKS = 32;
 const LARGE = new Uint8Array(60_000).fill(0x78);

@@ -11,7 +11,10 @@ import { encodeHeads, type Head } from '@cairn/orderer/frames';
 import { CHANNEL, dropping, type Harness } from './harness.ts';
 import type { Scenario } from './scenario.ts';
 
-/** Sends the other members valid signatures over a wrong root, for the current and next size. */
+/**
+ * Sends the other members correctly signed checkpoints with a wrong Merkle root, for the current
+ * tree size and the next.
+ */
 function signAnotherRoot(harness: Harness, liar: string): void {
   const { signer, orderer } = harness.node(liar);
   const { channelId, height } = harness.channel(liar);

@@ -194,7 +194,8 @@ export const durabilityScenarios: readonly Scenario[] = [
     bugs: [],
     play(harness) {
       harness.begin();
-      // The other two form a majority, so the leader keeps sending entries.
+      // Fill orderer3's disk. The other two still form a majority, so the leader keeps sending
+      // entries.
       harness.fill('orderer3', 0);
       harness.run(2_000);
       const before = harness.channel('orderer3').status.last;
@@ -327,7 +328,8 @@ export const durabilityScenarios: readonly Scenario[] = [
         [from, to].some((name) => name === 'orderer4' || name === 'orderer5'),
       );
       harness.committed('kept', 'orderer1');
-      // After a full restart, the others know of the old directory only from their disks.
+      // Restart every node, so that the others can know of orderer3's old data directory only from
+      // their own disks.
       harness.crash(...harness.names);
       harness.node('orderer3').disk.wipe();
       harness.allowedErrors.add('VOTER_DIRECTORY_EMPTY');
@@ -372,7 +374,8 @@ export const durabilityScenarios: readonly Scenario[] = [
       wiped.disk.wipe();
       harness.start('orderer3');
       harness.run(3_000);
-      // This leader sends no invitation yet, but a leader of release 0.6 would.
+      // A current leader does not yet invite the wiped orderer to rejoin, but a leader of release
+      // 0.6 would. Simulate that invitation.
       const { channelId } = harness.channel('orderer1');
       wiped.orderer!.bootstrap.invited('orderer1', CHANNEL, channelId, true);
       harness.until('orderer3 has the channel', () => wiped.channel(CHANNEL) !== undefined);

@@ -23,7 +23,8 @@ export const electionScenarios: readonly Scenario[] = [
       const asking = () => harness.interceptor.held.filter(({ to }) => to === third);
       const candidates = () => [...new Set(asking().map(({ from }) => from))];
       harness.until('two are candidates', () => candidates().length === 2);
-      // One of them may have started the next round already, and would ignore the vote.
+      // Pick a node that is still a candidate. One of the two might have started the next election
+      // already, and would ignore the vote.
       const isCandidate = (name: string) => harness.node(name).view(CHANNEL)?.role === 'candidate';
       const first = candidates().find(isCandidate)!;
       const second = candidates().find((name) => name !== first)!;
@@ -213,7 +214,8 @@ export const electionScenarios: readonly Scenario[] = [
         from === 'orderer5' && message.type === 'voteResponse' && message.pre ? 'hold' : 'pass';
       const rest = ['orderer2', 'orderer3', 'orderer4', 'orderer5'];
       const leader = harness.untilLeader(rest);
-      // Until this point, another candidate could still use the held vote to win.
+      // Wait until the others follow. Before that, another candidate could use the held vote to
+      // win.
       const others = rest.filter((name) => name !== leader);
       harness.until('the others follow', () =>
         others.every((name) => harness.node(name).view(CHANNEL)?.role === 'follower'),
@@ -290,7 +292,7 @@ export const electionScenarios: readonly Scenario[] = [
         () => harness.channel('orderer2').status.last >= first + 2,
       );
       harness.crash('orderer1', 'orderer2');
-      // Elect another leader, whose own entry reaches no other node.
+      // Elect a different leader, and keep the entry that it appends from reaching any other node.
       harness.interceptor.rule = dropping(({ from, message }) => {
         return (
           message.type === 'append' || (isAnyVote({ message } as never) && from !== 'orderer5')

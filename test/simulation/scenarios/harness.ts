@@ -218,7 +218,7 @@ export class Harness {
     this.check(propose(channel, this.changed(leader, roles)), `${leader} takes the configuration`);
   }
 
-  /** Returns whether the Raft nodes match the configured members. */
+  /** Returns whether no membership change is pending: Raft's nodes match the configured members. */
   isSettled(name: string): boolean {
     return nextNodes(this.channel(name).config, () => true) === null;
   }

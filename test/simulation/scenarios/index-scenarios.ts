@@ -17,7 +17,10 @@ function restartWithDamage(harness: Harness, table: string): void {
   harness.start('orderer1');
 }
 
-/** Fails if the orderer reports a committed id as unknown. A lookup may fail instead. */
+/**
+ * Checks that the orderer never reports a committed id as unknown. A lookup is allowed to throw an
+ * error instead.
+ */
 function checkLookups(harness: Harness): void {
   const { transactions } = harness.channel('orderer1');
   for (const id of IDS) {

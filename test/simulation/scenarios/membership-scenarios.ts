@@ -109,7 +109,8 @@ export const membershipScenarios: readonly Scenario[] = [
         ({ to, message }) => to === next && message.type === 'appendResponse',
       );
       const before = harness.interceptor.sent.length;
-      // Long enough for the new leader to learn that a majority has the handover.
+      // Wait long enough for the new leader to learn that a majority has stored the handover (the
+      // outgoing voters' signed proof of the change).
       harness.run(2_500);
       const early = harness.interceptor.sent
         .slice(before)

@@ -59,7 +59,8 @@ export const refusalScenarios: readonly Scenario[] = [
       harness.check(harness.channel('orderer1').isLeader, 'orderer1 knows of no other leader');
       const repeated = harness.submit(ID, 'orderer1', 2_000);
       harness.run(50);
-      // With the third node down, only the log that holds the first attempt can win.
+      // With the third node down, only the node whose log holds the first attempt can win the
+      // election.
       const among = ['orderer1', next];
       harness.crash(...harness.names.filter((name) => !among.includes(name)));
       checkRetry(harness, repeated, among);

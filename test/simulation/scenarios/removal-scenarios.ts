@@ -39,8 +39,8 @@ export const removalScenarios: readonly Scenario[] = [
     play(harness) {
       harness.begin();
       const rest = ['orderer2', 'orderer3', 'orderer4'];
-      // Four entries: the new members, the joint configuration, the next no-op, and the final
-      // configuration.
+      // The removal takes four entries: the new member list, the joint configuration, the next
+      // leader's no-op, and the final configuration.
       const last = harness.channel('orderer1').status.last + 4;
       const isLastStep = ({ message }: SentMessage) =>
         message.type === 'append' &&
@@ -120,8 +120,8 @@ export const removalScenarios: readonly Scenario[] = [
       const channel = harness.channel('orderer1');
       harness.change('orderer1', { orderer4: null });
       harness.until('the change is entered', () => channel.config.outgoing.length > 0, 2_000);
-      // The final entry now needs both other nodes. They store it before the leader learns that
-      // they have done so.
+      // Drop orderer4's messages to the leader, so that the final config entry needs both other
+      // followers. They store the entry before the leader learns that they have done so.
       harness.interceptor.rule = dropping(
         ({ from, to }) => from === 'orderer4' && to === 'orderer1',
       );

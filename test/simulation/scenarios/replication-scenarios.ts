@@ -294,7 +294,8 @@ export const replicationScenarios: readonly Scenario[] = [
       harness.run(300);
       harness.crash('orderer2');
       harness.start('orderer2');
-      // Do this within the second during which the committed ids are only in memory.
+      // Make orderer2 the leader within a second of the commit, while the committed ids are still
+      // only in memory and not yet in the index.
       harness.lead('orderer2');
       const again = harness.committed('same', 'orderer2');
       harness.check(again.reply?.block === first.reply?.block, 'both receipts name one place');

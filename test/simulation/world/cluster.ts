@@ -51,7 +51,10 @@ export interface ClusterOptions {
   readonly archives?: number;
   /** Selects an orderer's release at each start. The default is the current release. */
   readonly releaseOf?: NodeOptions['releaseOf'];
-  /** The code for orderers of the current release, when the next release has a new rule. */
+  /**
+   * The orderer class for nodes that run the current release. It is set when a mutant gives the
+   * next release a new rule.
+   */
   readonly currentCode?: typeof Orderer | undefined;
   /**
    * If false, messages and status changes are not observed. Observing inspects all of a node's

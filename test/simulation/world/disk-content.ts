@@ -19,7 +19,7 @@ import {
 const RECORDS = 0x10;
 /** The table whose keys are variable-length strings. */
 const TRANSACTIONS = 0x58;
-/** Limits the slot's high byte, so that a table number stays small. */
+/** The limit on the high byte of a channel's slot number, which keeps table numbers small. */
 const SLOT_HIGH_MAX = 0x3f;
 
 function isNumbered(key: Uint8Array): boolean {

@@ -30,11 +30,14 @@ type Handler = (message: BusMessage) => void;
 /** A process that is connected to the member bus. */
 export interface MemberEndpoint {
   readonly name: NodeName;
-  /** Runs `work` as one event of the process, and marks `passage` as read at that time. */
+  /** Runs `work` as one event of the process. The message `passage` counts as read when it runs. */
   receive(work: () => void, passage: Passage | null): void;
   /** The number of frames that the process has dropped, or null if it has exited. */
   dropped(): number | null;
-  /** A crash point before each send. Returns false if the process has exited. */
+  /**
+   * Called before each send, where a crash can be injected. Returns false if the process has
+   * exited.
+   */
   mayPublish(): boolean;
   nodeId(channel: string, name: NodeName): MemberId;
   channelNamed(channelId: Uint8Array): string | null;
@@ -48,7 +51,9 @@ interface Frame {
   /** Whether the frame, or this fragment of it, is addressed to several members. */
   readonly isForSeveral: boolean;
   readonly payload: Uint8Array;
-  /** How to report the frame if it is delivered as an invalid one. */
+  /**
+   * The kind of invalid frame to report to the observers, if this frame is delivered as invalid.
+   */
   readonly garbage: Garbage;
   /** Sent by an attacker without a signing key. */
   readonly isAttack?: boolean;
@@ -73,7 +78,9 @@ interface BusBackend {
   isConnected(): boolean;
   publish(subject: string, payload: Uint8Array): boolean;
   subscribe(kind: 'raft' | 'heartbeats', handle: Handler | null): void;
-  /** Calls `done` only if the subject has no subscriber. Orderers never reply to a probe. */
+  /**
+   * Calls `done` only if the subject has no subscriber, because orderers never reply to a probe.
+   */
   probe(subject: string, done: () => void): void;
 }
 
@@ -293,8 +300,8 @@ export class MemberNetwork {
 
   #dispatch(frame: Frame, sent: readonly SentMessage[]): void {
     const { corruptRate, misrouteRate, hostileRate } = this.#network.behaviour;
-    // The modified frame is sent first, because a receiver ignores the genuine frame after a
-    // modified body has used its MAC.
+    // Send the attacker's copy before the genuine frame. A copy with a modified block body still
+    // has a valid MAC, so the receiver then ignores the genuine frame as a replay.
     if (hostileRate > 0 && this.#attack.happens(hostileRate)) this.#sendHostile(frame);
     if (this.#rng.happens(corruptRate)) {
       this.#carry({ ...frame, ...this.#corrupted(frame.payload) }, null);
@@ -332,7 +339,8 @@ export class MemberNetwork {
   }
 
   /**
-   * Saves a frame for replay. A frame that was dropped before a handshake might be accepted later.
+   * Saves a frame for the attacker to replay. If the receiver dropped the frame because the
+   * handshake was not complete, it is allowed to accept the replay.
    */
   #noteArrived(frame: Frame, hasCounted: boolean): void {
     if (!hasMacs(frame.payload)) return;
@@ -444,8 +452,8 @@ export class MemberNetwork {
   }
 
   /**
-   * Exempts multicast frames, late frames and damaged blocks. Damaged blocks are counted by their
-   * channel instead.
+   * Reports an attacker's frame that the receiver did not count as dropped. Multicast frames and
+   * late replays are exempt. So are damaged blocks, which the channel counts separately.
    */
   #checkDropped(frame: Frame, endpoint: MemberEndpoint, before: number): void {
     const mayCount = frame.garbage === 'damagedBlock' || frame.garbage === 'late';

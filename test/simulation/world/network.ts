@@ -75,7 +75,9 @@ interface Party {
   readonly name: string;
   /** Increases at each disconnection, which drops the messages in flight to this party. */
   epoch: number;
-  /** Increases whenever the messages in flight from this party are dropped too. */
+  /**
+   * Increases whenever a disconnection also drops the in-flight messages that this party has sent.
+   */
   sendingEpoch: number;
   connected: boolean;
   /** The number of messages that are in flight to this party, or that it has not read yet. */

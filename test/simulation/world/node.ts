@@ -21,7 +21,7 @@ import { type ClockBehaviour, clockOf } from './node-clock.ts';
 import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
-/** Returns the number of a node's initial data directory. */
+/** Returns the number that identifies a node's initial data directory. */
 export const firstDirectoryOf = (name: NodeName): number =>
   1_000 + Number(name.slice('orderer'.length));
 
@@ -186,7 +186,8 @@ export class SimulatedNode {
       };
       const { name, signer } = this;
       const newDirectory = () => this.#drawDirectory();
-      // A fixed key draws no random numbers, so saved plans replay as they were recorded.
+      // The index key is not random, because an extra random draw would change how saved plans
+      // replay.
       const newIndexKey = (length: number) => new Uint8Array(length).fill(this.#life);
       const identity = {
         name,
@@ -248,13 +249,18 @@ export class SimulatedNode {
     }
   }
 
-  /** The first directory's number is fixed, because block 0 refers to it. */
+  /**
+   * Picks the number that identifies a new data directory. The number of a node's first directory
+   * is fixed, because block 0 refers to it.
+   */
   #drawDirectory(): number {
     if (this.#directory === 0) return firstDirectoryOf(this.name);
     return drawDirectory(this.#rng.bytes(8));
   }
 
-  /** Returns the number of the node's current or most recent data directory in the channel. */
+  /**
+   * Returns the number that identifies the node's current or latest data directory in the channel.
+   */
   directoryIn(channel: string): number {
     const known = this.channel(channel)?.membership.directory;
     if (known !== undefined) this.#directories.set(channel, known);

@@ -55,7 +55,10 @@ export class RecordReader {
     for (const operation of operations) if (operation.type === 'put') this.#learnName(operation);
   }
 
-  /** Returns the channel's name if it was previously in another slot, and null otherwise. */
+  /**
+   * Records which channel a slot holds. Returns the channel's name if the channel was previously in
+   * another slot, and null otherwise.
+   */
   #learnName({ key, value }: DiskRecord): string | null {
     if (key[0] !== CHANNEL || key.length !== 5) return null;
     const [slot, name] = [u32(key, 1), nameIn(value)];

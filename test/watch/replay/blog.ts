@@ -162,7 +162,9 @@ async function expectBlock(
   return block;
 }
 
-/** Checks the blog's three queries and their two preferred Cairn equivalents. */
+/**
+ * Checks the blog's three Prometheus queries, and the two queries that Cairn recommends instead.
+ */
 async function expectQueries(
   stage: BlogStage,
   expected: { readonly leader: string; readonly reporting: number },
