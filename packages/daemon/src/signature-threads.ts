@@ -14,6 +14,7 @@ import {
   attempt,
   authorsOf,
   concatBytes,
+  hasIdentityR,
   isCanonicalSignature,
   LedgerError,
   SIGNATURE_BYTES,
@@ -110,7 +111,10 @@ export class SignatureThreads implements Signatures {
     const call: Call = { isValid: signed.map(() => false), left: signed.length, done };
     this.#calls.push(call);
     for (const [position, each] of signed.entries()) {
-      const key = isCanonicalSignature(each.signature) ? this.#keyOf(each.author) : null;
+      // A leader never admits a signature on which versions of Node.js disagree. A follower verifies
+      // a failed signature again on the main thread, so it still accepts one in a valid block.
+      const isPlain = isCanonicalSignature(each.signature) && !hasIdentityR(each.signature);
+      const key = isPlain ? this.#keyOf(each.author) : null;
       if (key === null) call.left -= 1;
       else this.#waiting.push({ call, position, signed: each, key });
     }

@@ -1,4 +1,4 @@
-import { nobleCrypto, type SignedMessage, utf8 } from '@cairn/ledger';
+import { fromHex, nobleCrypto, type SignedMessage, utf8 } from '@cairn/ledger';
 import { afterEach, expect, test } from 'vitest';
 import { SignatureThreads } from '../src/signature-threads.ts';
 
@@ -34,6 +34,17 @@ test('a key or signature on which libraries disagree is invalid', async () => {
     { ...good, signature: notCanonical },
   ]);
   expect(found).toEqual([false, false]);
+});
+
+test('a valid signature whose R is the identity point fails on every version of Node.js', async () => {
+  threads = new SignatureThreads(1);
+  const author = fromHex('03a107bff3ce10be1d70dd18e74bc09967e4d6309ba50d5f1ddc8664125531b8');
+  const message = fromHex('636169726e');
+  const signature = fromHex(
+    '010000000000000000000000000000000000000000000000000000000000000081b8663277233b049e70f08f37fc23144e048e7aebd91c21367397f08d35b70e',
+  );
+  expect(nobleCrypto.createVerifier(author).verify(message, signature)).toBe(true);
+  expect(await verify([{ author, message, signature }])).toEqual([false]);
 });
 
 test('results arrive in call order, however long each verification takes', async () => {

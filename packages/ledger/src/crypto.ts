@@ -96,6 +96,12 @@ export function isCanonicalSignature(signature: Uint8Array): boolean {
   );
 }
 
+/**
+ * Returns whether a canonical signature's R is the identity point. Such a signature can be valid,
+ * although it reveals the private key. Node.js 22 accepts it, but Node.js 24 rejects it.
+ */
+export const hasIdentityR = (signature: Uint8Array): boolean => isY(signature, 0x01, 0x00, 0x00);
+
 // L = 2^252 + 27742317777372353535851937790883648493 and p = 2^255 - 19, least significant byte
 // first.
 const ORDER_LITTLE_ENDIAN = Uint8Array.from([

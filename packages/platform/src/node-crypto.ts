@@ -19,9 +19,11 @@ import {
   agreementKeyOf,
   type Crypto,
   checkPublicKey,
+  hasIdentityR,
   isCanonicalSignature,
   type KeyPair,
   LedgerError,
+  nobleCrypto,
   SEED_BYTES,
   type Verifier,
 } from '@cairn/ledger';
@@ -91,10 +93,16 @@ export function keyObjectOf(publicKey: Uint8Array): KeyObject {
 
 function createVerifier(publicKey: Uint8Array): Verifier {
   const key = keyObjectOf(publicKey);
+  const ownKey = Uint8Array.from(publicKey);
   return {
-    publicKey: Uint8Array.from(publicKey),
-    verify: (message, signature) =>
-      isCanonicalSignature(signature) && verifyEd25519(null, message, key, signature),
+    publicKey: ownKey,
+    verify: (message, signature) => {
+      if (!isCanonicalSignature(signature)) return false;
+      // Members must agree on every block, whichever version of Node.js they run.
+      return hasIdentityR(signature)
+        ? nobleCrypto.createVerifier(ownKey).verify(message, signature)
+        : verifyEd25519(null, message, key, signature);
+    },
   };
 }
 
