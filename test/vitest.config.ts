@@ -1,4 +1,5 @@
 /** The configuration for all tests. Packages are imported from source, without a build. */
+import { spawnSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -7,7 +8,11 @@ import { defineConfig } from 'vitest/config';
 
 // Exit if `npm test` is killed. The guards of the processes that tests started then stop those
 // processes.
-process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+process.on('disconnect', () => {
+  // A worker whose test is in an endless loop would never notice that this process has exited.
+  spawnSync('pkill', ['-KILL', '-P', String(process.pid)]);
+  process.kill(process.pid, 'SIGKILL');
+});
 process.channel?.unref();
 
 /** Set by `run.js`: `quick` excludes the long tests, and `long` runs only those. */
@@ -36,7 +41,7 @@ export default defineConfig({
       PATH: [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter),
     },
     // More workers than a small machine has cores, because tests often wait for other processes.
-    maxWorkers: 3,
+    maxWorkers: selection === 'quick' ? 4 : 3,
     // Generous limits, so that a busy machine does not fail a test.
     testTimeout: 90_000,
     hookTimeout: 90_000,

@@ -196,7 +196,7 @@ describe('a server', () => {
 
   test('that sends endlessly is read no further than requested', async () => {
     answer = (_, response) => {
-      const more = () => response.write(FILE, more);
+      const more = (error?: Error | null) => error ?? response.write(FILE, more);
       response.writeHead(200);
       more();
       response.on('close', () => response.destroy());

@@ -4,18 +4,18 @@ import { expect, test } from 'vitest';
 const built = new URL('../dist/freed-memory.js', import.meta.url).href;
 
 /**
- * Counts the page faults of a process that writes and frees 200 buffers of 1 MiB (51,200 pages).
+ * Counts the page faults of a process that writes and frees 20 buffers of about 4 MiB. Each buffer
+ * is larger than the previous one, so freeing it does not make glibc retain the next one.
  */
 function pageFaults(prepare: string): number {
   const program = `
     ${prepare}
-    const round = () => {
-      for (let i = 0; i < 20; i++) Buffer.allocUnsafeSlow(1024 * 1024).fill(1);
-      gc();
-    };
-    round();
+    gc();
     const before = process.resourceUsage().minorPageFault;
-    for (let i = 0; i < 10; i++) round();
+    for (let i = 0; i < 20; i++) {
+      Buffer.allocUnsafeSlow((4096 + 16 * i) * 1024).fill(1);
+      gc();
+    }
     process.stdout.write(String(process.resourceUsage().minorPageFault - before));
   `;
   // Otherwise, other threads would free the buffers later.
