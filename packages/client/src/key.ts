@@ -1,29 +1,33 @@
 /**
  * Keys: conditional append and history. Version 12 of the key `account-7` is an ordinary
- * transaction with the id `account-7@12`, so orderers know nothing about keys.
+ * transaction with the id `account-7@12`, so blocks know nothing about keys.
  *
  * "The newest version is 11" means that version 11 exists and version 12 does not. The first
  * condition stays true forever, so the client checks it in advance. The leader enforces the second,
  * because it orders an id at most once.
  */
-import { CairnError, cairnError, type Receipt, unknownBecauseOf } from '@cairn/transport';
-import { type Checks, checkOptions, malformed, readChecks, writeChecks } from './checks.ts';
-import { TIMEOUT_MS_DEFAULT, VERSION_MAX } from './limits.ts';
-import type { ReadOptions, SubmitOptions } from './options.ts';
+import { isUnixMs, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
+import { CairnError, cairnError, isCount, type Receipt, unknownBecauseOf } from '@cairn/transport';
+import {
+  type Checks,
+  checkOptions,
+  malformed,
+  must,
+  readChecks,
+  time,
+  writeChecks,
+} from './checks.ts';
+import { TIMEOUT_MS_DEFAULT } from './limits.ts';
+import type { ReadOptions, SubmitOptions, Time } from './options.ts';
 import type { AskingPorts } from './read/asking.ts';
 import { countDown } from './read/deadline.ts';
+import { type KeyEntry, KeyHistory } from './read/key-history.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
-import { findLast } from './search.ts';
-import { throwIfAborted } from './signals.ts';
-import {
-  checkKeyName,
-  eventIdIn,
-  requireEventId,
-  versionCheck,
-  versionId,
-} from './submit/versions.ts';
+import { checkKeyName, eventIdIn, requireEventId, versionCheck } from './submit/versions.ts';
 import type { ChannelWriter } from './submit/writer.ts';
+
+export type { KeyEntry };
 
 export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
   /** The newest version of the key that the application has read, or 0 for a new key. */
@@ -32,19 +36,33 @@ export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
 
 /** `timeoutMs` applies to each request, not to the entire iteration. */
 export interface HistoryOptions extends ReadOptions {
-  /** Starts after this version. Defaults to 0, which reads the entire history. */
+  /** Only versions above this version. Defaults to 0, which reads the entire history. */
   readonly after?: number | undefined;
+  /** Only versions below this version. */
+  readonly before?: number | undefined;
+  /** Only versions whose block has a timestamp at or after this time. */
+  readonly since?: Time | undefined;
+  /** Only versions whose block has a timestamp before this time. */
+  readonly until?: Time | undefined;
+  /** Reads the newest version first. */
+  readonly reverse?: boolean | undefined;
+  /** The maximum number of versions. */
+  readonly limit?: number | undefined;
 }
 
 const appendChecks: Checks<AppendOptions> = { after: versionCheck, ...writeChecks };
 
-const historyChecks: Checks<HistoryOptions> = { after: versionCheck, ...readChecks };
+const positive = must((value) => isCount(value) && value > 0, 'a positive whole number');
 
-/** One version of a key. Decode its payload with `jsonOf` or `textOf`. */
-export interface KeyEntry extends CommittedTransaction {
-  /** Versions count from 1. */
-  readonly version: number;
-}
+const historyChecks: Checks<HistoryOptions> = {
+  after: versionCheck,
+  before: positive,
+  since: time,
+  until: time,
+  reverse: must((value) => typeof value === 'boolean', 'true or false'),
+  limit: positive,
+  ...readChecks,
+};
 
 export interface KeyReceipt extends Receipt {
   /** The version that was appended: `after` plus one. */
@@ -57,7 +75,6 @@ interface KeyLedger {
   readonly writer: ChannelWriter;
 }
 
-const READ_AHEAD_MAX = 16;
 const appendWithKeyChecks = { ...appendChecks, key: () => null };
 
 /** Returned by `ChannelClient.key`. Holds no state, so it is cheap to create for each call. */
@@ -117,14 +134,18 @@ export class ChannelKey {
 
   /**
    * Iterates over the versions in order, and ends before the first one that is not committed. Every
-   * entry comes from a verified block. Payloads are not validated: any writer can submit any bytes.
+   * entry is verified against its block's header. Payloads are not validated: any writer can submit
+   * any bytes.
    *
    * @example
    * for await (const entry of account.history()) console.log(entry.version, jsonOf(entry));
+   * const december = account.history({ since: new Date('2026-12-01'), until: new Date('2027-01-01') });
+   * const lastTen = account.history({ reverse: true, limit: 10 });
    */
   history(options: HistoryOptions = {}): AsyncIterableIterator<KeyEntry> {
     checkOptions('history', options, historyChecks);
-    return this.#readHistory(this.#openLedger().reader, options);
+    if (Number(options.until) < Number(options.since)) throw malformed(TIMES_SWAPPED);
+    return this.#read(options, { timeoutMs: options.timeoutMs, signal: options.signal });
   }
 
   /**
@@ -136,40 +157,17 @@ export class ChannelKey {
    */
   async newest(options: ReadOptions = {}): Promise<KeyEntry | null> {
     checkOptions('newest', options, readChecks);
-    const { reader } = this.#openLedger();
     const limits = countDown(this.#ports.clock, options);
-    const exists = (version: number) => this.#exists(reader, version, limits);
-    let version = await findLast(VERSION_MAX, exists);
-    // A plain `submit` can create a stray version after a gap, which is not part of the history.
-    while (version > 1 && !(await exists(version - 1))) {
-      version = await findLast(version - 2, exists);
-    }
-    if (version === 0) return null;
-    const found = await createLookup(reader, limits)(this.#idOf(version));
-    // The version can disappear only if `cairn recover` has just discarded its block.
-    return found === null ? this.newest(limits) : { ...found, version };
+    for await (const entry of this.#read({ reverse: true, limit: 1 }, limits)) return entry;
+    return null;
   }
 
-  async *#readHistory(
-    reader: ChannelReader,
-    { after = 0, timeoutMs, signal }: HistoryOptions,
-  ): AsyncGenerator<KeyEntry, void, undefined> {
-    const lookup = createLookup(reader, { timeoutMs, signal });
-    const ahead: Promise<CommittedTransaction | null>[] = [];
-    for (let version = after + 1; ; version++) {
-      // The read-ahead grows gradually, because each missing version costs a quorum check.
-      while (ahead.length < Math.min(READ_AHEAD_MAX, version - after)) {
-        const reading = lookup(this.#idOf(version + ahead.length));
-        // If the iteration ends first, nobody awaits this read.
-        reading.catch(() => {});
-        ahead.push(reading);
-      }
-      const found = await ahead.shift();
-      // An entry that was read ahead has not seen the signal.
-      throwIfAborted(signal);
-      if (!found) return;
-      yield { ...found, version };
-    }
+  #read(range: HistoryOptions, limits: ReadOptions): AsyncIterableIterator<KeyEntry> {
+    const { after = 0, reverse = false, limit = Number.POSITIVE_INFINITY } = range;
+    const before = Math.min(range.before ?? Number.POSITIVE_INFINITY, VERSION_MAX + 1);
+    const [since, until] = [blockTimeOf(range.since), blockTimeOf(range.until)];
+    const query = { key: this.name, after, before, since, until, reverse, limit };
+    return new KeyHistory(this.#openLedger().reader, limits).read(query);
   }
 
   async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {
@@ -219,8 +217,16 @@ const READ_AND_RETRY =
   'Read its history, and append after the newest version if the event still applies.';
 const AFTER_MISSING =
   'append requires the option after: the newest version that you have read, or 0 for a new key.';
+const TIMES_SWAPPED = 'until must not be earlier than since, even for a history in reverse.';
 const ID_GIVEN =
   'append has no option id, because the key and version determine the id. Use the eventId field of the payload.';
+
+/** Converts a time to a whole number that the protocol accepts, and that selects the same blocks. */
+function blockTimeOf(time: Time | undefined): number | undefined {
+  if (time === undefined) return undefined;
+  const timeMs = Math.min(Math.ceil(Number(time)), TIMESTAMP_MS_MAX + 1);
+  return isUnixMs(timeMs) ? timeMs : 0;
+}
 
 const isOutage = ({ retryable, code }: CairnError): boolean =>
   retryable || code === 'CHANNEL_NOT_FOUND' || code === 'CLIENT_CLOSED';

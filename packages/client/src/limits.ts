@@ -21,6 +21,4 @@ export const READ_PROMPT_MS = 500;
 /** The number of mismatched replies after which a request fails. */
 export const STRANGE_REPLIES_MAX = 3;
 
-/** A key, `@` and a version fit into a transaction id, and need no escaping in a URL. */
-export const KEY_PATTERN = /^[A-Za-z0-9][\w.:-]{0,51}$/;
-export const VERSION_MAX = 9_999_999_999;
+export { KEY_PATTERN } from '@cairn/ledger';

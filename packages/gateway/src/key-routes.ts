@@ -1,7 +1,7 @@
 /** Routes that append to a key and read its history. The client library implements keys. */
 import { type ChannelClient, jsonOfCommitted, KEY_PATTERN, type KeyEntry } from '@cairn/client';
 import { json, refuse, throttled } from '@cairn/http';
-import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { BLOCK_BYTES_MAX, URL_TIME_RULE } from '@cairn/ledger';
 import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
 import {
@@ -15,6 +15,7 @@ import {
   parseChannel,
   parseFlag,
   parseLimit,
+  parseTimeMs,
 } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { committedSchema, identity, named, receiptSchema, reply } from './schemas.ts';
@@ -61,7 +62,9 @@ export const historySchema = named(
     entries: z.array(entrySchema),
     next: version
       .nullable()
-      .describe('The value of `after` for the next page, or null on the last page.'),
+      .describe(
+        'The value of `after` for the next page (of `before`, with `reverse`), or null on the last page.',
+      ),
   }),
 );
 
@@ -102,19 +105,28 @@ const historyRoute: Route = {
     parameter(
       'query',
       'after',
-      'For a history: start after this version. Defaults to 0.',
+      'For a history: return only versions above this version. Defaults to 0.',
       afterSchema.optional(),
+    ),
+    parameter('query', 'before', 'Return only versions below this version.', version.optional()),
+    parameter('query', 'since', `Return only versions from this time on: ${URL_TIME_RULE}.`),
+    parameter('query', 'until', `Return only versions before this time: ${URL_TIME_RULE}.`),
+    parameter(
+      'query',
+      'reverse',
+      'If true, list the newest version first.',
+      z.boolean().optional(),
     ),
     parameter(
       'query',
       'newest',
-      'If true, return only the newest version.',
+      'If true, return only the newest version that matches the other parameters.',
       z.boolean().optional(),
     ),
     limitParameter,
   ],
   isList: true,
-  answer: 'The entries, and the value of `after` for the next page. An unused key has no entries.',
+  answer: 'The entries, and the start of the next page. An unused key has no entries.',
   content: { [contentTypes.json]: historySchema },
   refusals: [400, 404, 409, 429, 503],
   handle: getHistory,
@@ -127,6 +139,12 @@ function parseAfter(text = ''): number {
   throw malformed(
     'The query parameter after must be the newest version that you have read, or 0 if there is none.',
   );
+}
+
+function parseBefore(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^[1-9]\d{0,10}$/.test(text)) return Number(text);
+  throw malformed('The query parameter before must be a version, which is a positive integer.');
 }
 
 function appendedIdOf({ path, query }: RouteRequest): string {
@@ -164,35 +182,36 @@ async function append(context: RouteContext, request: RouteRequest): Promise<Res
 
 async function getHistory({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
   const { caller, reading } = request;
-  const after = parseAfter(request.query('after') ?? '0');
   const isNewest = parseFlag(request, 'newest');
   const limit = parseLimit(request);
+  const range = {
+    after: parseAfter(request.query('after') ?? '0'),
+    before: parseBefore(request.query('before')),
+    since: parseTimeMs(request, 'since'),
+    until: parseTimeMs(request, 'until'),
+    reverse: parseFlag(request, 'reverse') || isNewest,
+    // One more entry shows whether there is a next page.
+    limit: isNewest ? 1 : limit + 1,
+  };
   if (!caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
   return await channels.use(parseChannel(request), async (channel) => {
     const key = channel.key(request.path('key'));
-    const source = isNewest ? [await key.newest(reading)] : key.history({ ...reading, after });
-    const page = await readPage(source, request, after, limit);
+    const page = await readPage(key.history({ ...reading, ...range }), request, limit);
     const { name, channelId } = channel;
     return json(200, { status: 200, channel: name, channelId, key: key.name, ...page });
   });
 }
 
 /** The page ends early if the caller's memory quota runs out, but has at least one entry. */
-async function readPage(
-  source: AsyncIterable<KeyEntry> | Iterable<KeyEntry | null>,
-  { caller }: RouteRequest,
-  after: number,
-  limit: number,
-) {
-  const entries: object[] = [];
+async function readPage(source: AsyncIterable<KeyEntry>, { caller }: RouteRequest, limit: number) {
+  const entries: { readonly version: number }[] = [];
   let bytes = 0;
   for await (const entry of source) {
-    if (entry === null || entry.version <= after) break;
     const shown = { version: entry.version, ...jsonOfCommitted(entry) };
     const { length } = JSON.stringify(shown);
     bytes += length;
     const fits = entries.length < limit && bytes <= PAGE_BYTES_MAX && caller.reserve(length);
-    if (!fits && entries.length > 0) return { entries, next: entry.version - 1 };
+    if (!fits && entries.length > 0) return { entries, next: entries.at(-1)!.version };
     entries.push(shown);
   }
   return { entries, next: null };

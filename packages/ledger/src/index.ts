@@ -25,6 +25,7 @@ export * from './first-changes.ts';
 export * from './first-config.ts';
 export * from './genesis.ts';
 export * from './json.ts';
+export * from './keys.ts';
 export * from './limits.ts';
 export * from './membership.ts';
 export * from './merkle.ts';

@@ -116,10 +116,29 @@ function descendTo(index: number, size: number, isRest: (range: LeafRange) => bo
 
 /** Returns the sibling hashes, leaf first. Throws `BAD_PROOF_RANGE` if `index` is out of range. */
 export function inclusionProof(crypto: Crypto, leaves: Uint8Array, index: number): Hash[] {
-  const ranges = inclusionRanges(index, leaves.length / HASH_BYTES);
-  return ranges.map(({ start, end }) =>
-    merkleRoot(crypto, leaves.subarray(start * HASH_BYTES, end * HASH_BYTES), end - start),
-  );
+  return inclusionProofs(crypto, leaves, [index])[0]!;
+}
+
+/** Like `inclusionProof` for several leaves, and hashes the tree only once. */
+export function inclusionProofs(
+  crypto: Crypto,
+  leaves: Uint8Array,
+  indexes: readonly number[],
+): Hash[][] {
+  const count = leaves.length / HASH_BYTES;
+  if (!isSize(count) || !indexes.every((index) => isSize(index) && index < count)) throw badRange();
+  const buffer = concatBytes(Uint8Array.of(NODE_PREFIX), new Uint8Array(PAIR_BYTES), leaves);
+  const input = buffer.subarray(0, NODE_INPUT_BYTES);
+  const proofs = indexes.map((): Hash[] => []);
+  for (let width = count, level = 0; width > 1; width = (width + 1) >>> 1, level++) {
+    for (const [at, index] of indexes.entries()) {
+      const sibling = (index >>> level) ^ 1;
+      const start = NODE_INPUT_BYTES + sibling * HASH_BYTES;
+      if (sibling < width) proofs[at]!.push(asHash(buffer.slice(start, start + HASH_BYTES)));
+    }
+    halve(crypto, buffer, input, width);
+  }
+  return proofs;
 }
 
 export interface InclusionClaim {

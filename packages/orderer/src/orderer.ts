@@ -41,6 +41,7 @@ import { ChannelRegistry, OPEN_WORK_MS, waitUntil } from './channel-registry.ts'
 import { DiskGrowth } from './disk-growth.ts';
 import { DiskReserve, logDiskState } from './disk-reserve.ts';
 import type { EndpointServices } from './endpoints/context.ts';
+import { OPEN_KEY_PAGES_MAX } from './endpoints/key-reads.ts';
 import { LiveStates } from './endpoints/live-states.ts';
 import { type BackupOutcome, serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RequestSlices } from './endpoints/request-slices.ts';
@@ -242,6 +243,7 @@ export class Orderer {
         slices: new RequestSlices(clock),
         streams: new Allowance(this.#options.limits.deliverStreamsMax),
         unacknowledged: new Allowance(Number.POSITIVE_INFINITY),
+        keyPages: new Allowance(OPEN_KEY_PAGES_MAX),
         diskOutlook: () => this.diskOutlook,
       },
     };

@@ -17,6 +17,7 @@ export * from './protocol/batch-frame.ts';
 export * from './protocol/conditions.ts';
 export * from './protocol/disk-outlook.ts';
 export * from './protocol/error-table.ts';
+export * from './protocol/key-reads.ts';
 export * from './protocol/live-state.ts';
 export * from './protocol/median-clock.ts';
 export * from './protocol/permissions.ts';

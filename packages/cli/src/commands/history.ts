@@ -7,6 +7,7 @@ import { defineCommand } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import { channelOption, connectionOptions, option, toggle, wholeNumber } from '../options.ts';
 import { payloadPreview } from '../present.ts';
+import { timeSchema } from '../since.ts';
 import { paint } from '../terminal.ts';
 
 function entryLine({ version, timestamp, block, payload }: KeyEntry): string {
@@ -22,34 +23,51 @@ export const historyCommand = defineCommand({
   examples: [
     ['cairn history account-7 -c mychannel', 'show every version, oldest first'],
     ['cairn history account-7 -c mychannel --after 1', 'show the versions after version 1'],
+    ['cairn history account-7 -c mychannel --since 30d', 'show the versions of the last 30 days'],
+    ['cairn history account-7 -c mychannel --reverse --limit 10', 'show the last ten versions'],
     ['cairn history account-7 -c mychannel --newest --json', 'print the newest version as JSON'],
   ],
   schema: z.object({
     key: option(z.string(), 'The key, such as account-7', { positional: true }),
     channel: channelOption,
-    after: option(wholeNumber(0).optional(), 'Start after this version'),
-    newest: toggle('Print only the newest version'),
+    after: option(wholeNumber(0).optional(), 'Print only versions above this version'),
+    before: option(wholeNumber(1).optional(), 'Print only versions below this version'),
+    since: option(
+      timeSchema.optional(),
+      'Print only versions from this age or time on, such as 30d or 2026-12-01',
+    ),
+    until: option(timeSchema.optional(), 'Print only versions before this age or time'),
+    reverse: toggle('Print the newest version first'),
+    limit: option(wholeNumber(1).optional(), 'Print at most this many versions'),
+    newest: toggle('Print only the newest version, like --reverse --limit 1'),
     ...connectionOptions,
   }),
   run: async (input, session) => {
     const { terminal, signal } = session;
-    const { after, newest, json } = input;
-    if (newest && after !== undefined)
-      throw usageError('Specify only one of --after and --newest.');
+    const { after, before, since, until, newest, json } = input;
+    const conflicting = (['after', 'limit'] as const).find((name) => input[name] !== undefined);
+    if (newest && conflicting)
+      throw usageError(`Specify only one of --${conflicting} and --newest.`);
+    if (Number(until) < Number(since))
+      throw usageError('--until must not be earlier than --since.');
+    const range = { after, before, since, until };
+    const order = { reverse: newest || input.reverse, limit: newest ? 1 : input.limit };
     return await withConnection(input, session, async ({ client }) => {
       terminal.endWithReader(exitCodes.done);
       const key = client.channel(input.channel).key(input.key);
-      const entries = newest ? [await key.newest({ signal })] : key.history({ after, signal });
       let printed = 0;
-      for await (const entry of entries) {
-        if (entry === null) break;
+      for await (const entry of key.history({ ...range, ...order, signal })) {
         const shown = { version: entry.version, ...jsonOfCommitted(entry) };
         terminal.print(json ? JSON.stringify(shown) : entryLine(entry));
         printed++;
       }
       if (printed > 0) return {};
       const missing = `The key ${key.name} of ${input.channel} has no versions`;
-      if (after !== undefined) return { notes: [`${missing} after version ${after}.`] };
+      if ((before ?? since ?? until) !== undefined) {
+        // An empty statement must not hide a typo in the key.
+        if ((await key.newest({ signal })) !== null)
+          return { notes: [`${missing} in this range.`] };
+      } else if (after !== undefined) return { notes: [`${missing} after version ${after}.`] };
       throw notFound(`${missing}. Check its name, which is case-sensitive.`);
     });
   },

@@ -15,18 +15,21 @@
  *
  * In a stream, the proposer's signature on a certified data block is checked lazily. The tree
  * authenticates everything in the block except those 64 bytes, so the check runs when the
- * application first reads a field that contains them (see `verified-block.ts`).
+ * application first reads a field that contains them (see `verified-block.ts`). An excerpt never
+ * exposes the signature, so it is checked only if the block is not certified.
  */
 import {
   type Block,
+  type BlockHead,
   type BlockNumber,
   type ChainState,
   type Crypto,
   equalBytes,
   type Hash,
 } from '@cairn/ledger';
-import type { BlockOptions } from '../options.ts';
+import type { BlockOptions, ReadOptions } from '../options.ts';
 import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
+import type { BlockExcerpt } from './key-replies.ts';
 import { type CertifiedRange, isInRange } from './verified-tiles.ts';
 import { BlockVerifier, type VerifierOptions } from './verifier.ts';
 
@@ -90,6 +93,30 @@ export class ChannelVerifier {
   }
 
   /**
+   * Verifies single transactions without the rest of their blocks, and returns whether each is
+   * certified. Rejects with `VERIFICATION_FAILED` if an excerpt is invalid.
+   */
+  async verifyExcerpts(
+    excerpts: readonly BlockExcerpt[],
+    options: ReadOptions,
+  ): Promise<boolean[]> {
+    const { signatures } = this;
+    for (const excerpt of excerpts) signatures.checkInclusion(excerpt);
+    if (!this.#options.verify) return excerpts.map(() => false);
+    const results: boolean[] = [];
+    let previous: BlockHead | null = null;
+    for (const excerpt of excerpts) {
+      const { head } = excerpt;
+      const isSameBlock = previous !== null && equalBytes(previous.hash, head.hash);
+      const isCertified = isSameBlock ? results.at(-1)! : await this.#isCertified(head, options);
+      await signatures.verifyExcerpt(excerpt, isCertified || isSameBlock);
+      results.push(isCertified);
+      previous = head;
+    }
+    return results;
+  }
+
+  /**
    * Returns a function that verifies consecutive blocks: the first on its own, and each later one
    * against its predecessor. If the hash chain is broken, `onUnlinked` runs before the block is
    * rejected, and may reject with a more specific error.
@@ -120,7 +147,7 @@ export class ChannelVerifier {
   }
 
   async #isCertified(
-    { header: { number }, hash }: Block,
+    { header: { number }, hash }: BlockHead,
     { certified: isRequired = false, timeoutMs, signal }: BlockOptions,
     prefetched?: Promise<CertifiedRange | null>,
   ): Promise<boolean> {

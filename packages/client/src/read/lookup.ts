@@ -55,7 +55,7 @@ export function createLookup(reader: ChannelReader, options: ReadOptions): Looku
 }
 
 /** Copies a transaction's bytes, because a view would keep its whole block in memory. */
-function detach({ id, payload, author, signature }: Transaction): Transaction {
+export function detach({ id, payload, author, signature }: Transaction): Transaction {
   const copyOf = (bytes: Uint8Array) => asBuffer(new Uint8Array(bytes));
   const copy = { id, payload: copyOf(payload) };
   if (author === undefined || signature === undefined) return copy;

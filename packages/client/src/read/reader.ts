@@ -21,9 +21,11 @@ import {
   CairnError,
   cairnError,
   contentTypes,
+  formatKeyQuery,
   headerNames,
   type InfoReply,
   isCount,
+  type KeyQuery,
   type Refusal,
   refusal,
   type Subjects,
@@ -51,6 +53,8 @@ import { splitBatch } from './block-batch.ts';
 import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
 import { ChannelVerifier, type Verification } from './channel-verifier.ts';
 import { countDown, waitWithin } from './deadline.ts';
+import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
+import { type CommittedTransaction, detach } from './lookup.ts';
 import { notServed } from './presence.ts';
 import {
   badReply,
@@ -198,6 +202,25 @@ export class ChannelReader {
     const source = { subject: subjects.transaction(channel), unserved: notServed(pin) };
     const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id));
     return this.#ask(source, { payload: utf8(id), id, read, isPrompt: true }, options);
+  }
+
+  /** Fetches and verifies one page of a key's versions. */
+  async keyPage(query: KeyQuery, options: ReadOptions): Promise<KeyPage<CommittedTransaction>> {
+    const { crypto, pin } = this.#options;
+    const limits = countDown(this.#ports.clock, options);
+    const read = this.#withRecoveryCheck(createKeyReplyParser(crypto, pin, query));
+    const payload = utf8(formatKeyQuery(query));
+    const question = { payload, headers: pinHeaders(pin), read, isPrompt: true };
+    const page = await this.#ask(this.#source('fetch'), question, limits);
+    const verifying = this.#verifier.verifyExcerpts(page.entries, limits);
+    const certified = await waitWithin(this.#ports.clock, limits, verifying);
+    const entries = page.entries.map(({ transaction, head, index, version }, at) => {
+      const { number: block, timestampMs } = head.header;
+      const time = { timestamp: new Date(timestampMs).toISOString(), timestampMs };
+      const place = { block, index, blockHash: toHex(head.hash), ...time };
+      return { ...detach(transaction), ...place, certified: certified[at]!, version };
+    });
+    return { entries, truncated: page.truncated };
   }
 
   /**

@@ -40,7 +40,12 @@ export function presentInfo(info: InfoReply, pin: ChannelPin, height: number): I
 }
 
 /** Returns a retryable error: the orderer will catch up shortly, or another orderer will reply. */
-function laggingError(pin: ChannelPin, height: number, what: string, id?: string): CairnError {
+export function laggingError(
+  pin: ChannelPin,
+  height: number,
+  what: string,
+  id?: string,
+): CairnError {
   const missing = pin.height - height;
   const message = `The orderer that answered ${what}: it is ${missing} blocks behind. Retry the request.`;
   return cairnError('NO_ANSWER', { channel: pin.channel, id, message });

@@ -14,8 +14,11 @@
  */
 import {
   advanceChain,
+  authorsOf,
   type Block,
+  type BlockHead,
   type BlockNumber,
+  brokenWriteRule,
   type ChainState,
   type ChainVerdict,
   type Crypto,
@@ -25,17 +28,20 @@ import {
   type Hash,
   isRecovery,
   LedgerError,
+  leafHash,
   parseBlockNumber,
   rootOf,
   startChain,
   stepOver,
   toHex,
   verifyBlockRules,
+  verifyInclusion,
   verifyProposer,
   walkConfigs,
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
 import type { ChannelPin } from '../pin.ts';
+import type { BlockExcerpt } from './key-replies.ts';
 
 export interface VerifierOptions {
   readonly channel: string;
@@ -91,27 +97,54 @@ export class BlockVerifier {
   }
 
   /** Verifies a block on its own, and returns the chain state after it. */
-  async verify(block: Block): Promise<ChainState> {
+  verify(block: Block): Promise<ChainState> {
+    return this.#retryAfterRecovery(block, () => this.#verify(block));
+  }
+
+  /** Checks that the Merkle path leads from the transaction to the header. */
+  checkInclusion({ head: { header }, index, transaction, bytes, path }: BlockExcerpt): void {
+    const { crypto } = this.#options;
+    const tree = { treeSize: header.transactionCount, root: header.transactionsRoot };
+    const claim = { ...tree, leaf: leafHash(crypto, bytes), index, proof: path };
+    if (header.kind === 'data' && verifyInclusion(crypto, claim)) return;
+    throw this.#failed(header.number, `it does not contain ${transaction.id} at ${index}`, 'ROOT');
+  }
+
+  /** Checks a transaction's write rules and, unless `isHashVerified`, the proposer's signature. */
+  verifyExcerpt(
+    { head, transaction, bytes }: BlockExcerpt,
+    isHashVerified: boolean,
+  ): Promise<void> {
+    return this.#retryAfterRecovery(head, async () => {
+      const state = await this.#inForceAt(head);
+      if (!isHashVerified) this.checkSignature(state, head);
+      const isSigned = () => authorsOf(this.#options.crypto).isSigned(transaction, state.channelId);
+      const broken = brokenWriteRule(state.config.config, bytes, 0, bytes.length, isSigned);
+      if (broken !== null) throw this.#failed(head.header.number, broken.message, broken.fault);
+    });
+  }
+
+  async #retryAfterRecovery<T>(block: Block | BlockHead, verify: () => Promise<T>): Promise<T> {
     try {
-      return await this.#verify(block);
+      return await verify();
     } catch (error) {
       const isUnverified = error instanceof CairnError && error.code === 'VERIFICATION_FAILED';
       if (!isUnverified || !(await this.#applyNewRecovery(block))) throw error;
-      return await this.#verify(block);
+      return await verify();
     }
+  }
+
+  /** Returns the chain state after the config block that governs a data block. */
+  #inForceAt({ header: { number, configNumber } }: BlockHead): Promise<ChainState> {
+    if (configNumber < number) return this.#configuration(configNumber);
+    throw this.#failed(number, `its configuration, ${configNumber}, is not before it`);
   }
 
   async #verify(block: Block): Promise<ChainState> {
     const { header } = block;
     if (header.number === 0) return this.#begin(block);
     if (header.kind === 'config') return this.#configuration(header.number, block);
-    if (header.configNumber >= header.number) {
-      throw this.#failed(
-        header.number,
-        `its configuration, ${header.configNumber}, is not before it`,
-      );
-    }
-    const inForce = await this.#configuration(header.configNumber);
+    const inForce = await this.#inForceAt(block);
     // The previous block is not available, so take its hash from this block's header.
     const { number, previousHash: hash } = header;
     const before = { ...inForce, number: parseBlockNumber(number - 1), hash };
@@ -141,7 +174,7 @@ export class BlockVerifier {
   }
 
   /** Checks the proposer's signature on the block that follows `state`. */
-  checkSignature(state: ChainState, block: Block): void {
+  checkSignature(state: ChainState, block: BlockHead): void {
     const verdict = verifyProposer(block, expectationsOf(this.#options.crypto, state).verifierOf);
     if (!verdict.ok) throw this.#failed(block.header.number, verdict.message, verdict.reason);
   }
@@ -220,10 +253,10 @@ export class BlockVerifier {
    * Looks for a new recovery, and drops the cached states that it replaced. Returns true if there
    * was one.
    */
-  async #applyNewRecovery(block: Block): Promise<boolean> {
+  async #applyNewRecovery(block: Block | BlockHead): Promise<boolean> {
     const { number, kind, configNumber } = block.header;
     if (this.#states.size === 0) return false;
-    const given = kind === 'config' ? block : undefined;
+    const given = kind === 'config' && 'body' in block ? block : undefined;
     const way = await this.#walkFrom(given ? number : configNumber, given, new Map()).catch(
       () => null,
     );

@@ -74,6 +74,14 @@ export class TransactionLookup {
       : this.#findRecent(place.block, place.index);
   }
 
+  /** Returns the position of a committed, non-reserved id, without reading its block. */
+  placeOf(id: string): Pick<TransactionLocation, 'block' | 'index'> | null {
+    const { ids, store, log } = this.#chain;
+    const bytes = utf8(id);
+    const place = ids.find(bytes, 0, bytes.length) ?? store.index.find(bytes, 0, bytes.length);
+    return place !== null && place.block < log.height ? place : null;
+  }
+
   #findRecent(number: BlockNumber, index: number): LookupResult {
     if (number > this.#chain.log.base.state.number) {
       const entry = this.#chain.log.entryOfBlock(number);

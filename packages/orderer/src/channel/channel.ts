@@ -47,6 +47,7 @@ import { encodeHeaderReply } from '../blocks/block-json.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { Damage } from '../blocks/damage.ts';
+import type { KeyVersions } from '../blocks/key-versions.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import { BlockRepair } from '../blocks/repair.ts';
 import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
@@ -99,6 +100,7 @@ export class Channel {
   readonly log: LogView;
   readonly blocks: ChannelBlocks;
   readonly transactions: TransactionLookup;
+  readonly keys: KeyVersions;
   /** The names that the JSON form of a block uses in place of ids. */
   readonly naming: BlockNaming;
   readonly nodes: KnownNodes;
@@ -144,6 +146,7 @@ export class Channel {
     this.log = log;
     this.blocks = record.blocks;
     this.transactions = record.transactions;
+    this.keys = record.keys;
     this.nodes = record.nodes;
     this.naming = { channel, channelId, nameOf: (id) => this.nodes.nameOf(id) };
     this.fetcher = record.fetcher;

@@ -27,6 +27,7 @@ import { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import { Damage, decodeStored } from '../blocks/damage.ts';
 import { SEEDS } from '../blocks/id-table.ts';
 import { IndexBacklog } from '../blocks/index-backlog.ts';
+import { KeyVersions } from '../blocks/key-versions.ts';
 import { KnownNodes } from '../blocks/known-nodes.ts';
 import { TransactionIds } from '../blocks/transaction-ids.ts';
 import { TransactionLookup } from '../blocks/transaction-lookup.ts';
@@ -97,6 +98,7 @@ export function openChannel(context: ChannelContext): Channel {
   });
   const group = { ...context, raft, log, nodes, blocks: new ChannelBlocks(chain) };
   const peers = new PeerActivity(group);
+  const transactions = new TransactionLookup(chain, group.blocks);
   const channel: Channel = new Channel({
     ...chain,
     ...group,
@@ -104,7 +106,8 @@ export function openChannel(context: ChannelContext): Channel {
     quiescence,
     idSeed,
     peers,
-    transactions: new TransactionLookup(chain, group.blocks),
+    transactions,
+    keys: new KeyVersions(chain, group.blocks, transactions),
     leader: new LeaderStatus(group, () => channel.state),
     time: new ChannelTime(group, peers),
     visible: new VisibleBlocks(group),

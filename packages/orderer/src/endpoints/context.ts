@@ -28,6 +28,8 @@ export interface EndpointServices {
   readonly streams: Allowance;
   /** Counts each user's unacknowledged messages across all streams. */
   readonly unacknowledged: Allowance;
+  /** The limit on unfinished pages of key versions across all channels. */
+  readonly keyPages: Allowance;
   readonly diskOutlook: () => DiskOutlook;
 }
 

@@ -1,6 +1,7 @@
 /**
  * The `fetch` endpoint, which returns a block by number or name, as JSON or canonical bytes, or a
- * batch that starts with that block. `tree-reads.ts` handles requests about the block tree.
+ * batch that starts with that block. `tree-reads.ts` handles requests about the block tree, and
+ * `key-reads.ts` handles requests for the versions of a key.
  *
  * Invariant: a request that waits for its block retains only its reply subject and a few parsed
  * values, never the message.
@@ -11,6 +12,9 @@ import {
   accepts,
   contentTypes,
   headerNames,
+  isKeyQuery,
+  KEY_QUERY_USAGE,
+  parseKeyQuery,
   type ServiceRequest,
   waitMsOf,
 } from '@cairn/transport';
@@ -19,6 +23,7 @@ import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { answerWhenVisible } from './block-reads.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
+import { KeyRead } from './key-reads.ts';
 import { respondBytes, respondJson, respondRefusal } from './replies.ts';
 import { formOfTreeRead, handleTreeRead, treeReadOf } from './tree-reads.ts';
 
@@ -50,7 +55,11 @@ export function handleFetch(
   const { identity, visible } = channel;
   const text = utf8Decode(request.payload)?.trim() ?? '';
   const treeRead = treeReadOf(text);
-  const number = treeRead === null ? blockNumberOf(channel, text) : 0;
+  const keyQuery = parseKeyQuery(text);
+  if (keyQuery === null && isKeyQuery(text)) {
+    return respondRefusal(request, identity, 'MALFORMED_REQUEST', { message: KEY_QUERY_USAGE });
+  }
+  const number = (treeRead ?? keyQuery) === null ? blockNumberOf(channel, text) : 0;
   const waitMs = waitMsOf(request);
   if (number === null) {
     return respondRefusal(request, identity, 'BAD_NUMBER', formOfTreeRead(text));
@@ -70,6 +79,7 @@ export function handleFetch(
   const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
   request.release();
   if (treeRead !== null) return handleTreeRead(context, request, treeRead, pending);
+  if (keyQuery !== null) return new KeyRead(context, request, keyQuery, pending).start();
   const answer = (known: number): void =>
     answerWhenVisible(context, request, known, pending, () => {
       if (!wantsBytes) {

@@ -13,7 +13,7 @@ import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { answerOrFetch } from './block-reads.ts';
-import { type EndpointContext, type LeaderAnswer, senderOf } from './context.ts';
+import { type EndpointContext, senderOf } from './context.ts';
 import { respondJson, respondRefusal, TOO_MANY } from './replies.ts';
 
 /**
@@ -33,7 +33,7 @@ export function handleTransaction(context: EndpointContext, request: ServiceRequ
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
   askLeader(request, user, (answer) => {
     if (answer === null) return refuse('NO_LEADER', NO_LEADER);
-    whenCaughtUp(context, { request, user }, answer, () => {
+    whenCaughtUp(context, { request, user }, answer.logHeight, () => {
       if (channel.height < answer.height) refuse('NO_ANSWER', BEHIND);
       else respondJson(request, channel.identity, transactionReply(channel, id));
     });
@@ -41,19 +41,18 @@ export function handleTransaction(context: EndpointContext, request: ServiceRequ
 }
 
 /**
- * Calls `done` in the user's time slice once this orderer has caught up with the leader, or on
- * timeout.
+ * Calls `done` in the user's time slice once this orderer has `height` blocks, or on timeout.
  */
-function whenCaughtUp(
+export function whenCaughtUp(
   context: EndpointContext,
   { request, user }: { readonly request: ServiceRequest; readonly user: string },
-  { logHeight }: LeaderAnswer,
+  height: number,
   done: () => void,
 ): void {
   const { channel, slices } = context;
-  if (channel.height >= logHeight) return done();
+  if (channel.height >= height) return done();
   const later = () => slices.resume(user, () => answerOrFetch(context, request, null, done));
-  const refusal = channel.visible.whenVisible(logHeight - 1, WAIT_MS, later, user);
+  const refusal = channel.visible.whenVisible(height - 1, WAIT_MS, later, user);
   if (refusal !== null) respondRefusal(request, channel.identity, refusal, { message: TOO_MANY });
 }
 

@@ -11,6 +11,7 @@ import { type MemberId, toMemberId } from '@cairn/raft';
 import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
 import type { AuthorSignatures } from '../blocks/author-signatures.ts';
 import type { ChainRecord } from '../blocks/channel-blocks.ts';
+import type { KeyVersions } from '../blocks/key-versions.ts';
 import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import type { Random } from '../ports.ts';
@@ -40,6 +41,7 @@ export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly host: ChannelHost;
   readonly random: Random;
   readonly transactions: TransactionLookup;
+  readonly keys: KeyVersions;
   readonly leader: LeaderStatus;
   readonly peers: PeerActivity;
   readonly time: ChannelTime;

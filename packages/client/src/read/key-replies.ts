@@ -1,0 +1,97 @@
+/** Decodes the reply to a key request. `ChannelVerifier` then verifies each excerpt. */
+import {
+  type BlockHead,
+  type Crypto,
+  decodeBlockHead,
+  decodeKey,
+  encodeTransaction,
+  fromBase64,
+  fromHex,
+  HASH_BYTES,
+  LedgerError,
+  orThrow,
+  type Transaction,
+  type TxId,
+  toHex,
+  versionId,
+} from '@cairn/ledger';
+import {
+  type BusMessage,
+  type KeyQuery,
+  type KeyReplyEntry,
+  keyReplyShape,
+} from '@cairn/transport';
+import type { ChannelPin } from '../pin.ts';
+import { badReply, fieldsIn, laggingError } from './replies.ts';
+
+/** One transaction of a block, with the evidence that the block contains it. */
+export interface BlockExcerpt {
+  readonly head: BlockHead;
+  readonly index: number;
+  readonly transaction: Transaction;
+  /** The canonical encoding of `transaction`. */
+  readonly bytes: Uint8Array;
+  readonly path: readonly Uint8Array[];
+}
+
+export interface KeyPage<Entry> {
+  /** Consecutive versions. There is at least one if the page is truncated. */
+  readonly entries: readonly (Entry & { readonly version: number })[];
+  readonly truncated: boolean;
+}
+
+/**
+ * Returns a parser for the reply to a request that is about to be sent. The parser throws
+ * `BAD_REPLY`, `CHANNEL_MISMATCH`, or `NO_ANSWER` if the orderer is lagging.
+ */
+export function createKeyReplyParser(crypto: Crypto, pin: ChannelPin, query: KeyQuery) {
+  const knownHeight = pin.height;
+  return (message: BusMessage): KeyPage<BlockExcerpt> => {
+    const reply = fieldsIn(message, pin);
+    if (!keyReplyShape.accepts(reply) || reply.key !== query.key) {
+      throw badReply('a field of the key reply is missing or malformed');
+    }
+    const { entries, truncated, height } = reply;
+    if (!isInRange(query, entries) || (truncated && entries.length === 0)) {
+      throw badReply(`the reply does not have the requested versions of ${query.key}`);
+    }
+    // A recovery may have discarded blocks since the request was sent.
+    if (height !== null && height < Math.min(knownHeight, pin.height)) {
+      throw laggingError(pin, height, `does not have the newest versions of ${query.key}`);
+    }
+    const excerpts = entries.map((entry) => decodeEntry(crypto, pin, query.key, entry));
+    if (height !== null) pin.hasBlock(height - 1);
+    return { entries: excerpts, truncated };
+  };
+}
+
+function isInRange(query: KeyQuery, entries: readonly KeyReplyEntry[]): boolean {
+  const { after, before, since, reverse, limit } = query;
+  const first = reverse || since !== undefined ? (entries[0]?.version ?? 0) : after + 1;
+  const isExpected = ({ version }: KeyReplyEntry, at: number) =>
+    version === (reverse ? first - at : first + at) && version > after && version < before;
+  return entries.length <= limit && entries.every(isExpected);
+}
+
+function decodeEntry(crypto: Crypto, pin: ChannelPin, key: string, entry: KeyReplyEntry) {
+  const { version, index, author, signature = '' } = entry;
+  try {
+    const head = orThrow(decodeBlockHead(crypto, fromBase64(entry.head)));
+    const channelId = toHex(head.header.channelId);
+    if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
+    // The id is derived from the request, so another transaction cannot pass as this version.
+    const transaction: Transaction = {
+      id: versionId(key, version) as TxId,
+      payload: fromBase64(entry.payload),
+      ...(author && { author: orThrow(decodeKey(author)), signature: fromHex(signature) }),
+    };
+    const hashes = fromBase64(entry.path);
+    const path = Array.from({ length: Math.ceil(hashes.length / HASH_BYTES) }, (_, at) =>
+      hashes.subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES),
+    );
+    return { version, head, index, transaction, bytes: encodeTransaction(transaction), path };
+  } catch (error) {
+    if (!(error instanceof LedgerError)) throw error;
+    throw badReply(`version ${version} of ${key} is malformed (${error.message})`);
+  }
+}

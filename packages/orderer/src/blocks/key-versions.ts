@@ -1,0 +1,102 @@
+/** Finds the versions of a key in the id index, and proves that they are in their blocks. */
+import {
+  BODY_OFFSET,
+  concatBytes,
+  findFirstVersion,
+  inclusionProofs,
+  jsonOfTransaction,
+  leavesOf,
+  toBase64,
+  transactionAt,
+  type VersionProbe,
+  versionId,
+} from '@cairn/ledger';
+import type { KeyQuery, KeyReplyEntry } from '@cairn/transport';
+import { assert } from '../errors.ts';
+import type { ChainRecord, ChannelBlocks } from './channel-blocks.ts';
+import type { TransactionLookup } from './transaction-lookup.ts';
+
+export interface VersionPlace {
+  readonly version: number;
+  readonly block: number;
+  readonly index: number;
+}
+
+export interface LocatedVersions {
+  readonly places: readonly VersionPlace[];
+  /** True if the query's limit ended the list. */
+  readonly isTruncated: boolean;
+  /** True if the result depends on a missing version, which the leader may have committed. */
+  readonly needsQuorumCheck: boolean;
+}
+
+export class KeyVersions {
+  readonly #chain: ChainRecord;
+  readonly #blocks: ChannelBlocks;
+  readonly #transactions: TransactionLookup;
+
+  constructor(chain: ChainRecord, blocks: ChannelBlocks, transactions: TransactionLookup) {
+    this.#chain = chain;
+    this.#blocks = blocks;
+    this.#transactions = transactions;
+  }
+
+  /** Returns true if a read in reverse must start with a search for the newest version. */
+  startsAtNewest({ key, before, reverse }: KeyQuery): boolean {
+    return reverse && this.#transactions.placeOf(versionId(key, before - 1)) === null;
+  }
+
+  /** Lists consecutive versions from the start of the range. See `isPastEnd` for its end time. */
+  locate(query: KeyQuery): LocatedVersions {
+    const { key, after, before, limit, reverse } = query;
+    const search = findFirstVersion(query);
+    let step = search.next();
+    while (step.done !== true) step = search.next(this.#answer(key, step.value));
+    const needsQuorumCheck = this.startsAtNewest(query);
+    const places: VersionPlace[] = [];
+    for (let version = step.value; version > after && version < before; ) {
+      if (places.length === limit) return { places, isTruncated: true, needsQuorumCheck };
+      const place = this.#transactions.placeOf(versionId(key, version));
+      if (place === null) return { places, isTruncated: false, needsQuorumCheck: true };
+      places.push({ version, block: place.block, index: place.index });
+      version += reverse ? -1 : 1;
+    }
+    return { places, isTruncated: false, needsQuorumCheck };
+  }
+
+  #answer(key: string, { version, olderThanMs }: VersionProbe): boolean {
+    const place = this.#transactions.placeOf(versionId(key, version));
+    return place !== null && (olderThanMs === undefined || this.#isOlder(place.block, olderThanMs));
+  }
+
+  /** Returns true if a read has passed the time at which its range ends. */
+  isPastEnd({ since, until, reverse }: KeyQuery, block: number): boolean {
+    if (reverse) return since !== undefined && this.#isOlder(block, since);
+    return until !== undefined && !this.#isOlder(block, until);
+  }
+
+  #isOlder(number: number, timeMs: number): boolean {
+    const { store, log } = this.#chain;
+    // Timestamps never decrease, so the first block on disk often answers for the pruned ones.
+    const firstKept = store.kept;
+    const isPruned = store.isPruned(number) && firstKept < log.height;
+    if (isPruned && this.#isOlder(firstKept, timeMs)) return true;
+    return this.#blocks.headOf(number).header.timestampMs < timeMs;
+  }
+
+  /** Builds the entries for versions that share a block, with one pass over its Merkle tree. */
+  prove(key: string, number: number, places: readonly VersionPlace[]): KeyReplyEntry[] {
+    const { crypto } = this.#chain;
+    const block = this.#blocks.blockOf(number);
+    const { timestampMs } = block.header;
+    const head = toBase64(block.bytes.subarray(0, BODY_OFFSET));
+    const indexes = places.map(({ index }) => index);
+    const proofs = inclusionProofs(crypto, leavesOf(crypto, block), indexes);
+    return places.map((place, at) => {
+      const transaction = transactionAt(block.body, place.index);
+      assert(transaction.id === versionId(key, place.version), 'the id index must match the block');
+      const path = toBase64(concatBytes(...proofs[at]!));
+      return { ...place, timestampMs, ...jsonOfTransaction(transaction), head, path };
+    });
+  }
+}

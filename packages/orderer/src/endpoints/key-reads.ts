@@ -1,0 +1,154 @@
+/**
+ * Handles `fetch` requests for a page of a key's versions. The versions are located first, and then
+ * read one block at a time in the user's time slices.
+ *
+ * Invariant: "this is the newest version" and "no more versions" are linearizable. A page that
+ * depends on a missing version is located after a quorum check (`linearizable-reads.ts`), once this
+ * orderer has every block that the leader had committed. All other pages need no leader.
+ */
+import type { KeyQuery, KeyReply, KeyReplyEntry, ServiceRequest } from '@cairn/transport';
+import type { LocatedVersions } from '../blocks/key-versions.ts';
+import { assert } from '../errors.ts';
+import { answerOrFetch, answerWhenVisible, fetchMissing } from './block-reads.ts';
+import type { EndpointContext, LeaderAnswer, PendingRead } from './context.ts';
+import { respondJson, respondRefusal } from './replies.ts';
+import { whenCaughtUp } from './transaction.ts';
+
+/** The limit on unfinished pages in memory. Beyond it, a page ends after its first block. */
+export const OPEN_KEY_PAGES_MAX = 64;
+/** Only a page with a single entry can be larger. */
+const PAGE_BYTES_MAX = 256 * 1024;
+/** An upper bound on an entry's JSON without the payload. */
+const ENTRY_OVERHEAD_BYTES = 1_400;
+/** A page is truncated after this time, well before the client library's first attempt expires. */
+const PAGE_MS_MAX = 250;
+
+const NO_LEADER =
+  'No leader is available to confirm which version of the key is the newest. Retry the request.';
+const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
+
+export class KeyRead {
+  readonly #context: EndpointContext;
+  readonly #request: ServiceRequest;
+  readonly #query: KeyQuery;
+  readonly #reader: PendingRead;
+  readonly #entries: KeyReplyEntry[] = [];
+  #bytes = 0;
+  /** The channel's height when the versions were located after a quorum check. */
+  #confirmedHeight: number | null = null;
+
+  constructor(
+    context: EndpointContext,
+    request: ServiceRequest,
+    query: KeyQuery,
+    reader: PendingRead,
+  ) {
+    this.#context = context;
+    this.#request = request;
+    this.#query = query;
+    // Orderers never send key requests, so other members may always be asked for a block.
+    this.#reader = { ...reader, isShared: true };
+  }
+
+  start(): void {
+    const { keys } = this.#context.channel;
+    this.#retryAfterFetch(() => {
+      const located = keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query);
+      if (located?.needsQuorumCheck === false) this.#read(located);
+      else this.#checkQuorum(located?.places ?? []);
+    });
+  }
+
+  #checkQuorum(known: LocatedVersions['places']): void {
+    const { channel, askLeader } = this.#context;
+    const [request, { user }] = [this.#request, this.#reader];
+    // Committed versions stay readable without a leader, as a truncated page.
+    const giveUp = (code: 'NO_LEADER' | 'NO_ANSWER', message: string): void => {
+      if (known.length === 0) respondRefusal(request, channel.identity, code, { message });
+      else this.#read({ places: known, isTruncated: true, needsQuorumCheck: false });
+    };
+    askLeader(request, user, (answer) => {
+      if (answer === null) return giveUp('NO_LEADER', NO_LEADER);
+      whenCaughtUp(this.#context, { request, user }, answer.height, () => {
+        if (channel.height < answer.height) giveUp('NO_ANSWER', BEHIND);
+        else this.#retryAfterFetch(() => this.#readConfirmed(answer));
+      });
+    });
+  }
+
+  #readConfirmed(answer: LeaderAnswer): void {
+    const { height, keys } = this.#context.channel;
+    assert(height >= answer.height, 'a key must be searched with every committed block');
+    this.#confirmedHeight = height;
+    this.#read(keys.locate(this.#query));
+  }
+
+  #read(located: LocatedVersions): void {
+    const { clock, keyPages } = this.#context;
+    const { user } = this.#reader;
+    assert(
+      !located.needsQuorumCheck || this.#confirmedHeight !== null,
+      'a version must not be reported as missing without a quorum check',
+    );
+    const newestBlock = Math.max(0, ...located.places.map(({ block }) => block));
+    const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
+    // A failure to read the first block fails the request. Later failures truncate the page.
+    answerWhenVisible(this.#context, this.#request, newestBlock, this.#reader, () => {
+      const isTruncated = this.#addBlock(located);
+      if (isTruncated !== null || !keyPages.take(user)) return this.#respond(isTruncated ?? true);
+      this.#continue(located, deadlineMs);
+    });
+  }
+
+  #continue(located: LocatedVersions, deadlineMs: number): void {
+    const { clock, slices, keyPages } = this.#context;
+    const { user } = this.#reader;
+    const finish = (isTruncated: boolean): void => {
+      keyPages.giveBack(user);
+      this.#respond(isTruncated);
+    };
+    const next = () => this.#continue(located, deadlineMs);
+    slices.resume(user, () => {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      let isTruncated: boolean | null;
+      try {
+        isTruncated = leftMs > 0 ? this.#addBlock(located) : true;
+      } catch (error) {
+        const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
+        return fetchMissing(this.#context, error, this.#reader, leftMs, fetched);
+      }
+      if (isTruncated === null) next();
+      else finish(isTruncated);
+    });
+  }
+
+  /**
+   * Adds the versions of the next block. Returns null if the page can continue, and otherwise
+   * whether it is truncated. Adds nothing if it throws.
+   */
+  #addBlock({ places, isTruncated }: LocatedVersions): boolean | null {
+    const { keys } = this.#context.channel;
+    const rest = places.slice(this.#entries.length);
+    const number = rest[0]?.block;
+    if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
+    const end = rest.findIndex(({ block }) => block !== number);
+    for (const entry of keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end))) {
+      this.#bytes += entry.payload.length + ENTRY_OVERHEAD_BYTES;
+      if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return true;
+      this.#entries.push(entry);
+    }
+    return end < 0 ? isTruncated : null;
+  }
+
+  #respond(truncated: boolean): void {
+    const { identity } = this.#context.channel;
+    const page = { entries: this.#entries, truncated, height: this.#confirmedHeight };
+    const reply: KeyReply = { status: 200, ...identity, key: this.#query.key, ...page };
+    respondJson(this.#request, identity, reply);
+  }
+
+  /** A search by time reads blocks, which may have to be fetched first. */
+  #retryAfterFetch(work: () => void): void {
+    answerOrFetch(this.#context, this.#request, this.#reader, work);
+  }
+}
