@@ -24,7 +24,11 @@ test('submit --key appends conditionally, and history prints the versions', asyn
   });
   await append(1, 'b');
   expect((await run('history', 'account-7')).stdout).toMatch(/^ +1 .*"a"\}\n +2 .*"b"\}\n$/);
-  for (const narrowed of [['--newest'], ['--after', '1']]) {
+  for (const narrowed of [
+    ['--newest'],
+    ['--after', '1'],
+    ['--reverse', '--limit', '1', '--since', '1h'],
+  ]) {
     const entries = linesOf(await run('history', 'account-7', '--json', ...narrowed));
     expect(entries).toMatchObject([{ version: 2, payload: btoa(event('b')) }]);
   }
@@ -32,6 +36,14 @@ test('submit --key appends conditionally, and history prints the versions', asyn
     exitCode: 0,
     stdout: '',
   });
+  expect(linesOf(await run('history', 'account-7', '--json', '--before', '2'))).toHaveLength(1);
+  expect(await run('history', 'account-7', '--until', '1h')).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringContaining('no versions in this range'),
+  });
+  expect((await run('history', 'acount-7', '--since', '1h')).exitCode).toBe(3);
+  expect((await run('history', 'account-7', '--since', '1h', '--until', '2h')).exitCode).toBe(2);
+  expect((await run('history', 'account-7', '--newest', '--limit', '2')).exitCode).toBe(2);
 });
 
 test.each([

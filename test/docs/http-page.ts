@@ -106,8 +106,8 @@ If \`next\` is not null, repeat the request with \`from\` set to that number.
 
 ## Unsupported parameters
 
-A route never drops a condition or filter. It returns 400 for one that it does not apply, such as \`until\` on the history
-of a key, \`order=desc\` on a list, or \`after\` on a plain submission. The same applies to other spellings (\`since_ms\`,
+A route never drops a condition or filter. It returns 400 for one that it does not apply, such as \`kind\` on a page
+of blocks, \`order=desc\` on a list, or \`after\` on a plain submission. The same applies to other spellings (\`since_ms\`,
 \`filter[key]\`), to headers (\`Expected-Version\`, \`Cairn-After\`), and to filters in the body of a read.
 
 Other unknown query parameters, such as cache busters, have no effect. A successful response lists their names in the

@@ -32,6 +32,8 @@ curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=0'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?newest'
 cairn history account-7 -c mychannel
 cairn history account-7 -c mychannel --after 1
+cairn history account-7 -c mychannel --since 30d
+cairn history account-7 -c mychannel --reverse --limit 10
 cairn history account-7 -c mychannel --newest --json
 ~ cairn follow -c mychannel
 ~ cairn follow -c mychannel --from 0

@@ -1,4 +1,5 @@
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { cairnError } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createMemoryBroker } from '../../../test/support/memory.ts';
 import { startTestLedger, type TestLedger } from '../../../test/support/test-ledger.ts';
@@ -191,38 +192,70 @@ test('a stray version after a gap is not part of the history until the gap is fi
   expect([await versionsOf(account), (await account.newest())?.version]).toEqual([[1, 2, 3, 4], 4]);
 });
 
-test('versions in the same block share one fetch', async () => {
-  const ids = Array.from({ length: 50 }, (_, at) => `account-7@${at + 1}`);
+test('history fetches no blocks', async () => {
+  const ids = Array.from({ length: 120 }, (_, at) => `account-7@${at + 1}`);
   await ledger.channel.submitMany(ids.map((id) => ({ id, payload: id })));
   const fetches = vi.spyOn(ChannelReader.prototype, 'knownBlock');
-  const entries = await collect(account.history());
-  expect(entries.map(textOf)).toEqual(ids);
-  expect(fetches).toHaveBeenCalledTimes(new Set(entries.map(({ block }) => block)).size);
+  expect((await collect(account.history())).map(textOf)).toEqual(ids);
+  expect(fetches).not.toHaveBeenCalled();
 });
 
-test('a false position from an orderer fails verification', async () => {
+describe('with an orderer that rejects key requests', () => {
+  beforeEach(() => {
+    vi.spyOn(ChannelReader.prototype, 'keyPage').mockRejectedValue(cairnError('BAD_NUMBER'));
+  });
+
+  test('versions in the same block share one fetch', async () => {
+    const ids = Array.from({ length: 50 }, (_, at) => `account-7@${at + 1}`);
+    await ledger.channel.submitMany(ids.map((id) => ({ id, payload: id })));
+    const fetches = vi.spyOn(ChannelReader.prototype, 'knownBlock');
+    const entries = await collect(account.history());
+    expect(entries.map(textOf)).toEqual(ids);
+    expect(fetches).toHaveBeenCalledTimes(new Set(entries.map(({ block }) => block)).size);
+  });
+
+  test('a false position fails verification', async () => {
+    await account.append(event('a'), { after: 0 });
+    await ledger.channel.submit('other', { id: 'other' });
+    const elsewhere = await ledger.channel.transaction('other');
+    vi.spyOn(ChannelReader.prototype, 'transaction').mockResolvedValue(elsewhere);
+    await expect(versionsOf(account)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
+  });
+});
+
+test('history accepts any Date as a bound', async () => {
   await account.append(event('a'), { after: 0 });
-  await ledger.channel.submit('other', { id: 'other' });
-  const elsewhere = await ledger.channel.transaction('other');
-  vi.spyOn(ChannelReader.prototype, 'transaction').mockResolvedValue(elsewhere);
-  await expect(versionsOf(account)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
+  const [since, until] = [new Date('1969-01-01'), new Date(8.64e15)];
+  expect(await collect(account.history({ since, until }))).toHaveLength(1);
+  expect(await collect(account.history({ until: new Date('1971-01-01') }))).toEqual([]);
+  expect(await collect(account.history({ since: Number.MAX_VALUE }))).toEqual([]);
 });
 
-test.each(['since', 'until', 'from', 'limit', 'afer'])(
+test.each(['from', 'order', 'count', 'afer', 'reversed'])(
   'history rejects the option %s instead of returning every version',
   (name) => {
     expect(() => account.history({ [name]: 1 })).toThrow(`history has no option "${name}"`);
   },
 );
 
+test.each([
+  { since: 1_766_599_200 },
+  { until: '2026-12-24' },
+  { since: new Date('2026-12-24'), until: new Date('2026-12-01'), reverse: true },
+  { before: 0 },
+  { limit: 0 },
+  { limit: 1.5 },
+  { reverse: 'false' },
+])('history rejects the options %j', (options) => {
+  expect(() => account.history(options as never)).toThrow(/must/);
+});
+
 test('a history ends at its signal, even if later versions were read ahead', async () => {
   for (const after of [0, 1, 2]) await account.append(event(`event-${after}`), { after });
   const stop = new AbortController();
-  const reads = vi.spyOn(ChannelReader.prototype, 'knownBlock');
   const history = account.history({ signal: stop.signal });
   await history.next();
   await history.next();
-  await vi.waitFor(() => expect(reads).toHaveResolvedTimes(3), { timeout: 10_000 });
   stop.abort();
   await expect(history.next()).rejects.toBe(stop.signal.reason);
 });

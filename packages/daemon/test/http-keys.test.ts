@@ -58,6 +58,14 @@ describe('a key', () => {
     expect(await read('?limit=2&after=2')).toEqual([[3], null]);
     expect(await read('?newest')).toEqual([[3], null]);
     expect(await read('?newest=true&after=3')).toEqual([[], null]);
+    expect(await read('?reverse&limit=2')).toEqual([[3, 2], 2]);
+    expect(await read('?reverse&limit=2&before=2')).toEqual([[1], null]);
+    expect(await read('?newest&before=3')).toEqual([[2], null]);
+    const { entries } = historySchema.parse((await get('/keys/account-2')).json);
+    const { timestamp, timestampMs } = entries[2]!;
+    const older = entries.filter((entry) => entry.timestampMs < timestampMs).length;
+    expect(await read(`?until=${timestamp}`)).toEqual([[1, 2, 3].slice(0, older), null]);
+    expect(await read(`?since=${timestampMs}`)).toEqual([[1, 2, 3].slice(older), null]);
   });
 
   test('accepts a signed append', async () => {
@@ -152,7 +160,12 @@ describe('a page of blocks', () => {
     '/keys/account-2?newest&asOf=0',
     '/blocks?snice=0',
     '/events?since=0',
-    '/keys/account-2?until=0',
+    '/keys/account-2?until=2026-12-24',
+    '/keys/account-2?since=2026-12-24T00:00:00Z&until=0',
+    '/keys/account-2?before=0',
+    '/keys/account-2?reverse=1',
+    '/keys/account-2?order=desc',
+    '/keys/account-2?from=1',
   ])('is not returned for %s', async (path) => {
     expect(await get(path)).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
   });

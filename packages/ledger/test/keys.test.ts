@@ -9,9 +9,12 @@ function findNewest(exists: (version: number) => boolean) {
   return { version: step.value, probes };
 }
 
-test.each([0, 1, 2, 3, 1_024, 10_000, VERSION_MAX - 1])('finds the newest of %i versions', (count) => {
-  expect(findNewest((version) => version <= count).version).toBe(count);
-});
+test.each([0, 1, 2, 3, 1_024, 10_000, VERSION_MAX - 1])(
+  'finds the newest of %i versions',
+  (count) => {
+    expect(findNewest((version) => version <= count).version).toBe(count);
+  },
+);
 
 test('ignores stray versions, and stays logarithmic however many there are', () => {
   const { version, probes } = findNewest((each) => each <= 6 || each % 2 === 0);

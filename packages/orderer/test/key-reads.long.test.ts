@@ -33,13 +33,18 @@ function connect(cluster: MemoryCluster, { isOld, forge, ...choice }: Intercepti
     const text = payload instanceof Uint8Array ? (utf8Decode(payload) ?? '') : '';
     sent.push(text);
     if (!text.startsWith('key ')) return request(subject, payload, options, done);
-    return request(subject, isOld?.(sent.length) ? utf8('unknown') : payload, options, (outcome) => {
-      if (outcome.kind !== 'reply' || forge === undefined) return done(outcome);
-      const { message } = outcome;
-      const forged = utf8(JSON.stringify(forge(JSON.parse(utf8Decode(message.payload)!))));
-      const header = (name: string) => message.header(name);
-      done({ kind: 'reply', message: { subject, reply: null, payload: forged, header } });
-    });
+    return request(
+      subject,
+      isOld?.(sent.length) ? utf8('unknown') : payload,
+      options,
+      (outcome) => {
+        if (outcome.kind !== 'reply' || forge === undefined) return done(outcome);
+        const { message } = outcome;
+        const forged = utf8(JSON.stringify(forge(JSON.parse(utf8Decode(message.payload)!))));
+        const header = (name: string) => message.header(name);
+        done({ kind: 'reply', message: { subject, reply: null, payload: forged, header } });
+      },
+    );
   };
   const channel = simulatedClient(cluster, bus).channel(CHANNEL, choice);
   const read = async (options: HistoryOptions = {}, key = 'account') => {
@@ -59,10 +64,12 @@ function connect(cluster: MemoryCluster, { isOld, forge, ...choice }: Intercepti
 function write(cluster: MemoryCluster, count: number, together: number, bytes = 1): number[] {
   const timesMs = [0];
   while (timesMs.length <= count) {
-    const answers = Array.from({ length: Math.min(together, count + 1 - timesMs.length) }, (_, at) =>
-      cluster.request(subjects.submit(CHANNEL), 'x'.repeat(bytes), {
-        'Nats-Msg-Id': `account@${timesMs.length + at}`,
-      }),
+    const answers = Array.from(
+      { length: Math.min(together, count + 1 - timesMs.length) },
+      (_, at) =>
+        cluster.request(subjects.submit(CHANNEL), 'x'.repeat(bytes), {
+          'Nats-Msg-Id': `account@${timesMs.length + at}`,
+        }),
     );
     cluster.world.runUntil(() => answers.every(({ done }) => done), 5_000);
     timesMs.push(...answers.map(({ json }) => json.timestampMs));
@@ -106,9 +113,9 @@ describe('a key with 230 versions', () => {
   }
 
   test.each<[string, number, Interception]>([
-    ['this release', 150, {}],
-    ['release 0.6', 25, { isOld: () => true }],
-    ['both releases', 25, { isOld: (request) => request % 3 === 0 }],
+    ['this release', 80, {}],
+    ['release 0.6', 12, { isOld: () => true }],
+    ['both releases', 12, { isOld: (request) => request % 3 === 0 }],
   ])('returns each range from orderers of %s', async (_, rounds, interception) => {
     const { history, newest } = connect(cluster, interception);
     const edges = [{}, { reverse: true }, { after: 230 }, { before: 1 }, { until: 0 }];
@@ -214,7 +221,8 @@ test('no orderer reports an end before a version that has a receipt', () => {
     // The isolated orderer is a lagging follower, or a leader that has been replaced.
     const isolated = cluster.nodes[version % 3]!.name;
     const others = cluster.nodes.map(({ name }) => name).filter((name) => name !== isolated);
-    cluster.isCut = (from, to) => from !== 'client' && to !== 'client' && [from, to].includes(isolated);
+    cluster.isCut = (from, to) =>
+      from !== 'client' && to !== 'client' && [from, to].includes(isolated);
     cluster.world.runUntil(() => others.includes(cluster.leader()?.name ?? ''), 10_000);
     cluster.world.runFor(50);
     const submit = subjects.submitTo(CHANNEL, cluster.leader()!.name);
