@@ -386,7 +386,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     ['/channels', ['2 channels', /\d of 3 up/]],
     ['/channels/mychannel/cluster', ['Orderers']],
     ['/channels/mychannel/nowhere', ['Page not found']],
-    ['/channels/mychannel/search?q=nothing', ['must match exactly']],
+    ['/channels/mychannel/search?q=nothing', ['must match exactly', 'may still exist']],
     ['/channels/mychannel/proof', ['from this gateway']],
     [
       '/channels/mychannel/settings',

@@ -109,6 +109,15 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     await page.getByLabel('Key', { exact: true }).fill('account-7');
     await page.getByRole('button', { name: 'History' }).click();
     await page.getByText('60 versions').waitFor();
+    await jump(local.replace(/:00$/, ''));
+    await expectIds(page, versions(10, 1));
+    expect(await violationsIn(page)).toEqual([]);
+    await jump('2001-01-01T00:00');
+    await page.getByText('The key had no versions yet').waitFor();
+    await page.getByRole('link', { name: 'Newer' }).click();
+    await expectIds(page, versions(25, 1));
+    await page.goto(`${url}/channels/mychannel/keys/account-7?until=yesterday`);
+    await page.getByText('The time in this link must be').waitFor();
   }, 60_000);
 
   test('shows new transactions unless it is paused', async () => {
@@ -165,8 +174,8 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
   );
 
   test('does not show a page if its URL has an unsupported filter', async () => {
-    const page = await open('mychannel/keys/account-7?until=2001-01-01T00:00:00Z');
-    await page.getByText('This page cannot apply until').waitFor();
+    const page = await open('mychannel/keys/account-7?since=2001-01-01T00:00:00Z');
+    await page.getByText('This page cannot apply since').waitFor();
     expect(await column(page, 2)).toEqual([]);
     await page.getByRole('link', { name: 'without filters' }).click();
     await page.getByText('versions, newest first').waitFor();

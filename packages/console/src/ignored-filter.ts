@@ -5,7 +5,7 @@ import { type Place, placeOf } from './places.ts';
 /** A page applies only the first of its parameters that the URL contains. */
 const parameters: Partial<Record<Place['page'], readonly string[]>> = {
   channel: ['until', 'after', 'from'],
-  key: ['from'],
+  key: ['until', 'from'],
   search: ['q'],
 };
 

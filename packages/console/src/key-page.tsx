@@ -1,16 +1,26 @@
 /** The history of one key, newest version first. */
 import { keyPage, newestVersion } from './api.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';
-import { keyHref } from './places.ts';
-import { countText } from './text.ts';
+import { type KeyStart, keyHref } from './places.ts';
+import { countText, timeText } from './text.ts';
+import { INVALID_TIME, TimeJump } from './time-jump.tsx';
 import { PAGE_ROWS, type Row, rowAt } from './transaction-rows.ts';
 import { Pager, TransactionTable } from './transaction-table.tsx';
 import { transactionIn } from './verification.ts';
 import type { ChannelWatch, WatchProps } from './watch.ts';
 
-async function loadHistory(watch: ChannelWatch, key: string, from: number | null) {
+/** Returns the first version on the page, 0 if there is none, or null for the newest. */
+async function findTop(watch: ChannelWatch, key: string, start: KeyStart): Promise<number | null> {
+  if (start.kind !== 'time') return start.kind === 'version' ? start.version : 0;
+  // Times are displayed in whole seconds, so include the entire second.
+  const until = new Date(start.atMs + 1_000).toISOString();
+  const { entries } = await keyPage(watch.info, key, `newest=true&until=${until}`);
+  return entries[0]?.version ?? 0;
+}
+
+async function loadHistory(watch: ChannelWatch, key: string, start: KeyStart) {
   const newest = await newestVersion(watch.info, key);
-  const top = Math.min(from ?? newest, newest);
+  const top = newest === 0 ? 0 : Math.min((await findTop(watch, key, start)) ?? newest, newest);
   const after = Math.max(0, top - PAGE_ROWS);
   const entries = [];
   // The gateway returns fewer entries than requested if their payloads are large.
@@ -29,25 +39,36 @@ async function loadHistory(watch: ChannelWatch, key: string, from: number | null
   return { newest, top, after, rows: (await Promise.all(rows)).reverse() };
 }
 
-export function KeyPage(
-  props: WatchProps & { readonly name: string; readonly from: number | null },
-) {
-  const { watch, name, from } = props;
+export function KeyPage(props: WatchProps & { readonly name: string; readonly start: KeyStart }) {
+  const { watch, name, start } = props;
   const { channel } = watch.info;
-  const loaded = useLoaded(`${name}/${from}`, () => loadHistory(watch, name, from));
+  const atMs = start.kind === 'time' ? start.atMs : null;
+  const loaded = useLoaded(JSON.stringify([name, start]), () => loadHistory(watch, name, start));
   return (
     <article class="page wide">
-      <h1>
-        History of <code>{name}</code>
-      </h1>
+      <div class="title">
+        <h1>
+          History of <code>{name}</code>
+        </h1>
+        <div class="filters">
+          <TimeJump href={keyHref(channel, name)} atMs={atMs} />
+        </div>
+      </div>
       <WhenLoaded loaded={loaded}>
         {({ newest, top, after, rows }) =>
           newest === 0 ? (
             <p>{channel} has no key with this name.</p>
           ) : (
             <>
-              <p class="quiet">{countText(newest, 'version')}, newest first.</p>
-              <TransactionTable watch={watch} rows={rows} />
+              <p class="quiet">
+                {countText(newest, 'version')}, newest first.
+                {atMs !== null && ` Showing versions up to ${timeText(atMs)}.`}
+              </p>
+              {top > 0 ? (
+                <TransactionTable watch={watch} rows={rows} />
+              ) : (
+                <p>{atMs === null ? INVALID_TIME : 'The key had no versions yet at that time.'}</p>
+              )}
               <Pager
                 newer={top < newest && keyHref(channel, name, top + PAGE_ROWS)}
                 older={after > 0 && keyHref(channel, name, after)}

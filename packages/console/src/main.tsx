@@ -248,7 +248,7 @@ function Page({ place, watch, channels }: ChannelProps & WatchProps) {
         <TransactionsPage watch={watch} start={'start' in place ? place.start : { kind: 'live' }} />
       );
     case 'key':
-      return <KeyPage watch={watch} name={place.name} from={place.from} />;
+      return <KeyPage watch={watch} name={place.name} start={place.start} />;
     case 'search':
       return <SearchPage watch={watch} query={place.query} channels={channels} />;
     case 'cluster':

@@ -10,11 +10,17 @@ export const root: string = import.meta.url.startsWith('http')
   ? new URL('..', import.meta.url).pathname
   : '/';
 
+type TimeStart =
+  | { readonly kind: 'time'; readonly atMs: number }
+  | { readonly kind: 'invalid-time' };
+
+/** The starting point of a page of a key's versions. A null version stands for the newest. */
+export type KeyStart = TimeStart | { readonly kind: 'version'; readonly version: number | null };
+
 /** The starting point of a page of transactions. */
 export type ListStart =
   | { readonly kind: 'live' }
-  | { readonly kind: 'time'; readonly atMs: number }
-  | { readonly kind: 'invalid-time' }
+  | TimeStart
   /** `from` lists this transaction and older ones. `after` lists the next newer transactions. */
   | { readonly kind: 'from' | 'after'; readonly block: number; readonly index: number };
 
@@ -27,7 +33,7 @@ export type Place =
       readonly page: 'key';
       readonly channel: string;
       readonly name: string;
-      readonly from: number | null;
+      readonly start: KeyStart;
     }
   | { readonly page: 'block'; readonly channel: string; readonly number: number }
   | { readonly page: 'transaction'; readonly channel: string; readonly id: string }
@@ -83,7 +89,9 @@ export function placeOf(address: string): Place {
   }
   const from = query.get('from');
   if (kind === 'keys' && /^[1-9]\d{0,10}$/.test(from ?? '1')) {
-    return { page: 'key', channel, name, from: from === null ? null : Number(from) };
+    const version = from === null ? null : Number(from);
+    const start: KeyStart = timeStartOf(query) ?? { kind: 'version', version };
+    return { page: 'key', channel, name, start };
   }
   if (kind === 'blocks' && /^\d{1,15}$/.test(name)) {
     return { page: 'block', channel, number: Number(name) };
@@ -96,15 +104,18 @@ export function placeOf(address: string): Place {
 
 /** Returns null for a malformed query, because showing other transactions would be misleading. */
 function listStartOf(query: URLSearchParams): ListStart | null {
-  if (query.has('until')) {
-    const atMs = parseUrlTime(query.get('until')!);
-    return atMs === null ? { kind: 'invalid-time' } : { kind: 'time', atMs };
-  }
+  if (query.has('until')) return timeStartOf(query);
   const kind = query.has('after') ? 'after' : 'from';
   if (!query.has(kind)) return { kind: 'live' };
   const [, block, index = TRANSACTIONS_MAX] =
     /^(\d{1,15})(?:\.(\d{1,4}))?$/.exec(query.get(kind)!) ?? [];
   return block === undefined ? null : { kind, block: Number(block), index: Number(index) };
+}
+
+function timeStartOf(query: URLSearchParams): TimeStart | null {
+  if (!query.has('until')) return null;
+  const atMs = parseUrlTime(query.get('until')!);
+  return atMs === null ? { kind: 'invalid-time' } : { kind: 'time', atMs };
 }
 
 function decoded(part: string): string {

@@ -58,9 +58,11 @@ export function NotFound({
   return (
     <>
       <p>
-        {channel} has {text}. Ids and keys must match exactly, including their case. Payload fields
-        such as <code>eventId</code> are not searched. To find an event, open the history of its
-        key.
+        {channel} has {text}. Ids and keys must match exactly, including their case.
+      </p>
+      <p>
+        An event with this <code>eventId</code> may still exist, because payloads are not searched.
+        To find it, search for its key, such as the account, and jump to the date of the event.
       </p>
       <WhenLoaded loaded={loaded}>
         {(found) => found !== null && <a href={found.href}>Found in {found.channel}.</a>}

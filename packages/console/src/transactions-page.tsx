@@ -2,12 +2,12 @@
  * Lists a channel's transactions, newest first. The page updates live unless its URL specifies a
  * position or a time. Pausing therefore only navigates to the URL of the rows on display.
  */
-import { URL_TIME_RULE } from '@cairn/ledger';
 import { firstBlockSince } from './api.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { go } from './navigation.ts';
 import { channelHref, keyHref, type ListStart, listHref } from './places.ts';
-import { localIsoText, timeText, zoneText } from './text.ts';
+import { timeText } from './text.ts';
+import { INVALID_TIME, openInput, TimeJump } from './time-jump.tsx';
 import { PAGE_ROWS, type Row, readRows, rowCountOf } from './transaction-rows.ts';
 import { Pager, TransactionTable } from './transaction-table.tsx';
 import type { ChannelWatch, WatchProps } from './watch.ts';
@@ -74,7 +74,7 @@ export function TransactionsPage({ watch, start }: WatchProps & { readonly start
           first === undefined || last === undefined ? (
             <p>
               {start.kind === 'invalid-time'
-                ? `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`
+                ? INVALID_TIME
                 : 'The channel did not exist yet at that time.'}
             </p>
           ) : (
@@ -93,30 +93,10 @@ export function TransactionsPage({ watch, start }: WatchProps & { readonly start
 }
 
 function Filters({ channel, atMs }: { readonly channel: string; readonly atMs: number | null }) {
-  const open = (hrefOf: (value: string) => string) => (event: Event) => {
-    event.preventDefault();
-    go(hrefOf((event.currentTarget as HTMLFormElement).querySelector('input')!.value.trim()));
-  };
-  const timeHref = (local: string) =>
-    `${channelHref(channel)}?until=${new Date(local).toISOString()}`;
-  const initialMs = atMs ?? new Date().setHours(23, 59, 59, 0);
   return (
     <div class="filters">
-      <form onSubmit={open(timeHref)}>
-        <label>
-          <small>Date and time (local, now {zoneText(Date.now())})</small>
-          <input
-            key={initialMs}
-            type="datetime-local"
-            step={1}
-            max="9999-12-30T00:00"
-            required
-            defaultValue={localIsoText(initialMs)}
-          />
-        </label>
-        <button type="submit">Jump</button>
-      </form>
-      <form onSubmit={open((key) => keyHref(channel, key))}>
+      <TimeJump href={channelHref(channel)} atMs={atMs} />
+      <form onSubmit={openInput((key) => keyHref(channel, key))}>
         <label>
           <small>Key</small>
           <input required placeholder="account-7" spellcheck={false} />

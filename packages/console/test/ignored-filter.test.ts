@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import { findIgnoredFilter } from '../src/ignored-filter.ts';
 
 test.each([
-  ['/channels/a/keys/b?until=2026-03-01T00:00:00Z', 'until'],
+  ['/channels/a/keys/b?since=2026-03-01T00:00:00Z', 'since'],
+  ['/channels/a/keys/b?until=2026-03-01T00:00:00Z&from=3', 'from'],
+  ['/channels/a/keys/b?until=2026-03-01T00:00:00Z', undefined],
   ['/channels/a/keys/b?from=3&order=asc', 'order'],
   ['/channels/a?since=2026-03-01T00:00:00Z', 'since'],
   ['/channels/a?from=3&until=2026-03-01T00:00:00Z', 'from'],
