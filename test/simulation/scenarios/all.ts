@@ -4,6 +4,7 @@ import { certificateScenarios } from './certificate-scenarios.ts';
 import { durabilityScenarios } from './durability-scenarios.ts';
 import { electionScenarios } from './election-scenarios.ts';
 import { indexScenarios } from './index-scenarios.ts';
+import { keyScenarios } from './key-scenarios.ts';
 import { membershipScenarios } from './membership-scenarios.ts';
 import { refusalScenarios } from './refusal-scenarios.ts';
 import { releaseScenarios } from './release-scenarios.ts';
@@ -20,6 +21,7 @@ export const scenarios: readonly Scenario[] = [
   ...membershipScenarios,
   ...removalScenarios,
   ...refusalScenarios,
+  ...keyScenarios,
   ...catchUpScenarios,
   ...writerScenarios,
   ...certificateScenarios,
