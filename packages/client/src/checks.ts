@@ -35,7 +35,7 @@ export const must =
     holds(value) ? null : what;
 
 export const text = must((value) => typeof value === 'string' && value !== '', 'text');
-const boolean = must((value) => typeof value === 'boolean', 'true or false');
+export const boolean = must((value) => typeof value === 'boolean', 'true or false');
 const bytes = must((value) => asBytes(value) !== null, 'bytes (a Uint8Array)');
 export const duration = must(
   (value) => typeof value === 'number' && value >= 0 && value < Number.POSITIVE_INFINITY,

@@ -2,7 +2,7 @@
 
 import './node-version.ts';
 
-export type { Signer, Transaction } from '@cairn/ledger';
+export { KEY_PATTERN, type Signer, type Transaction } from '@cairn/ledger';
 export { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 export {
   type BatchConflict,
@@ -40,7 +40,6 @@ export {
   type KeyEntry,
   type KeyReceipt,
 } from './key.ts';
-export { KEY_PATTERN } from './limits.ts';
 export { nearestOf } from './nearest.ts';
 export type {
   AtomicOptions,

@@ -9,6 +9,7 @@
 import { isUnixMs, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, isCount, type Receipt, unknownBecauseOf } from '@cairn/transport';
 import {
+  boolean,
   type Checks,
   checkOptions,
   malformed,
@@ -59,7 +60,7 @@ const historyChecks: Checks<HistoryOptions> = {
   before: positive,
   since: time,
   until: time,
-  reverse: must((value) => typeof value === 'boolean', 'true or false'),
+  reverse: boolean,
   limit: positive,
   ...readChecks,
 };

@@ -20,5 +20,3 @@ export const READ_PROMPT_MS = 500;
 
 /** The number of mismatched replies after which a request fails. */
 export const STRANGE_REPLIES_MAX = 3;
-
-export { KEY_PATTERN } from '@cairn/ledger';

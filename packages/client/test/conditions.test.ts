@@ -48,7 +48,7 @@ test.each<[keyof typeof calls, string[]]>([
   ['submitAtomic', ['id', 'key', 'after', 'authorship', 'dryRun', 'timeout', 'comment']],
   ['atomicItem', ['expectedVersion', 'afer', 'author', 'comment']],
   ['append', ['key', 'expectedVersion', 'before', 'dryRun']],
-  ['newest', ['after', 'until', 'certified']],
+  ['newest', ['after', 'before', 'since', 'until', 'reverse', 'limit', 'certified']],
   ['block', ['kind', 'since']],
   ['blocks', ['key', 'after', 'limit', 'count', 'certified', 'author', 'idPrefix', 'ids']],
   ['blocks', ['Since', 'snice', 'sinceMs', 'untill', 'fromBlock', 'startTime', 'endDate']],

@@ -60,6 +60,7 @@ describe('a key', () => {
     expect(await read('?newest=true&after=3')).toEqual([[], null]);
     expect(await read('?reverse&limit=2')).toEqual([[3, 2], 2]);
     expect(await read('?reverse&limit=2&before=2')).toEqual([[1], null]);
+    expect(await read('?since=1971-01-01T00:00:00Z')).toEqual([[1, 2, 3], null]);
     expect(await read('?newest&before=3')).toEqual([[2], null]);
     const { entries } = historySchema.parse((await get('/keys/account-2')).json);
     const { timestamp, timestampMs } = entries[2]!;

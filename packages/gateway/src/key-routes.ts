@@ -147,6 +147,12 @@ function parseBefore(text: string | undefined): number | undefined {
   throw malformed('The query parameter before must be a version, which is a positive integer.');
 }
 
+/** Returns a `Date`, because the library takes a small number for a time in seconds. */
+function parseDate(request: RouteRequest, name: string): Date | undefined {
+  const timeMs = parseTimeMs(request, name);
+  return timeMs === undefined ? undefined : new Date(timeMs);
+}
+
 function appendedIdOf({ path, query }: RouteRequest): string {
   return `${path('key')}@${parseAfter(query('after')) + 1}`;
 }
@@ -187,8 +193,8 @@ async function getHistory({ channels }: RouteContext, request: RouteRequest): Pr
   const range = {
     after: parseAfter(request.query('after') ?? '0'),
     before: parseBefore(request.query('before')),
-    since: parseTimeMs(request, 'since'),
-    until: parseTimeMs(request, 'until'),
+    since: parseDate(request, 'since'),
+    until: parseDate(request, 'until'),
     reverse: parseFlag(request, 'reverse') || isNewest,
     // One more entry shows whether there is a next page.
     limit: isNewest ? 1 : limit + 1,

@@ -66,7 +66,7 @@ describe.each(routes.map((route) => [route.operationId, route] as const))('%s', 
 test.each([
   ['getKeyHistory', 'order=desc'],
   ['getKeyHistory', 'sortOrder=desc'],
-  ['getKeyHistory', 'reverse'],
+  ['getKeyHistory', 'reversed'],
   ['getKeyHistory', 'version=2'],
   ['getBlocks', 'page_size=2'],
   ['getBlocks', 'untill=0'],

@@ -89,6 +89,8 @@ const singleCalls: Record<string, Call> = {
 /** The timeout covers each step. */
 const steppedCalls: Record<string, Call> = {
   history: (channel, options) => take(3, channel.key('account').history(options)),
+  'history by time, in reverse': (channel, options) =>
+    take(3, channel.key('account').history({ ...options, since: 0, reverse: true, limit: 4 })),
   firstBlockSince: (channel, options) => channel.firstBlockSince(0, { ...options, to: 3 }),
   blocks: (channel, { signal, timeoutMs }) =>
     take(3, channel.blocks({ from: 1, signal, stallTimeoutMs: timeoutMs })),

@@ -50,6 +50,10 @@ export interface Verification {
   readonly checkSignature?: () => void;
 }
 
+export interface VerifiedExcerpt extends BlockExcerpt {
+  readonly certified: boolean;
+}
+
 export class ChannelVerifier {
   readonly certified: CertifiedBlocks;
   readonly signatures: BlockVerifier;
@@ -93,27 +97,23 @@ export class ChannelVerifier {
   }
 
   /**
-   * Verifies single transactions without the rest of their blocks, and returns whether each is
-   * certified. Rejects with `VERIFICATION_FAILED` if an excerpt is invalid.
+   * Verifies single transactions without the rest of their blocks. Rejects with
+   * `VERIFICATION_FAILED` if an excerpt is invalid.
    */
-  async verifyExcerpts(
-    excerpts: readonly BlockExcerpt[],
-    options: ReadOptions,
-  ): Promise<boolean[]> {
+  async verifyExcerpts<T extends BlockExcerpt>(excerpts: readonly T[], options: ReadOptions) {
     const { signatures } = this;
     for (const excerpt of excerpts) signatures.checkInclusion(excerpt);
-    if (!this.#options.verify) return excerpts.map(() => false);
-    const results: boolean[] = [];
-    let previous: BlockHead | null = null;
+    if (!this.#options.verify) return excerpts.map((each) => ({ ...each, certified: false }));
+    const verified: (T & VerifiedExcerpt)[] = [];
     for (const excerpt of excerpts) {
       const { head } = excerpt;
-      const isSameBlock = previous !== null && equalBytes(previous.hash, head.hash);
-      const isCertified = isSameBlock ? results.at(-1)! : await this.#isCertified(head, options);
-      await signatures.verifyExcerpt(excerpt, isCertified || isSameBlock);
-      results.push(isCertified);
-      previous = head;
+      const previous = verified.at(-1);
+      const isSameBlock = previous !== undefined && equalBytes(previous.head.hash, head.hash);
+      const certified = isSameBlock ? previous.certified : await this.#isCertified(head, options);
+      await signatures.verifyExcerpt(excerpt, certified || isSameBlock);
+      verified.push({ ...excerpt, certified });
     }
-    return results;
+    return verified;
   }
 
   /**

@@ -4,13 +4,20 @@
  * An orderer of release 0.6 or earlier rejects key requests. The rest of the call then looks up one
  * version at a time, and verifies its whole block.
  */
-import { findFirstVersion, type VersionProbe, type VersionRange, versionId } from '@cairn/ledger';
+import {
+  findFirstVersion,
+  toHex,
+  type VersionProbe,
+  type VersionRange,
+  versionId,
+} from '@cairn/ledger';
 import type { KeyQuery } from '@cairn/transport';
 import type { ReadOptions } from '../options.ts';
 import { throwIfAborted } from '../signals.ts';
+import type { VerifiedExcerpt } from './channel-verifier.ts';
 import { hasCode } from './fork-error.ts';
 import type { KeyPage } from './key-replies.ts';
-import { type CommittedTransaction, createLookup, type Lookup } from './lookup.ts';
+import { type CommittedTransaction, createLookup, detach, type Lookup } from './lookup.ts';
 import type { ChannelReader } from './reader.ts';
 
 /** One version of a key. Decode its payload with `jsonOf` or `textOf`. */
@@ -98,7 +105,10 @@ export class KeyHistory {
 
   async #fetchPage(query: KeyQuery): Promise<Page> {
     try {
-      if (this.#mode === PAGES) return await this.#reader.keyPage(query, this.#options);
+      if (this.#mode === PAGES) {
+        const { entries, truncated } = await this.#reader.keyPage(query, this.#options);
+        return { entries: entries.map(toEntry), truncated };
+      }
     } catch (error) {
       if (!hasCode(error, 'BAD_NUMBER', 'MALFORMED_REQUEST', 'REPLY_TOO_LARGE')) throw error;
       this.#mode = LOOKUPS;
@@ -124,6 +134,14 @@ export class KeyHistory {
 }
 
 const END: Page = { entries: [], truncated: false };
+
+function toEntry(excerpt: KeyPage<VerifiedExcerpt>['entries'][number]): KeyEntry {
+  const { transaction, head, index, certified, version } = excerpt;
+  const { number: block, timestampMs } = head.header;
+  const timestamp = new Date(timestampMs).toISOString();
+  const place = { block, index, blockHash: toHex(head.hash), timestamp, timestampMs, certified };
+  return { ...detach(transaction), ...place, version };
+}
 
 const isEmpty = ({ after, before, limit }: KeyQuery): boolean => limit <= 0 || before - after <= 1;
 

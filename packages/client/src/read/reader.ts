@@ -51,10 +51,9 @@ import { eitherSignal, throwIfAborted } from '../signals.ts';
 import { type AskingPorts, ask, type Question } from './asking.ts';
 import { splitBatch } from './block-batch.ts';
 import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
-import { ChannelVerifier, type Verification } from './channel-verifier.ts';
+import { ChannelVerifier, type Verification, type VerifiedExcerpt } from './channel-verifier.ts';
 import { countDown, waitWithin } from './deadline.ts';
 import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
-import { type CommittedTransaction, detach } from './lookup.ts';
 import { notServed } from './presence.ts';
 import {
   badReply,
@@ -205,7 +204,7 @@ export class ChannelReader {
   }
 
   /** Fetches and verifies one page of a key's versions. */
-  async keyPage(query: KeyQuery, options: ReadOptions): Promise<KeyPage<CommittedTransaction>> {
+  async keyPage(query: KeyQuery, options: ReadOptions): Promise<KeyPage<VerifiedExcerpt>> {
     const { crypto, pin } = this.#options;
     const limits = countDown(this.#ports.clock, options);
     const read = this.#withRecoveryCheck(createKeyReplyParser(crypto, pin, query));
@@ -213,14 +212,7 @@ export class ChannelReader {
     const question = { payload, headers: pinHeaders(pin), read, isPrompt: true };
     const page = await this.#ask(this.#source('fetch'), question, limits);
     const verifying = this.#verifier.verifyExcerpts(page.entries, limits);
-    const certified = await waitWithin(this.#ports.clock, limits, verifying);
-    const entries = page.entries.map(({ transaction, head, index, version }, at) => {
-      const { number: block, timestampMs } = head.header;
-      const time = { timestamp: new Date(timestampMs).toISOString(), timestampMs };
-      const place = { block, index, blockHash: toHex(head.hash), ...time };
-      return { ...detach(transaction), ...place, certified: certified[at]!, version };
-    });
-    return { entries, truncated: page.truncated };
+    return { ...page, entries: await waitWithin(this.#ports.clock, limits, verifying) };
   }
 
   /**

@@ -4,7 +4,7 @@
  * The submitter handles a batch as a single submission under the id of its first item, so none of
  * the code that splits frames or retries their members can separate the items.
  */
-import { AUTHORSHIP_BYTES, type Authorship, type Transaction } from '@cairn/ledger';
+import { AUTHORSHIP_BYTES, type Authorship, type Transaction, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, type Receipt, refusal, requiredIdsBytes } from '@cairn/transport';
 import { type Checks, checkOptions, kindOf, malformed, writeChecks } from '../checks.ts';
 import type { AtomicOptions } from '../options.ts';
@@ -12,7 +12,7 @@ import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { timed } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
-import { checkKeyName, requireEventId, versionCheck, versionId } from './versions.ts';
+import { checkKeyName, requireEventId, versionCheck } from './versions.ts';
 
 interface ItemContent {
   /** At least one byte. Strings are sent as UTF-8. */

@@ -1,12 +1,9 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
-import { asBytes, isReservedId, utf8 } from '@cairn/ledger';
+import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
 import { cairnError, isCount } from '@cairn/transport';
 import { kindOf, malformed, must } from '../checks.ts';
-import { KEY_PATTERN, VERSION_MAX } from '../limits.ts';
 import { jsonOf } from '../payload.ts';
 import { checkSubmission } from './transactions.ts';
-
-export const versionId = (key: string, version: number): string => `${key}@${version}`;
 
 export const versionCheck = must(
   (value) => isCount(value) && value < VERSION_MAX,

@@ -19,7 +19,7 @@ function spellingsOf(...patterns: readonly string[]): (name: string) => boolean 
 
 /** Matches the conditions and filters of Cairn's own interfaces. No endpoint may ignore them. */
 export const isConditionName = spellingsOf(
-  'from|to|since|until|after|before|start|stop|end|limit',
+  'from|to|since|until|after|before|start|stop|end|limit|reverse',
   'newest|oldest|key|id|(tx|transaction|event|channel)id|idempotency',
   'expect(ed)?|if(none)?match|ifversion|settledby|certified|dryrun',
 );
