@@ -31,7 +31,9 @@ function infoOf(orderer: string, height: number): InfoReply {
   };
 }
 
-/** The third orderer is behind. */
+/**
+ * Returns a cluster status in which the third orderer is at height `ofThird`, behind the others.
+ */
 function statusWith(height: number, ofThird: number): ClusterStatus {
   const heights = [height, height, ofThird];
   const answers = names.map((orderer, at) => ({ orderer, info: infoOf(orderer, heights[at]!) }));

@@ -9,7 +9,7 @@ import { commands, topics } from '../src/commands/index.ts';
 import { run } from '../src/index.ts';
 
 describe('the command line', () => {
-  test('lists its commands on one screen, and every command appears in the help', async () => {
+  test('lists its commands on one screen, and omits none of them from the help', async () => {
     const { exitCode, out } = await cairn(['--help']);
     expect(exitCode).toBe(0);
     expect(out.split('\n').length).toBeLessThanOrEqual(50);
@@ -22,7 +22,7 @@ describe('the command line', () => {
     expect(out).toContain('0 success, 1 rejected, 2 usage');
   });
 
-  test('shows the most common commands if none is given, and does nothing else', async () => {
+  test('shows the most common commands if it is run without a command, and does nothing else', async () => {
     const { exitCode, out, notes } = await cairn([]);
     expect(exitCode).toBe(2);
     expect(out).toBe((await cairn(['cheat'])).out);
@@ -272,12 +272,15 @@ test.each([
   [['verify', '--genesis', '/nowhere', '--json'], 3, 'FILE_UNREADABLE'],
   [['fetch', '1.5', '-c', 'mychannel', '--json'], 2, 'USAGE'],
   [['stop', '--json'], 2, 'USAGE'],
-])('with --json, the failure of %j is also one JSON object', async (words, exitCode, code) => {
-  const failed = await cairn(words);
-  expect(failed.exitCode).toBe(exitCode);
-  expect(JSON.parse(failed.out)).toEqual({ error: { code, message: expect.any(String) } });
-  expect(failed.notes).toMatch(/^cairn: /);
-});
+])(
+  'with --json, a failure of %j is reported as a single JSON object',
+  async (words, exitCode, code) => {
+    const failed = await cairn(words);
+    expect(failed.exitCode).toBe(exitCode);
+    expect(JSON.parse(failed.out)).toEqual({ error: { code, message: expect.any(String) } });
+    expect(failed.notes).toMatch(/^cairn: /);
+  },
+);
 
 test('everything after "--" is a value, even if it starts with a dash', async () => {
   const { exitCode, notes } = await cairn(['explain', '--', '--nope']);
@@ -299,7 +302,7 @@ test('"help" is a payload in "submit help", and a command in "help submit"', asy
 });
 
 describe('explain', () => {
-  test('explains a code and its remedy, ignoring case', async () => {
+  test('explains an error code and its remedy, ignoring the case of the code', async () => {
     const { exitCode, out } = await cairn(['explain', 'no_leader']);
     expect(exitCode).toBe(0);
     expect(out).toMatch(/^NO_LEADER \(status 503/);

@@ -33,7 +33,7 @@ describe('the options of a command', () => {
     expect(server?.variables).toEqual(['FIRST', 'SECOND']);
   });
 
-  test('are read from variables in order, skipping empty ones', () => {
+  test('are read from the first of their environment variables that is not empty', () => {
     expect(valuesOf(command.options, {}, { FIRST: '', SECOND: 'b' })).toEqual({ server: 'b' });
     expect(valuesOf(command.options, {}, { FIRST: 'a', SECOND: 'b' })).toEqual({ server: 'a' });
     expect(valuesOf(command.options, { server: 'typed' }, { FIRST: 'a' })).toEqual({

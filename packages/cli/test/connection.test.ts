@@ -40,7 +40,7 @@ describe('the server that a command connects to', () => {
     });
   });
 
-  test("is the specified server, which is not sent the local cluster's credentials", () => {
+  test("is the specified server, which never receives the local cluster's credentials", () => {
     expect(target({ dir: home(), server: 'nats://a:1, nats://b:2' })).toMatchObject({
       servers: ['nats://a:1', 'nats://b:2'],
       credentials: { kind: 'none' },
@@ -77,7 +77,7 @@ describe('the server that a command connects to', () => {
     expect(found.inboxPrefix).toBeUndefined();
   });
 
-  test('is reported as unreachable together with the source of its address', async () => {
+  test('is reported with the source of its address if it is unreachable', async () => {
     const closed = '127.0.0.1:1';
     const words = ['status', '--dir', temporaryFolder(), '--timeout-ms', '1'];
     const fromVariable = await cairn(words, { NATS_URL: closed });
@@ -139,7 +139,7 @@ describe('credentials', () => {
     expect(await notesOf(3, 'fetch', '0')).not.toMatch(warning);
   });
 
-  test("that other users can read are rejected, like an orderer's", () => {
+  test("that other users can read are rejected, as an orderer's credentials are", () => {
     const dir = home();
     writeFileSync(join(dir, 'user.creds'), CREDS, { mode: 0o644 });
     expect(() => target({ creds: join(dir, 'user.creds') })).toThrow(/chmod 600/);

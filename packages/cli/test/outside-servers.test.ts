@@ -1,6 +1,7 @@
 /**
- * Every HTTP reader in the CLI, against a web server that returns something other than the file.
- * None may report a timeout, corrupt data or an internal error.
+ * Tests each CLI feature that reads over HTTP against a web server that returns something other
+ * than the requested file. The error must not be misreported as a timeout, corrupt data or an
+ * internal error.
  */
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -1,6 +1,6 @@
 /**
- * Every file that the product reads must mean the same after another program has re-saved it. If it
- * no longer can, the error names the file and the problem.
+ * Every file that Cairn reads must keep its meaning after another program has re-saved it. If the
+ * meaning is lost, the error must name the file and the problem.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -100,7 +100,10 @@ async function verified(path: string, option: 'genesis' | 'proof' | 'state'): Pr
   return run.out;
 }
 
-/** Reads the file like a user who adds the options that each error suggests. */
+/**
+ * Reads the file's records. After an error, retries with the options that the error suggests, as a
+ * user would.
+ */
 async function recordsOf(path: string): Promise<string[]> {
   const read = async (options: object): Promise<string[]> => {
     const rows: string[] = [];

@@ -2,7 +2,9 @@ import { StoreError, type StoreErrorCode } from '@cairn/store';
 import { describeFailure } from '@cairn/toolkit';
 import { expect, test } from 'vitest';
 
-/** The type requires a decision for each new code. */
+/**
+ * This record is exhaustive, so a new error code does not compile until it is given an exit code.
+ */
 const exitCodes: Readonly<Record<StoreErrorCode, number>> = {
   DATA_DIRECTORY_IN_USE: 4,
   DATA_FILE_UNUSABLE: 3,

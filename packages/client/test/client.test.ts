@@ -240,7 +240,7 @@ describe('queries', () => {
     });
   });
 
-  test('a query without responders is a 404; one that keeps timing out is NO_ANSWER', async () => {
+  test('a query fails with CHANNEL_NOT_FOUND if it has no responders, and with NO_ANSWER if it keeps timing out', async () => {
     const world = stage();
     serveOthers(world);
     const channel = world.client.channel(CHANNEL);
@@ -275,7 +275,7 @@ describe('queries', () => {
   });
 });
 
-test('the real clock and random source work', async () => {
+test('the client works with the real clock and random number generator', async () => {
   const before = realClock.monotonicMs();
   await new Promise<void>((resolve) => {
     realClock.after(5, resolve);

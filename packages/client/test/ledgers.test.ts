@@ -38,7 +38,7 @@ function serveLedger(world: Stage) {
 }
 
 describe('submitting after the channel was recreated', () => {
-  test('is refused once, before anything is ordered, and then goes to the new channel', async () => {
+  test('is refused once without ordering anything, and later submissions go to the new channel', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     const before = submit(world, { id: 'before' });
@@ -59,7 +59,7 @@ describe('submitting after the channel was recreated', () => {
     expect(world.client.channel(CHANNEL).channelId).toBe(NEW_ID);
   });
 
-  test('never silently orders an id that was first submitted to the old ledger', async () => {
+  test('never silently orders an id in the new channel if the id was first submitted to the old channel', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     submit(world, { id: 'before' });
@@ -91,7 +91,8 @@ describe('submitting after the channel was recreated', () => {
     submit(world, { id: 'account-7@1' });
     await world.time.pass(1);
     Object.assign(ledger, { channelId: NEW_ID, ordered: [] });
-    // The old ledger's answer is delayed until another call has switched the client to the new one.
+    // The old ledger's reply is delayed until another call has switched the client to the new
+    // ledger.
     const lookup = vi.spyOn(ChannelReader.prototype, 'transaction').mockImplementation(async () => {
       await new Promise((resolve) => world.time.after(10, () => resolve(null)));
       return { ...receiptOf('account-7@1'), state: 'committed', height: 2 };
@@ -105,7 +106,7 @@ describe('submitting after the channel was recreated', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
-  test('stays refused if the application pinned the channel id', async () => {
+  test('keeps being refused if the application pinned the old channel id', async () => {
     const world = stage();
     const ledger = serveLedger(world);
     ledger.channelId = NEW_ID;
@@ -225,7 +226,7 @@ describe('resuming from a position in the old channel', () => {
     expect(error?.message).toContain(channel.channelId);
   });
 
-  test('ends an interrupted stream if the name now belongs to another ledger', async () => {
+  test('ends an interrupted stream if the channel name now refers to a different ledger', async () => {
     const world = stage();
     const channel = ledgerOf(5);
     serveInfo(world, channel);
@@ -275,7 +276,7 @@ test('reading can skip config blocks', async () => {
   expect((await readAll(world, client.blocks({ kind: 'config' }))).numbers).toEqual([0, 2]);
 });
 
-test('a transaction is not reported as unknown just because one orderer lags', async () => {
+test('a transaction is not reported as unknown just because one orderer has not received its block yet', async () => {
   const world = stage();
   const { ordererBus, client } = world;
   serveBatch(world, ({ ids }) => ids.map((id) => receiptOf(id, { block: 7 })));

@@ -66,7 +66,7 @@ test.each(realms)(
     await world.time.pass(100);
     expect(await given).toMatchObject({ id: 'a' });
     expect(toHex(heard[0]!.message.payload)).toContain('070809');
-    // Block 0 is accepted, so the error is about the proof.
+    // The error concerns the proof, which shows that block 0 was accepted.
     expect(() => verifyProof('no proof', { genesis })).toThrow('The proof is not valid');
   },
 );

@@ -43,7 +43,7 @@ describe('a reply to a different request', () => {
     expect(asked).toEqual(['0', '0', '0']);
   });
 
-  test('three times in a row ends the read', async () => {
+  test('fails a read if it arrives three times in a row', async () => {
     const world = stage();
     const channel = sampleChannel();
     const { asked } = serveFetch(world, channel, () => new Uint8Array(audit.blocks[0]!.bytes));

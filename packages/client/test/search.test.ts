@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { findLast } from '../src/search.ts';
 
-test('findLast finds every boundary without probing past the limit or 2x the result', async () => {
+test('findLast finds the last matching number, and never probes beyond the limit or twice the result', async () => {
   for (let limit = 0; limit <= 40; limit++) {
     for (let boundary = 0; boundary <= 45; boundary++) {
       const probed: number[] = [];

@@ -100,7 +100,7 @@ describe('submit', () => {
     expect(await submit(Object.assign(Object.create(null), { id: 'order-20' }))).toBe('order-20');
   });
 
-  test('accepts a similar name next to the real option, as a wrapper might pass', async () => {
+  test('accepts a name that looks like a typo if the correctly named option is also present', async () => {
     const { submit } = play();
     expect(await submit({ id: 'order-21', messageId: 'm-1', timeoutMs: 50, timeout: 50 })).toBe(
       'order-21',

@@ -52,7 +52,7 @@ test.each([
   ['"payment-17"', '"payment-17"', '"payment-17"'],
   ['payment-17', 'payment-18', 'payment-17'],
 ])(
-  'a lookup of %s, answered by the gateway with the id %s, returns the id %s',
+  'a lookup of %s, to which the gateway replies with the id %s, returns the id %s',
   async (asked, id, expected) => {
     const { api } = await withReply({ id, state: 'committed', block: 1, index: 0 });
     expect((await api.transactionPlace('mychannel', asked)).id).toBe(expected);

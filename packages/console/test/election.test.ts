@@ -37,7 +37,7 @@ function replayed(): Replay {
   return replay;
 }
 
-test('steps from several orderers become scenes in chronological order', () => {
+test('election events from several orderers are replayed in chronological order', () => {
   const replay = replayed();
   const scenes = Array.from({ length: 6 }, () => replay.next(100)!);
   expect(scenes.map(({ text }) => text)).toEqual([
@@ -57,7 +57,7 @@ test('steps from several orderers become scenes in chronological order', () => {
   expect(replay.isOver).toBe(true);
 });
 
-test('a step is not shown while reports from other orderers could still change it', () => {
+test('an election step is not shown while reports from other orderers could still change it', () => {
   const replay = replayed();
   expect(replay.next(0)).toBeNull();
   expect(replay.next(5)?.text).toBe('old is no longer the leader');

@@ -6,7 +6,7 @@ test.each([
   ['one term', [7]],
   ['terms of one block', [1, 1, 1, 1, 1, 1, 1, 1, 1, 1]],
   ['a million blocks', [5, 999_000, 3, 1, 700, 64, 65, 200_000, 2]],
-])('earlier leaders are found by reading few headers: %s', async (_, terms) => {
+])('earlier leaders are found without reading every block header: %s', async (_, terms) => {
   // Block 0 has no leader.
   const firsts = terms.map((_, at) => 1 + terms.slice(0, at).reduce((sum, each) => sum + each, 0));
   const height = 1 + terms.reduce((sum, each) => sum + each, 0);

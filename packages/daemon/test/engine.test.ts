@@ -30,7 +30,7 @@ describe('the V8 flags of an orderer', () => {
   });
 });
 
-test('let the heap grow by 64 MiB, regardless of its size', () => {
+test('let a small heap grow by up to 64 MiB between garbage collections, and a large heap double', () => {
   const mebibyte = 1024 * 1024;
   expect([16, 32, 64].map((size) => growingPercent(size * mebibyte))).toEqual([400, 200, 100]);
   expect([1, 1_000].map((size) => growingPercent(size * mebibyte))).toEqual([1_000, 100]);

@@ -44,8 +44,8 @@ describe('the operations listener', () => {
   test('serves valid Prometheus metrics, with exactly one leader', async () => {
     const response = await fetch(at('/metrics'));
     expect(response.headers.get('content-type')).toContain('text/plain; version=0.0.4');
-    // Scrape concurrently, because simultaneous scrapes share a page and later ones wait for the
-    // next.
+    // Scrape concurrently, because simultaneous scrapes share one rendered metrics page, whereas
+    // sequential scrapes would each wait for a new page.
     const sums = await Promise.all(
       [
         'cairn_raft_is_leader',

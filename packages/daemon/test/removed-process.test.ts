@@ -1,6 +1,6 @@
 /**
  * Runs an orderer that was removed from one of its two channels, with a real disk and real NATS.
- * Every directory already holds the removal at the first start.
+ * The removal is written to every data directory before the first start.
  */
 import { readFileSync } from 'node:fs';
 import {
@@ -46,7 +46,10 @@ function configBlock(previous: Block, channelId: Hash, config: ChannelConfig): B
   });
 }
 
-/** Builds the blocks of the removal: the settings, and the two steps in which its node leaves. */
+/**
+ * Builds the config blocks that remove the orderer: the settings change, and the two
+ * joint-consensus steps that remove its Raft node.
+ */
 function removalAfter(genesis: Block): readonly Block[] {
   const before = orThrow(configOf(genesis));
   const members = before.members.filter(({ name }) => name !== REMOVED);
@@ -128,7 +131,8 @@ describe('an orderer that was removed from one of its two channels', () => {
     expect(submitted).toMatchObject({ status: 200, json: { id, block: 4 } });
     expect(await events.take(1)).toMatchObject([{ event: 'block', id: '4' }]);
     events.close();
-    // Ask often enough that the removed orderer would have answered a third of the requests.
+    // If the removed orderer still served this channel, it would get a third of the requests. Ask
+    // often enough to notice that.
     for (let turn = 0; turn < 20; turn++) {
       const { json: said } = await answerOf(`${channel}/transactions/${id}`);
       expect(said).toMatchObject({ state: 'committed', block: 4, height: 5 });

@@ -213,7 +213,7 @@ describe('an adapter', () => {
     expect(blocks[0]?.data?.dataList).toHaveLength(1);
   });
 
-  test('validates the bytes that were ordered under an id, not the bytes it received', async () => {
+  test('validates the bytes that Cairn ordered under a transaction id, even if the client sent different bytes', async () => {
     const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     const read = readEnvelope(bytes);
@@ -411,7 +411,7 @@ describe('an adapter', () => {
     expect(await deliver(adapter, seek(peer, 0n, 0n))).toEqual({ blocks: [], status: 403 });
   });
 
-  test('continues in another Cairn channel with blocks copied from another adapter', async () => {
+  test('continues a Fabric chain in a new Cairn channel after copying the blocks from another adapter', async () => {
     const old = await startJoined();
     await broadcast(old, makeTransaction(client, 'trial'));
     await expect.poll(() => old.adapter.channels.get('trial')?.height).toBe(2);
@@ -509,7 +509,7 @@ describe('an adapter', () => {
     }
   });
 
-  test('derives a damaged block again when a peer asks for it', async () => {
+  test('rebuilds a damaged Fabric block from the Cairn channel when a peer requests it', async () => {
     const adapter = await startJoined();
     for (const height of [2, 3, 4]) {
       await broadcast(adapter, makeTransaction(client, 'trial'));
@@ -530,7 +530,7 @@ describe('an adapter', () => {
     expect(await broadcast(again, makeTransaction(client, 'trial'))).toEqual([200]);
   });
 
-  test('keeps copied blocks whose index is lost, and does not start a new chain', async () => {
+  test('keeps the blocks copied from another orderer if their index is lost, and does not start a new chain', async () => {
     const store = new BlockStore(join(directory, 'one', 'trial'));
     for (const bytes of [genesis, genesis]) store.append({ bytes, lastConfig: 0, place: null });
     store.sync();
@@ -618,7 +618,7 @@ describe('in a channel with a writers policy, an adapter', () => {
   const allow = (...keys: string[]) =>
     log.configure({ config: { policies: { writers: { keys } } } });
 
-  test('without an author is unhealthy even before it submits, and after a restart', async () => {
+  test('without a signing key (--author) is unhealthy before its first submission, and after a restart', async () => {
     const writer = await startJoined('writer', { authorKey: 'UWRITER' });
     allow('UWRITER');
     await broadcast(writer, makeTransaction(client, 'trial'));
@@ -631,7 +631,7 @@ describe('in a channel with a writers policy, an adapter', () => {
     await expect.poll(() => healthOf(again)).toMatchObject(unhealthy('with --author'));
   });
 
-  test('is unhealthy until its author becomes a writer', async () => {
+  test("is unhealthy until its signing key is added to the channel's writers", async () => {
     const adapter = await startJoined('one', { authorKey: 'UMINE' });
     allow('UOTHER');
     await expect
@@ -685,7 +685,7 @@ describe('the capability V3_0', () => {
     log.configure({ config: { policies: { fabricAdapters: { rule, release } } } });
   const channelOf = ({ adapter }: RunningAdapter) => adapter.channels.get('trial')!;
 
-  test('takes effect only after rule 2 is announced, even on a restarted adapter', async () => {
+  test('takes effect only after derivation rule 2 is announced in the channel, even on a restarted adapter', async () => {
     const one = await startJoined();
     const two = await startJoined('two');
     await broadcast(one, makeTransaction(client, 'trial'));
@@ -704,7 +704,8 @@ describe('the capability V3_0', () => {
     announce(2, '0.6.0');
     await broadcast(one, makeTransaction(client, 'trial'));
     await expect.poll(() => channelOf(one).height).toBe(3);
-    // This restart resumes after the announcement, so it has to look up the rule.
+    // The restarted adapter resumes reading after the announcement, so it must look up which
+    // derivation rule applies.
     await running.pop()!.close();
     const restarted = await start();
     await expect.poll(() => channelOf(restarted).isServing).toBe(true);
@@ -723,7 +724,7 @@ describe('the capability V3_0', () => {
     return createSigner('OrdererMSP', pem, pemOf({ key }));
   };
 
-  test('must be enabled before an adapter restarted with an Ed25519 key signs blocks', async () => {
+  test('must be enabled, or an adapter that restarts with an Ed25519 key signs no blocks', async () => {
     const other = await startJoined('other');
     const one = await startJoined();
     await broadcast(one, makeTransaction(client, 'trial'));
@@ -755,7 +756,7 @@ describe('the capability V3_0', () => {
     expect(channelOf(two).height).toBe(3);
   });
 
-  test('can give way to a newer rule, which stops the adapter until it is upgraded', async () => {
+  test('can be followed by an unknown derivation rule, which stops the adapter until it is upgraded', async () => {
     const adapter = await startJoined();
     await broadcast(adapter, makeTransaction(client, 'trial'));
     await expect.poll(() => channelOf(adapter).height).toBe(2);

@@ -28,7 +28,7 @@ describe('the batcher', () => {
     expect([...left.keys()]).toEqual([0, 3, 6]);
   });
 
-  test('under load, sends ten batches a second, in order and in step with other adapters', () => {
+  test('under load, sends ten batches a second, in order and at the same clock times as other adapters', () => {
     vi.advanceTimersByTime(37);
     for (let round = 0; round < 500; round++) {
       add(30);

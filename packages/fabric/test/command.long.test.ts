@@ -114,17 +114,20 @@ async function submit(bytes: Buffer, itsPort = port): Promise<Answer> {
 const pay = (): Promise<Answer> => submit(makeTransaction(organization.members.client, 'trial'));
 const accepted = { status: 200 };
 
-test.skipIf(!canTrace)('non-derivable blocks are synced before serving starts', async () => {
-  const [root, trace] = [realpathSync(cluster.directory), inside('trace.log')];
-  const parameters = [...words(), '--blocks-dir', join(root, 'new/blocks')];
-  const { serving } = await serve(parameters, ['strace', ...traceOptions(trace)]);
-  const { written, problems } = checkSyncs(readFileSync(trace, 'utf8'), root, false);
-  serving.signal('SIGTERM');
-  await serving.ended;
-  expect(problems).toEqual([]);
-  const files = ['base-height', 'blocks', 'cairn-channel', 'index'];
-  expect(written.toSorted()).toEqual(files.map((name) => `new/blocks/trial/${name}`));
-});
+test.skipIf(!canTrace)(
+  'blocks that cannot be rebuilt from the Cairn channel are synced to disk before the adapter serves',
+  async () => {
+    const [root, trace] = [realpathSync(cluster.directory), inside('trace.log')];
+    const parameters = [...words(), '--blocks-dir', join(root, 'new/blocks')];
+    const { serving } = await serve(parameters, ['strace', ...traceOptions(trace)]);
+    const { written, problems } = checkSyncs(readFileSync(trace, 'utf8'), root, false);
+    serving.signal('SIGTERM');
+    await serving.ended;
+    expect(problems).toEqual([]);
+    const files = ['base-height', 'blocks', 'cairn-channel', 'index'];
+    expect(written.toSorted()).toEqual(files.map((name) => `new/blocks/trial/${name}`));
+  },
+);
 
 test.skipIf(!canTrace)('copy syncs the blocks before it reports success', async () => {
   const [root, trace] = [realpathSync(cluster.directory), inside('copy.log')];
@@ -172,7 +175,7 @@ test('an unsupported orderer key is a usage error that lists the supported keys'
   expect(await cairn(own)).toMatchObject({ exitCode: 2, stderr });
 });
 
-test('a second adapter cannot write the same blocks', async () => {
+test('a second adapter cannot use the same blocks directory', async () => {
   const { exitCode, stderr } = await cairn(words());
   expect({ exitCode, stderr }).toMatchObject({
     exitCode: 4,
@@ -227,7 +230,7 @@ test('a channel without a Fabric chain is not upgraded', async () => {
   expect(config.policies.fabricAdapters).toBeUndefined();
 });
 
-test('V3_0 can be enabled after an upgrade, which stops clients of release 0.5', async ({
+test('V3_0 can be enabled after "cairn fabric upgrade", which stops release 0.5 clients from reading further', async ({
   skip,
 }) => {
   const library = pathToFileURL(await releasedCode('0.5.0', 'library', skip));

@@ -51,7 +51,7 @@ describe('rule 1 derives the expected chain', () => {
   });
 });
 
-test('a repeated start-of-chain record is not accepted as a transaction', () => {
+test('a second copy of the record that starts the Fabric chain is not accepted as a transaction', () => {
   const first = Buffer.from(beginnings[0]!, 'base64');
   expect(play(first, [{ id: 'second', bytes: first }])).toEqual({ taken: [false], blocks: [] });
 });

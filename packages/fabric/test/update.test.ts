@@ -61,7 +61,7 @@ describe('the configuration that results from an update', () => {
   });
 });
 
-test('an update is not copied in memory for each signature with an unknown creator', () => {
+test('an update with many signatures from unknown signers is not copied in memory once per signature', () => {
   const { channel: channelId } = vectors;
   const writeSet = group({ values: new Map([['Large', value(Buffer.alloc(100_000))]]) });
   const update = configUpdate.write({ channelId, writeSet });

@@ -205,7 +205,7 @@ describe('a quoted Idempotency-Key', () => {
     expect(ids).toEqual(['payment-17', 'payment-17', '"payment-17"']);
   });
 
-  test('matches a transaction that was ordered earlier with the quotes in its id', async () => {
+  test('finds a transaction that was ordered earlier under an id that includes the quotes', async () => {
     const ids = leaderWith('"payment-17"');
     expect(await submit('"payment-17"')).toMatchObject({ status: 200, json: { duplicate: true } });
     expect(ids).toEqual(['"payment-17"']);

@@ -76,7 +76,7 @@ describe('a submission over HTTP', () => {
     expect(await idOf({ 'Idempotency-Key': 'a' })).toMatchObject({ id: 'a' });
   });
 
-  test('times out as unknown if it could have been ordered, and otherwise as refused', async () => {
+  test('that times out reports an unknown outcome if it could have been ordered, and otherwise the refusal', async () => {
     leaderThat(refusal('NO_LEADER', { channel, channelId }));
     expect(await submit(200, null)).toMatchObject({
       status: 503,
@@ -120,7 +120,7 @@ describe('a channel name', () => {
     expect((await get(`/${channel}?channelId=7`)).status).toBe(400);
   });
 
-  test('that is reused by another ledger ends open streams, which cannot be resumed', async () => {
+  test('that is reused by a new ledger ends the open streams of the old ledger, which cannot be resumed', async () => {
     let ledger = channelId;
     const { orderers } = served;
     answerOn(orderers, subjects.info(channel), () => infoOf(channel, ledger));
@@ -167,7 +167,7 @@ test('without a NATS connection, every route responds with 503 immediately', asy
       json: { error: { code: 'DISCONNECTED' } },
     });
   }
-  // A transaction with this key may have been ordered before.
+  // A transaction with this idempotency key might have been ordered earlier.
   const headers = { 'Idempotency-Key': 'order-1' };
   const url = `${served.url}/${channel}/transactions`;
   const answer = await fetch(url, { method: 'POST', body: 'pay', headers });

@@ -94,7 +94,7 @@ test.skipIf(process.platform !== 'linux')(
   () => {
     const path = join(folder, 'mounted.json');
     writeFileSync(path, usersWith(web));
-    // Like such a mount, this descriptor keeps referring to the old file.
+    // Like a single-file bind mount, this descriptor keeps referring to the old file.
     const file = openSync(path, 'r');
     const reasons: string[] = [];
     const unusable = (reason: string) => void reasons.push(reason);

@@ -64,7 +64,8 @@ test('polling viewers get a finite response with the newest states', async () =>
   expect(first).toMatch(/"orderer":"orderer1","atMs":5,.*"ageMs":\d+}/);
   show();
   const second = await ask();
-  // The response has both elections, so that no viewer misses one, but only the newest state.
+  // The response includes both elections, so that viewers miss no election. Of the states, it
+  // includes only the newest.
   expect(second.match(/"atMs":[56]}\n/g)).toHaveLength(2);
   expect(second.match(/^event: role\n.*/gm)).toHaveLength(1);
   expect(second).toContain('"orderer":"orderer1","atMs":6,"role"');

@@ -71,7 +71,7 @@ const hasSecondAddress = await new Promise<boolean>((resolve) => {
 const skipped = hasSecondAddress ? '' : ' (skipped: macOS needs "ifconfig lo0 alias 127.0.0.2")';
 
 describe.runIf(hasSecondAddress)(
-  `one address cannot lock another out of an HTTP listener${skipped}`,
+  `clients at one IP address cannot lock other clients out of an HTTP listener${skipped}`,
   () => {
     test('with idle connections', async () => {
       const { open, get } = await start({ connections: 10 });
@@ -97,7 +97,7 @@ describe.runIf(hasSecondAddress)(
       expect(waiting()).toBe(5);
     });
 
-    test('with responses that it does not read', async () => {
+    test('by leaving responses unread', async () => {
       const { open, get } = await start({ memoryBytes: 60 * MEBIBYTE });
       const sockets = Array.from({ length: 8 }, () => open('127.0.0.1', request('/large')).pause());
       const [status, bytes] = await get('/large', '127.0.0.2');

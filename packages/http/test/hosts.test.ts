@@ -37,7 +37,7 @@ describe('the allowed host names of HTTP listeners', () => {
     expect(hosts.has(header)).toBe(false);
   });
 
-  test('a Host header is parsed as the host that a browser would have connected to, or not at all', () => {
+  test('a Host header is either rejected or parsed as the host that a browser would have connected to', () => {
     const piece = fc.constantFrom(
       ...[
         'localhost',

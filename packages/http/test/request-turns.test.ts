@@ -60,7 +60,7 @@ describe('HTTP requests', () => {
     expect(loop.handled).toHaveLength(100);
   });
 
-  test('from one address do not wait behind those from another', async () => {
+  test('from one IP address do not wait behind requests from another address', async () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
     await loop.ask('10.0.0.2');

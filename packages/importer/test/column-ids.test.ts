@@ -66,7 +66,7 @@ test('an unknown column is rejected with a list of the existing ones', async () 
   await expect(ColumnIds.of('Number', input)).rejects.toThrow(/its columns are "Nr", "Name"/);
 });
 
-test('a row of units below the header causes advice to skip it with --header-rows', async () => {
+test('if a row of units follows the header row, the error advises skipping it with --header-rows', async () => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Amount\n-,EUR\n17,12.50\n');
   await expect(openLines(path, { columnName: 'Nr' })).rejects.toThrow(

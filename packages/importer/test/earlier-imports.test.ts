@@ -85,7 +85,7 @@ describe.each(Object.keys(releases))('a file that release %s imported', (release
     expect(await newLinesOf(ledger, file)).toEqual([1, 2, 3, 4, 6, 7, 8, 9]);
   });
 
-  test('several times while it was growing has each line ordered only once', async () => {
+  test('several times as it grew has each line ordered only once', async () => {
     const ledger = new Ledger();
     ledger.imported(release, text);
     ledger.imported(release, `${text}pay 4\npay 5\n`, (line) => line < 3 || line === 7);
@@ -93,7 +93,7 @@ describe.each(Object.keys(releases))('a file that release %s imported', (release
   });
 });
 
-test('a file that no earlier release imported costs about one lookup per line', async () => {
+test('checking a file that no earlier release imported takes about one id lookup per line', async () => {
   const ledger = new Ledger();
   const file = Array.from({ length: 3_000 }, (_, at) => `pay ${at}\n`).join('');
   expect(await newLinesOf(ledger, file)).toHaveLength(3_000);

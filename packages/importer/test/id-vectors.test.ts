@@ -27,18 +27,18 @@ test.each([
   ['{"b":[1.50,"1.10"],"a":" \\u00fc "}', 'line-63vvCXhYNPNtWg0AC69_Eg-1'],
   ['["alice",5]', 'line-2Kn03tjV8m3CP-PUk3JtJA-1'],
   ['{not json', 'line-kgct85nLdHA_job0UNVSvA-1'],
-])('the content id of %j is that of release 0.5', (text, id) => {
+])('the content-derived id of %j is the same as in release 0.5', (text, id) => {
   expect(contentId(text)).toBe(id);
 });
 
-test('the id series for other date and decimal formats match those of release 0.5', () => {
+test('the ids derived for alternative date and decimal formats are the same as in release 0.5', () => {
   expect(dayFirstSeries(Buffer.from('03/11/2026,5'))).toBe('line-vuBvm7ueqxMYtXfXC8zGSQ');
   expect(decimalMarkSeries(seriesOf('Nowak;1300,00'), Buffer.from('Nowak;1300,00'))).toBe(
     'line-BaD9HSBAKtZY2HmwX3nbIg,',
   );
 });
 
-test('a prefix id is the line number, with a suffix for further records on that line', () => {
+test('with an id prefix, an id ends in the line number, plus a suffix for further records on that line', () => {
   const ids = new PrefixIds('may');
   expect([1, 1, 1, 12].map((number) => ids.idOf({ number, bytes: Buffer.from('x') }))).toEqual([
     'may-000000001',
@@ -52,6 +52,9 @@ test.each([
   ['{"v":"1.10", "a":1.50}', false, 'exact-zGpgo6m6Y-LXu-jj9u2__g'],
   ['"api";1.10;03/11/2026;23.12.2026;', false, 'exact-sRey6i8p9-yRHp4kQbcvZQ'],
   ['"api";1.10', true, 'exact-6Mrv68wOMCBkHuIiTH6K4Q'],
-])('the id series for the exact values of %j does not change', (text, isVerbatim, series) => {
-  expect(exactSeries(seriesOf(text), exactValuesOf(Buffer.from(text), isVerbatim))).toBe(series);
-});
+])(
+  'the ids derived from the exact values of %j stay stable across releases',
+  (text, isVerbatim, series) => {
+    expect(exactSeries(seriesOf(text), exactValuesOf(Buffer.from(text), isVerbatim))).toBe(series);
+  },
+);

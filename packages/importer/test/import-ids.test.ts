@@ -73,7 +73,7 @@ function countsOf(records: Iterable<string>): Map<string, number> {
   return counts;
 }
 
-test('after any edits, the ledger has each record as often as the file ever had it', async () => {
+test('after any edits and re-imports, the ledger has as many copies of a record as the file had at its peak', async () => {
   const versions = fc.array(fc.tuple(edit, fc.constantFrom(...Object.values(saves))), {
     maxLength: 8,
   });
@@ -150,7 +150,7 @@ describe('the content id', () => {
   });
 });
 
-test('prefix ids ascend with the line numbers', () => {
+test('ids with a user-supplied prefix ascend with the line numbers', () => {
   const ids = [1, 2, 10, 99, 100, 12_345].map((line) => lineId('x', line));
   expect(ids.toSorted()).toEqual(ids);
 });

@@ -37,7 +37,7 @@ test('a file can be read repeatedly, and a copy of it yields the same ids', asyn
   expect((await open(copy, { idPrefix: 'mine' })).idPrefix).toBe('mine');
 });
 
-test('lines appended after a file was opened belong to a later submission', async () => {
+test('lines that are appended after a file was opened are left for the next import', async () => {
   const path = join(temporaryFolder(), 'log');
   writeFileSync(path, 'a\nb\n');
   const input = await open(path);

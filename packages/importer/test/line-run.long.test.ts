@@ -82,15 +82,18 @@ describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (option
     ['03/11/2026,5', '3/11/2026,5'],
     ['Mu\u0308ller,5', 'M\u00fcller,5'],
     ['{"a":1.50,"b":"\\u00fc"}', '{ "b": "ü", "a": 1.50 }'],
-  ])('after importing %j, the record %j is skipped without a receipt', async (first, second) => {
-    const ledger = new Ledger();
-    await ledger.import(first, options);
-    const { added, outcomes } = await ledger.import(second, options);
-    expect(added).toEqual([]);
-    expect(outcomes).toEqual([
-      { line: 1, outcome: { skipped: true, channel: 'x', id: ledger.ids[0], line: 1 } },
-    ]);
-  });
+  ])(
+    'after importing %j, the reformatted record %j is skipped without a receipt',
+    async (first, second) => {
+      const ledger = new Ledger();
+      await ledger.import(first, options);
+      const { added, outcomes } = await ledger.import(second, options);
+      expect(added).toEqual([]);
+      expect(outcomes).toEqual([
+        { line: 1, outcome: { skipped: true, channel: 'x', id: ledger.ids[0], line: 1 } },
+      ]);
+    },
+  );
 
   test.each([
     ['api,1.1', 'api,1.10'],
@@ -105,18 +108,21 @@ describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (option
     ['a,b c', 'a,b  c'],
     ['{"a":1.5}', '{"a":1.50}'],
     ['{"a":5}', '{"a":"5"}'],
-  ])('after importing %j, the user must decide whether %j is new', async (first, second) => {
-    const ledger = new Ledger();
-    await ledger.import(first, options);
-    const asked = ledger.import(`${second}\n[0]`, options);
-    await expect(asked).rejects.toThrow(ASKS);
-    await expect(asked).rejects.toThrow(`<${second}>, but the ledger has <${first}>`);
-    expect((await ledger.import(second, { ...options, similar: 'skip' })).run.skipped).toBe(1);
-    expect(ledger.payloads).toEqual([first]);
-    await ledger.import(second, { ...options, similar: 'submit' });
-    expect((await ledger.import(second, options)).run.duplicates).toBe(1);
-    expect(ledger.payloads).toEqual([first, second]);
-  });
+  ])(
+    'after importing %j, the user must decide whether the similar record %j is new',
+    async (first, second) => {
+      const ledger = new Ledger();
+      await ledger.import(first, options);
+      const asked = ledger.import(`${second}\n[0]`, options);
+      await expect(asked).rejects.toThrow(ASKS);
+      await expect(asked).rejects.toThrow(`<${second}>, but the ledger has <${first}>`);
+      expect((await ledger.import(second, { ...options, similar: 'skip' })).run.skipped).toBe(1);
+      expect(ledger.payloads).toEqual([first]);
+      await ledger.import(second, { ...options, similar: 'submit' });
+      expect((await ledger.import(second, options)).run.duplicates).toBe(1);
+      expect(ledger.payloads).toEqual([first, second]);
+    },
+  );
 });
 
 test.each([
@@ -143,7 +149,7 @@ test('with --records lines, separators and quotes are treated as content', async
   await expect(ledger.import('x=1;y=2', { records: 'lines' })).rejects.toThrow(ASKS);
 });
 
-test('JSON records on one line are all ordered under a prefix', async () => {
+test('with an id prefix, all JSON records on the same line are ordered', async () => {
   const options = { records: 'json', idPrefix: 'may' } as const;
   const { added } = await new Ledger().import('[{"a":1},{"a":1},{"a":2}]', options);
   expect(added).toEqual(['{"a":1}', '{"a":1}', '{"a":2}']);
@@ -221,12 +227,13 @@ describe('importing any two files in turn', () => {
     killAfter: fc.integer({ min: 1, max: 8 }),
   });
 
-  test('orders each record of the second file, ignoring formatting, or fails', async () => {
+  test('orders each record of the second file, counting reformatted records as the same, or reports an error', async () => {
     const folder = temporaryFolder();
     const seen = { asked: 0, rejected: 0, skipped: 0, complete: 0 };
     const property = fc.asyncProperty(scenario, async ({ styles, files, idPrefix, killAfter }) => {
       const ledger = new Ledger(folder);
-      // The oracle knows the values behind each line, so it needs no code of the importer.
+      // The oracle knows the values from which each line was generated, so it does not depend on
+      // the importer's parser.
       const valuesOf = new Map<string, string>();
       const [first, second] = files.map(({ rows, style, encode }) => {
         const lines = rows.map(styles[style % styles.length]!);

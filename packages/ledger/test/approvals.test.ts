@@ -55,7 +55,7 @@ describe('a settings change', () => {
     expectReturned(validate(faster, approvalsBy([1, 11, 12], faster)), 'CONFIG_APPROVAL');
   });
 
-  test('needs approvals for exactly these settings and the current predecessor', () => {
+  test('needs approvals that sign exactly the new settings and the configuration that they replace', () => {
     const other = changeSettings(guarded, { batch: { ...guarded.batch, timeoutMs: 21 } });
     expectReturned(validate(faster, approvalsBy([11, 12], other)), 'CONFIG_APPROVAL');
     const later = { ...before, settledBy: genesis.hash };
@@ -118,7 +118,7 @@ describe('a new node', () => {
   const check = (approvals: Approval[]) =>
     checkApprovals(crypto, genesis.hash, configAt, { config: next, approvals });
 
-  test("needs its orderer's approval for exactly this directory and this replaced node", () => {
+  test("needs its orderer's approval, which must name the node's data directory and the node being replaced", () => {
     expect(check([approvalOf(3, config, 7)])).toBeNull();
     expectReturned(check([]), 'CONFIG_APPROVAL');
     expectReturned(check([approvalOf(3, config, 8)]), 'CONFIG_APPROVAL');

@@ -84,7 +84,7 @@ describe('verifying a chain', () => {
     expect(proposersAt(state)).toEqual([1, 2, 4]);
   });
 
-  test('lets a non-voter propose only its own recovery block', () => {
+  test('lets a non-voter propose only the recovery block with which it takes over the channel', () => {
     const learning = changeSettings(config, { members: [first, { ...second, role: 'learner' }] });
     const exchange = nextNodes(learning, () => true)!;
     let state = firstState();
@@ -110,7 +110,7 @@ describe('verifying a chain', () => {
     expect(reasons).toEqual(['PROPOSER', 'PROPOSER', 'PROPOSER', 'ok']);
   });
 
-  test('lets both outgoing and new voters propose only during the change', () => {
+  test('lets outgoing voters propose until a membership change ends, and new voters once it begins', () => {
     const reasons = [1, 5, 7].flatMap((number) =>
       [3, 4].map((proposer) => {
         const state = stateAt(number);

@@ -75,7 +75,7 @@ describe('nodes follow the members', () => {
     expect([nodeNameOf(joint, 3), nodeNameOf(done, 3)]).toEqual(['orderer3', null]);
   });
 
-  test('a node with a lost directory keeps its vote until its replacement is ready', () => {
+  test('a node that lost its data directory remains a voter until its replacement is ready', () => {
     const replaced = addNode(config, { name: third.name, directory: 7 });
     expect(nextNodes(replaced, () => false)).toBeNull();
     const exchange = nextNodes(replaced, always)!;
@@ -87,7 +87,7 @@ describe('nodes follow the members', () => {
 });
 
 /** Covers any sequence of changes, with members becoming ready in any order. */
-test('every step is valid, and keeps at least the old or the requested number of voters', () => {
+test('every step of a membership change is valid, and keeps at least the old or the requested voter count, whichever is lower', () => {
   const requested = fc.subarray([1, 2, 3, 4, 5, 6], { minLength: 1 });
   const step = fc.record({ requested, ready: fc.subarray([1, 2, 3, 4, 5, 6]) });
   fc.assert(

@@ -50,7 +50,7 @@ export function memberOf(id: number, role: MemberRole = 'voter') {
 
 export const CREATED_MS = 1_795_000_000_000;
 
-/** The number of the initial data directory of `orderer<id>`. */
+/** The number that identifies the initial data directory of `orderer<id>`. */
 export const directoryOf = (name: string): number => 100 + Number(name.slice('orderer'.length));
 
 export const definition = {
@@ -126,7 +126,7 @@ export function nextConfigBlock(
   });
 }
 
-/** Builds the approval that an orderer signs to get a node for its directory. */
+/** Builds the approval that an orderer signs to have its data directory added as a Raft node. */
 export function approvalOf(id: number, before: ChannelConfig, directory: number): Approval {
   const replaced = replacedBy({ config: before }, memberOf(id));
   const signature = signerOf(id).sign(nodeSigningBytes(genesis.hash, { replaced, directory }));

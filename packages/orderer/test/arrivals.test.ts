@@ -35,7 +35,7 @@ describe('frames from a peer process', () => {
     expect(frame(7, 9_000 - 1_023)).toBe('repeated');
   });
 
-  test('are rejected after the peer restarts, even with a replayed challenge response', () => {
+  test('are rejected once the peer has restarted as a new process, even with a replayed challenge response', () => {
     const { arrivals, frame, open } = arriving();
     open(7, 50);
     const { question } = arrivals.greeting;
@@ -47,7 +47,7 @@ describe('frames from a peer process', () => {
   });
 });
 
-describe('a process that was already running is recognized', () => {
+describe('a peer process that was running before this orderer started is recognized', () => {
   test('by a challenge response in its first frame', () => {
     expect(arriving().open(7, 101)).toBe('answered');
   });

@@ -77,11 +77,14 @@ describe('the admission of an atomic batch', () => {
     ['in two blocks', [{ a: 'x' }, { other: 'x', b: 'x' }]],
     ['with other bytes', [{ a: 'x', b: 'y' }]],
     ['only in part', [{ a: 'x' }]],
-  ])('items that are committed %s are a conflict, not a retry', (_, blocks) => {
-    const desk = new Desk();
-    for (const [number, payloads] of blocks.entries()) commitBlock(desk, number + 1, payloads);
-    expect(errorOf(submitAtomic(desk, ['a', 'b']))).toMatchObject({ code: 'BATCH_CONFLICT' });
-  });
+  ])(
+    'items that were already committed %s cause a conflict instead of counting as a retry',
+    (_, blocks) => {
+      const desk = new Desk();
+      for (const [number, payloads] of blocks.entries()) commitBlock(desk, number + 1, payloads);
+      expect(errorOf(submitAtomic(desk, ['a', 'b']))).toMatchObject({ code: 'BATCH_CONFLICT' });
+    },
+  );
 
   test('an unreadable id makes the outcome unknown, even if another id is committed', () => {
     const desk = new Desk();
@@ -92,7 +95,7 @@ describe('the admission of an atomic batch', () => {
     expect(errorOf(submitAtomic(desk, ['c<b']))).toMatchObject(unknown);
   });
 
-  test('a batch does not wait for an id that is queued or in the tail', () => {
+  test('a batch is rejected instead of waiting if one of its ids is queued or not yet committed', () => {
     const desk = new Desk();
     desk.submit([['single', 'x']]);
     submitAtomic(desk, ['batched']);
@@ -148,18 +151,21 @@ describe('a queued atomic batch', () => {
     return idsIn(runs);
   }
 
-  test.each(['a sweep', 'a cut'])('expires whole at %s, despite a single submission', (moment) => {
-    const desk = new Desk();
-    const batch = submitAtomic(desk, ['debit', 'credit'], 100);
-    const single = desk.submit([['debit', 'x']], 5_000);
-    expect(errorOf(single)).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: true });
-    expect(errorOf(single), 'older clients cannot read new causes').not.toHaveProperty('cause');
-    if (moment === 'a sweep') desk.submissions.sweep(200);
-    expect(cut(desk, 200)).toEqual([]);
-    expect(errorOf(batch)).toMatchObject({ code: 'DEADLINE_PASSED' });
-  });
+  test.each(['a sweep', 'a cut'])(
+    'expires as a whole at %s, even if a separate submission of one of its ids has a later deadline',
+    (moment) => {
+      const desk = new Desk();
+      const batch = submitAtomic(desk, ['debit', 'credit'], 100);
+      const single = desk.submit([['debit', 'x']], 5_000);
+      expect(errorOf(single)).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: true });
+      expect(errorOf(single), 'older clients cannot read new causes').not.toHaveProperty('cause');
+      if (moment === 'a sweep') desk.submissions.sweep(200);
+      expect(cut(desk, 200)).toEqual([]);
+      expect(errorOf(batch)).toMatchObject({ code: 'DEADLINE_PASSED' });
+    },
+  );
 
-  test('is not joined by a submission whose own block was replaced', () => {
+  test('is not kept alive by an earlier submission of one of its ids whose block was overwritten', () => {
     const desk = new Desk();
     const single = desk.submit([['debit', 'x']], 5_000);
     desk.propose(5, 2);
@@ -227,7 +233,7 @@ describe('cutting blocks', () => {
     },
   );
 
-  test("a batch may exceed its user's turn, and a busy user cannot starve it", () => {
+  test("a batch is allowed to exceed its user's share of a block, and a busy user cannot starve it", () => {
     expect(blocksOf(['a:200', 'b:[90]'], { maxTransactions: 100 })).toEqual([
       'a:50',
       'b:90 a:10',

@@ -134,7 +134,7 @@ test(
 );
 
 test(
-  'a member stays stopped after a fork, unless the record of the fork is lost',
+  'a member that has detected a fork stays stopped, unless the stored record of the fork is lost',
   () => {
     const scenario = createScenario({ seed: 5, orderers: 3, batch }, 8, true);
     return run(scenario, (regions) => eachBit(regions, / of F$|header of leaf/, 2));

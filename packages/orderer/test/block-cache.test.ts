@@ -64,7 +64,7 @@ test('unread blocks are evicted early only if their reader is idle and memory is
   expect([first!.hasLeft, others.some(({ hasLeft }) => hasLeft)]).toEqual([true, false]);
 });
 
-test('waiting users get memory in turn, or fail after two seconds', () => {
+test('users that wait for cache memory are served round-robin, or fail after two seconds', () => {
   const tenants = fill();
   const began: string[] = [];
   const wait = (user: string) =>

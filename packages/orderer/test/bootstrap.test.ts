@@ -41,7 +41,7 @@ describe('creating a channel', () => {
     expect(join('orderer1', prepare)).toMatchObject({ state: 'active' });
   });
 
-  test('does not start the channel on an unprepared orderer, or merely on a restart', () => {
+  test('does not start the channel on an orderer that lacks block 0, or just because an orderer restarts', () => {
     const { cluster, join, prepare, begin } = unfounded(82);
     expect(join('orderer1', begin)).toMatchObject({ state: 'none' });
     join('orderer1', prepare);
@@ -61,7 +61,7 @@ describe('creating a channel', () => {
     for (const name of NAMES) expect(cluster.channelOf(name).leaderName).not.toBeNull();
   });
 
-  test('is rejected if another block 0 is prepared under that name, unless it is replaced', () => {
+  test('is rejected if a different block 0 is already stored under that name, unless it is replaced', () => {
     const { cluster, join, prepare, begin } = unfounded(84);
     const wider = { ...new MemoryCluster({ seed: 84, orderers: 3, batch: { timeoutMs: 7 } }) };
     const other = wider.genesis.get('mychannel')!;
@@ -141,7 +141,7 @@ function invited(
   return { bootstrap, invite, begun, named, idOf };
 }
 
-test('an orderer can invite a data directory to only a few channels that do not list it', () => {
+test('one orderer can make another join only a limited number of channels that do not list it yet', () => {
   const names = Array.from({ length: INVITED_MAX + 4 }, (_, at) => `channel-${at}`);
   const { invite, begun, named } = invited(names, ['orderer1', 'orderer2']);
   for (const name of names) invite('orderer1', name);
@@ -154,7 +154,7 @@ test('an orderer can invite a data directory to only a few channels that do not 
 });
 
 describe('a channel that only one orderer has', () => {
-  test('is not joined by a second orderer on the basis of an invitation alone', () => {
+  test('is not joined by a second orderer just because the first orderer invites it', () => {
     const { invite, begun } = invited(['mychannel'], ['orderer1']);
     invite('orderer1', 'mychannel');
     expect(begun).toEqual([]);
@@ -188,7 +188,7 @@ describe('a channel that only one orderer has', () => {
   });
 });
 
-test('an orderer that lacks the channel reports this only when addressed by name', () => {
+test('an orderer reports that it lacks a channel only if the request addresses that orderer by name', () => {
   const { cluster } = unfounded(87);
   const answer = cluster.ask(subjects.infoFrom('mychannel', 'orderer2'), '');
   expect(answer.json).toMatchObject({

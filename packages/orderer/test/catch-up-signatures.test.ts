@@ -78,7 +78,7 @@ test.each([0, 17, 39])('an invalid signature at position %i drops a long append'
   expect(follower().receive(blocks)).toEqual({ kind: 'drop', reason: 'SIGNATURE' });
 });
 
-test("a signature that was verified with a key other than the proposer's does not count", () => {
+test("an earlier check of a signature does not count if it used a key other than the proposer's", () => {
   const { authors, receive } = follower();
   const [block] = copies(1);
   block![HEADER_BYTES + 3]! ^= 1;

@@ -77,7 +77,7 @@ test('little data is in flight to an orderer that hangs while catching up', () =
   expect(sentBytes() - beforeBytes - receivedBytes).toBeLessThan(17 * MEBIBYTE);
 });
 
-test("an orderer's channels share its catch-up budget", () => {
+test("an orderer's channels share one limit on catch-up data in flight", () => {
   for (const channels of [0, 1]) expect(catchUpBytesOf(channels)).toBe(16 * MEBIBYTE);
   expect(100 * catchUpBytesOf(100)).toBeLessThanOrEqual(16 * MEBIBYTE);
   expect(1_000 * catchUpBytesOf(1_000)).toBeLessThanOrEqual(16 * MEBIBYTE);

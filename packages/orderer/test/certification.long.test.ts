@@ -151,7 +151,7 @@ describe("a channel's checkpoint", () => {
     }
   });
 
-  test('is signed again each minute on an idle channel, at no other cost', () => {
+  test('is signed again once a minute on an idle channel, with no other signature traffic', () => {
     const world = cluster();
     submit(world, 'a');
     world.world.runFor(5_000);

@@ -5,8 +5,8 @@ import type { Certification } from '../src/certify/certification.ts';
 import { Certifier } from '../src/certify/certifier.ts';
 
 /**
- * A channel that permanently lacks one handover, as when voters are down during a membership
- * change.
+ * A channel that permanently lacks the proof of one voter change (a handover), as happens if voters
+ * are down during the change.
  */
 const lacking = (name: string, number: number) =>
   channelWith(name, false, { missing: [number], notFound() {}, giveUp() {}, accept: () => false });
@@ -33,7 +33,7 @@ function channelWith(
   };
 }
 
-test("a handover that no member has does not block other channels' requests", () => {
+test('a voter-change proof that is missing on every member does not delay requests for other channels', () => {
   const asked: string[] = [];
   const channels = [lacking('first', 5), lacking('second', 7)];
   const certifier = new Certifier({
@@ -67,8 +67,8 @@ test('a node that is down does not delay the promotion of nodes in other channel
   expect(asked).toEqual(['first', 'second', 'first', 'second']);
 });
 
-describe('a missing handover', () => {
-  /** Searches for handover 7, given each other member's answer. */
+describe('a missing proof of a voter change', () => {
+  /** Searches for the proof of the voter change in block 7, given each other member's reply. */
   function search(answers: Readonly<Record<string, object | null>>) {
     const said: string[] = [];
     const others = Object.keys(answers).map((name) => ({ name }));
@@ -99,7 +99,7 @@ describe('a missing handover', () => {
   }
   const none = refusal('BLOCK_NOT_FOUND');
 
-  test('is abandoned once every other member reports that it has none', () => {
+  test('is no longer requested once every other member reports that it does not have the proof', () => {
     expect(search({ orderer2: none, orderer3: none })).toEqual([
       ...['orderer2', 'orderer3', 'given up'],
     ]);
@@ -114,7 +114,7 @@ describe('a missing handover', () => {
     },
   );
 
-  test('is requested from all members, even if another handover was found in the meantime', () => {
+  test('is requested from all members, even if a different proof was found in the meantime', () => {
     const asked: string[] = [];
     const missing = [5];
     const handovers = { missing, accept: () => false, notFound() {}, giveUp() {} };
@@ -126,7 +126,7 @@ describe('a missing handover', () => {
       monotonicMs: () => 0,
       fetch: (orderer, _channel, request, done) => {
         asked.push(`${orderer} ${request}`);
-        // The orderer has now created this handover itself, and lacks a different handover.
+        // The orderer has now created this proof itself, and lacks the proof of a different change.
         if (asked.length === 2) missing[0] = 7;
         done(utf8(JSON.stringify(none)));
       },

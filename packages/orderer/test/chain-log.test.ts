@@ -137,7 +137,7 @@ describe('a block signed by an authorized proposer', () => {
     ['TERM', { header: { term: 3 } }],
     ['TERM', { header: { term: 1 } }],
   ])(
-    'is dropped with the error %s, because it could belong at another position (%#)',
+    'is dropped with the error %s, because it could be valid at another position in the log (%#)',
     (reason, wish) => {
       const { bytes, header } = blockFor(wish);
       expect(judge(entry(bytes, header.kind))).toEqual({ kind: 'drop', reason });
@@ -327,7 +327,7 @@ describe('the configuration used for validation', () => {
     });
   });
 
-  test('has a `known` value that changes whenever the configurations in the log change', () => {
+  test('is tracked by the cache key `known`, which changes whenever the configurations in the log change', () => {
     const { log, joined } = aboutToVote();
     const later = blockFor({ after: joined.state });
     const before = log.known;
@@ -344,7 +344,7 @@ describe('the configuration used for validation', () => {
     expect(new Set([before, proposed, cut, again, log.known]).size).toBe(5);
   });
 
-  test("identifies a frame's sender by name and directory, or as a node not yet added", () => {
+  test("identifies a frame's sender by its name and data directory, or as a node that is not yet added", () => {
     const log = newLog();
     const sender = { name: 'orderer2', node: 2, directory: 2 };
     expect(log.senderOf(sender)).toBe(2);

@@ -155,7 +155,7 @@ describe('a removed channel', () => {
   });
 });
 
-test('an orderer can delete a channel only after the orderer was removed from it', () => {
+test('an orderer can delete its copy of a channel only after it was removed from the members', () => {
   const cluster = started(504);
   const name = followerIn(cluster);
   expect(leave(cluster, name)).toMatchObject({ status: 409, error: { code: 'STILL_A_MEMBER' } });

@@ -41,7 +41,7 @@ describe('the block timestamp', () => {
     },
   );
 
-  test('is correct with one wrong clock and one stopped orderer whose clock is still known', () => {
+  test('is correct if one clock is wrong and another orderer has stopped, as its clock offset is still known', () => {
     for (const ms of [DAY_MS, -DAY_MS]) {
       const cluster = started(3);
       cluster.world.runFor(2_000);
@@ -54,7 +54,7 @@ describe('the block timestamp', () => {
     }
   });
 
-  test('stalls after a majority of clocks ran ahead, while ordering continues', () => {
+  test('stops advancing after a majority of clocks is set back to the correct time, while ordering continues', () => {
     const cluster = started(3);
     for (const name of ['orderer1', 'orderer2']) cluster.clockAheadMs.set(name, 60_000);
     cluster.world.runFor(4_000);

@@ -40,7 +40,7 @@ describe('a change of batch settings', () => {
 });
 
 describe('a membership change', () => {
-  test('is not signed during a leadership transfer, and completes when that is aborted', () => {
+  test('does not complete during a leadership transfer, and completes once the transfer is aborted', () => {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();
@@ -132,7 +132,7 @@ describe('rejoining a channel', () => {
     expect(votersIn(cluster)).toHaveLength(3);
     const { membership, nodeId, problem } = cluster.channelOf(victim);
     expect([membership.isMember, nodeId, problem]).toEqual([true, 4, null]);
-    // Its vote counts, because it is now needed for a majority.
+    // The rejoined orderer is now needed for a majority, which shows that its vote counts.
     cluster.kill(cluster.nodes.find(({ name }) => name !== leader && name !== victim)!.name);
     expect(cluster.ask(submit, 'with its vote').status).toBe(200);
   });

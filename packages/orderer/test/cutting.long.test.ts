@@ -191,7 +191,7 @@ describe('old blocks', () => {
     expect(staying()).toBeUndefined();
   });
 
-  test('are kept, and not reported as lost, while the archive denies access or is cached', () => {
+  test('are kept, and not reported as lost, while the archive denies access or a cache answers in its place', () => {
     archive(FIRST, SECOND);
     const { refused } = cluster.archive;
     const file = `${SECOND}/${fileOf(0)}`;
@@ -225,7 +225,7 @@ describe('old blocks', () => {
     expect(names.map(staying).join()).toContain('can only be restored from a copy');
   });
 
-  test('are reported before the next check if a reader finds them missing from an archive', () => {
+  test('are reported as missing from an archive as soon as a reader notices, before the next periodic check', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);
@@ -255,7 +255,7 @@ describe('old blocks', () => {
     expect(cluster.channelOf('orderer1')).toBe(channel);
   });
 
-  test('are no longer pruned after a pruned block is lost, even across a restart', () => {
+  test('are no longer pruned once an archive has lost a pruned block, even after a restart', () => {
     archive(FIRST, SECOND);
     wait(KEEP_MS + HOUR_MS);
     expect(hasCut(512)).toBe(true);

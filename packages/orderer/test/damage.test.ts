@@ -122,7 +122,7 @@ describe('a damaged block', () => {
     expectToGoOn(cluster, name);
   });
 
-  test('with the configuration is harmless when a stranger contacts a leaderless node', () => {
+  test('that holds the configuration does not stop a leaderless node when a non-member contacts the node', () => {
     const { cluster, name } = damaged();
     damageBlock(cluster, name, 0);
     for (const other of cluster.alive) if (other.name !== name) other.bus!.disconnect();

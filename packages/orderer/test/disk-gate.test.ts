@@ -18,7 +18,7 @@ function grant(to: number): Message {
   return { type, from, to: receiver, term, pre: false, granted: true };
 }
 
-describe('the gate for messages that depend on the disk', () => {
+describe('the gate that holds messages until earlier writes are durable', () => {
   test('releases messages in order, once all earlier writes are on disk', () => {
     const sent: number[] = [];
     const { copy, issue } = replica(({ to }) => sent.push(to));

@@ -154,7 +154,7 @@ test('an orderer reports in info how long its disk will last, even after a resta
   expect(Number(headers()[1])).toBeCloseTo(Number(bytesPerDay), -4);
 });
 
-test('a config block with the timestamp of block 0 does not start the growth estimate', () => {
+test('a config block that inherits the timestamp of block 0 is not used as the start of the growth estimate', () => {
   const cluster = new MemoryCluster({ seed: 3, orderers: 1 });
   cluster.freeBytes.set('orderer1', 1_064 * MEBIBYTE);
   cluster.start();

@@ -24,7 +24,7 @@ function running() {
 }
 
 describe('the disk reserve', () => {
-  test('leaves a degraded state only when free space exceeds the threshold by a quarter', () => {
+  test('counts as restored only when free space is a quarter above the threshold', () => {
     let nowMs = 0;
     let freeBytes = 100;
     let reusableBytes = 0;

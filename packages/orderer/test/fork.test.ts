@@ -38,7 +38,8 @@ function forked(seed: number): Fork {
   cluster.kill(alone);
   cluster.kill(a!);
   cluster.node(a!).content = copy;
-  // Otherwise, this orderer would detect the old copy and prevent the fork.
+  // Make L forget the latest starts of its peers. Otherwise, L would detect that A runs on an old
+  // copy, and would prevent the fork.
   const { content } = cluster.node(alone);
   for (const key of content.keys()) if (key.startsWith('\x05')) content.delete(key);
   cluster.start(a!, b!);
@@ -70,7 +71,7 @@ function expectStopped({ cluster, alone, others }: Fork): void {
 
 describe('a fork', () => {
   test.each([1, 2, 3, 4])(
-    'stops the channel on the only orderer with the other history: seed %i',
+    "stops the channel on the one orderer whose history differs from the majority's: seed %i",
     (seed) => {
       const fork = forked(seed);
       fork.cluster.start(fork.alone);

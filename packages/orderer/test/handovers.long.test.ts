@@ -40,7 +40,10 @@ function awaitVoters(cluster: MemoryCluster, names: readonly string[]): void {
   expect(cluster.world.runUntil(isDone, 60_000), `voters are ${names}`).toBe(true);
 }
 
-/** Waits until the members have fetched their missing handovers from each other. */
+/**
+ * Waits until the members have fetched their missing voter-change proofs (handovers) from each
+ * other.
+ */
 function awaitHandovers(cluster: MemoryCluster): void {
   const hasAll = () =>
     NAMES.every((name) => cluster.channelOf(name).certification.handovers.missing.length === 0);
@@ -80,7 +83,7 @@ function textOf(cluster: MemoryCluster, request: string, from?: string): string 
   return utf8Decode(message!.payload)!;
 }
 
-describe('a handover', () => {
+describe('the proof of a voter change (handover)', () => {
   test('links block 0 to the current voters after all keys were replaced twice', () => {
     const cluster = started(11);
     for (const name of [...NAMES, ...NAMES]) rotate(cluster, name);
@@ -96,7 +99,7 @@ describe('a handover', () => {
     }
   }, 60_000);
 
-  test('that is still being fetched delays proofs, so that no unverifiable proof is returned', () => {
+  test('delays transaction proofs while it is being fetched, so that no unverifiable proof is returned', () => {
     const cluster = started(17, 5);
     const leader = cluster.leader()!.name;
     const [absent, ...others] = FIVE.filter((name) => name !== leader);
@@ -134,7 +137,7 @@ describe('a handover', () => {
     }
   });
 
-  test('must be possible before the voters change; until then, members can be edited', () => {
+  test('must be obtainable before the voters change, and until then the member list can still be edited', () => {
     const cluster = started(13);
     const leader = cluster.leader()!.name;
     let isLost = true;
@@ -157,7 +160,7 @@ describe('a handover', () => {
     awaitVoters(cluster, [leader, second!]);
   });
 
-  test('that an administrator skipped is created later, when its voters return', () => {
+  test('that an administrator skipped is created later, when the voters that must sign it return', () => {
     // The last change would also provide a path from the five voters.
     const cluster = started(17, 6);
     const leader = cluster.leader()!.name;
@@ -215,7 +218,8 @@ describe('a handover', () => {
     const lost = cluster.leader()!.name;
     const others = FIVE.filter((name) => name !== lost);
     const channel = cluster.channelOf(lost);
-    // Only the leader ever receives signatures, so the others must fetch the handover.
+    // Only the leader ever receives signatures, so the other members must fetch the proof from the
+    // leader.
     loseSignatures(cluster, others, () => true);
     changeMembers(cluster, (members) => members.filter(({ name }) => name !== others[0]));
     const hasEnded = () =>

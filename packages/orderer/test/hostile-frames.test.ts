@@ -1,4 +1,7 @@
-/** Neither a stolen NATS login nor the broker can affect orderers without a signing key. */
+/**
+ * Without a signing key, neither an attacker with a stolen NATS login nor the broker can affect the
+ * orderers.
+ */
 import { BODY_OFFSET } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { frameIn } from '../../../test/support/forged-frames.ts';

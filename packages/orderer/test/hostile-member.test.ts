@@ -99,7 +99,8 @@ describe('one hostile member', () => {
     const absurd = { ...append(cluster.channelOf(victim).term), commit: 2 ** 50 } as Said;
     say(victim, absurd);
     expect(behind()).toBe(0);
-    // In its own term, the member is treated as the leader until another one is elected.
+    // In a term that the hostile member claims, it is treated as the leader until another leader is
+    // elected.
     say(victim, { ...absurd, term: (cluster.channelOf(victim).term + 1) as Term });
     cluster.world.runFor(5_000);
     expect(submit('after')).toBe(200);
@@ -118,7 +119,8 @@ describe('an orderer that claims future node ids', () => {
     cluster.kill(leader);
     cluster.isCut = () => true;
     cluster.world.runFor(3_000);
-    // The claimant could be the only orderer that knows the current voters.
+    // Without a leader, the claim is accepted, because the claimant could be the only orderer that
+    // knows the current voters.
     expect(cluster.channelOf(victim).membership.senderOf(newer(hostile, 1_000))).toBe(1_000);
   });
 
@@ -152,10 +154,10 @@ describe('a notice of removal', () => {
   });
 });
 
-describe('a member that claims that another has lost its data', () => {
+describe('a member that accuses another member of having lost its data', () => {
   const position = { directory: 1_000, term: 2 ** 20, index: 2 ** 20, seal: new Uint8Array(8) };
 
-  test('has no effect with a forged acknowledgement', () => {
+  test('has no effect if it cites a forged acknowledgement', () => {
     const { cluster, victim, hostile, submit, tell, dropped } = withHostileMember();
     const { directory } = cluster.node(victim);
     const member = cluster.nodeId(victim);
@@ -171,7 +173,7 @@ describe('a member that claims that another has lost its data', () => {
     expect(submit('after')).toBe(200);
   });
 
-  test('has no effect with an acknowledgement that still holds or is from another channel', () => {
+  test('has no effect if it cites an acknowledgement of entries that still exist, or one from another channel', () => {
     const { cluster, victim, tell, dropped } = withHostileMember();
     const { directory, signer } = cluster.node(victim);
     const { hash: channelId } = cluster.genesis.get('mychannel')!;
@@ -195,8 +197,8 @@ function enterTerm(content: Map<string, Uint8Array>, channelId: Hash): void {
   store.commit([{ channel, hard, ...nothing }], () => {});
 }
 
-describe('a group that an older version allowed to reach the highest terms', () => {
-  /** Two members have entered the term while the third was down. */
+describe('a Raft group whose term an older release allowed to grow close to the maximum', () => {
+  /** Two members reached the very high term while the third member was down. */
   function drivenUp() {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
@@ -207,7 +209,7 @@ describe('a group that an older version allowed to reach the highest terms', () 
     return cluster;
   }
 
-  test('continues at its term, and brings along the member that was down', () => {
+  test('keeps working in that term, and the member that was down adopts the term', () => {
     const cluster = drivenUp();
     cluster.start('orderer1', 'orderer2');
     cluster.awaitLeader();
@@ -220,7 +222,7 @@ describe('a group that an older version allowed to reach the highest terms', () 
     expect(cluster.ask(subjects.submit('mychannel'), 'with two').status).toBe(200);
   });
 
-  test('does not draw another member into its term on the claim of a single member', () => {
+  test('does not make another member adopt that term if only a single member claims it', () => {
     const cluster = drivenUp();
     cluster.start('orderer1', 'orderer3');
     cluster.world.runFor(10_000);

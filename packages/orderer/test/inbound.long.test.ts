@@ -357,7 +357,7 @@ describe('a frame that the server delivers to the wrong orderer', () => {
     expect(heard).toEqual(['vote of 2']);
   });
 
-  test("has no effect if it is another pair's heartbeat", () => {
+  test('has no effect if it is a heartbeat between two other orderers', () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const { channelId } = own;
     const beat = { type: 'heartbeat' as const, channelId, node: 0, term: 99, commit: 1, probe: 0 };
@@ -370,7 +370,7 @@ describe('a frame that the server delivers to the wrong orderer', () => {
     expect(heard).toEqual(['heartbeat of 2']);
   });
 
-  test('is passed to the matching channel once for each head that it carries', () => {
+  test('has each of its signed tree heads passed to the matching channel', () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const [root, signature] = [new Uint8Array(32), new Uint8Array(64)];
     const head = { channelId: own.channelId, size: 7, root, time: 1_790_000_000, signature };

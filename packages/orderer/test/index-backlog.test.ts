@@ -52,7 +52,7 @@ describe('the index backlog', () => {
     expect(() => backlog.add(blocks(3, 1)[0]!, 0)).toThrow(/without gaps/);
   });
 
-  test('finds only its own blocks by number', () => {
+  test('finds a block by number only if the block is in the backlog', () => {
     const backlog = backlogOf(...blocks(5, 3));
     const found = [4, 5, 7, 8].map((number) => backlog.find(number as never)?.header.number);
     expect(found).toEqual([undefined, 5, 7, undefined]);

@@ -134,7 +134,7 @@ describe('with pruning', () => {
     return fixture;
   }
 
-  test('a single voter waits for its archive and calls no id unknown, even after a kill', () => {
+  test('a single voter waits for its archive, and never reports an id as unknown, even after a kill', () => {
     const fixture = pruned(1);
     const { cluster } = fixture;
     cluster.archive.silent.add(ARCHIVE);

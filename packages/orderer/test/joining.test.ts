@@ -44,7 +44,7 @@ function askedFor(directory: number) {
   return joining.next();
 }
 
-test('an orderer that has lost its disk gets a node for its new directory', () => {
+test('an orderer that has lost its disk is added as a new Raft node with its new data directory', () => {
   expect(askedFor(204)?.config.nodes.at(-1)).toMatchObject({ id: 4, directory: 204, votes: false });
 });
 

@@ -1,4 +1,4 @@
-/** Tests inputs that arrive in the same turn in which leadership is won or lost. */
+/** Tests inputs that arrive in the same event loop iteration in which leadership is won or lost. */
 
 import { encodeBodyTransaction, parseTxId, utf8 } from '@cairn/ledger';
 import type { Index, MemberId, Message, Term } from '@cairn/raft';
@@ -36,7 +36,7 @@ function candidate(): { cluster: MemoryCluster; channel: Channel } {
   return { cluster, channel };
 }
 
-describe('in the turn that wins an election', () => {
+describe('in the event loop iteration that wins an election', () => {
   test('a submission that arrives with the deciding vote is queued after the no-op', () => {
     const { cluster, channel } = candidate();
     const bytes = encodeBodyTransaction({ id: parseTxId('first'), payload: utf8('x') });
@@ -48,7 +48,7 @@ describe('in the turn that wins an election', () => {
     expect(channel.log.blocksInTail).toBe(1);
   });
 
-  test('the no-op keeps its term if leadership is lost in the same turn', () => {
+  test('the no-op keeps its term even if leadership is lost again immediately', () => {
     const { cluster, channel } = candidate();
     channel.receive(grant(2, false));
     channel.receive({

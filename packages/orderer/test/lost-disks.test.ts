@@ -117,7 +117,7 @@ describe('a starting orderer', () => {
     cluster.world.runFor(2_000);
     cluster.kill(name);
     cluster.node(name).content = copy;
-    // The leader that received its acknowledgements no longer remembers them.
+    // Restart the leader, so that it no longer remembers what this orderer has acknowledged.
     const leader = cluster.awaitLeader();
     cluster.kill(leader);
     cluster.start(leader);
@@ -201,7 +201,7 @@ describe('a damaged copy of a channel', () => {
     expect(cluster.world.runUntil(() => isWell(cluster, name), 60_000)).toBe(true);
   });
 
-  test('is replaced under a new directory number if neither its name nor block 0 can be read', () => {
+  test('is replaced, and rejoins as a new node, if neither the channel name nor block 0 can be read', () => {
     const { cluster, name } = running(59);
     const { directory } = cluster.channelOf(name).membership;
     cluster.kill(name);

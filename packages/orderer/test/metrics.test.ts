@@ -148,7 +148,8 @@ describe('a scrape', () => {
     cluster.awaitHeight(2);
     const samples = await scrape(leader);
     const shown = new Set(samples.map(({ metric }) => metric));
-    // That metric has a value only for a member whose release this one cannot read.
+    // The only metric that may be absent is the one that reports a peer with an incompatible
+    // release.
     const missing = metricNames.filter((name) => !shown.has(name));
     const withoutArchives = missing.filter((name) => !name.startsWith('cairn_archive_'));
     expect(withoutArchives).toEqual(['cairn_raft_unread_peer_version']);
@@ -235,7 +236,7 @@ describe('a scrape', () => {
     );
   });
 
-  test('has one lag value for an orderer that has both an old node and a new one', async () => {
+  test('has one lag value for an orderer that briefly has two Raft nodes after losing its data', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();

@@ -41,8 +41,8 @@ function running(release: Release | null = null) {
     }
   };
   /**
-   * Restarts the orderer with the other release and next-release records, and waits until it
-   * catches up.
+   * Restarts the orderer on the given release, with its records rewritten in the next release's
+   * format, and waits until it catches up.
    */
   const exchange = (name: string, release: typeof nextRelease | null) => {
     cluster.stop(name);
@@ -131,7 +131,7 @@ test('a new configuration field cannot be used until all members understand it',
   const refused = change(withField);
   expect(refused.error.code).toBe('ORDERER_TOO_OLD');
   expect(refused.error.message).toContain(`orderer3 has not reported support for ${newField}`);
-  // Other changes do not wait.
+  // Changes that do not use the new field are accepted without waiting for the upgrade.
   expect(change({ batch: { ...defaultBatch, timeoutMs: 50 } }).status).toBe(200);
   cluster.kill('orderer3');
   cluster.world.runFor(2_000);

@@ -54,13 +54,13 @@ test('an orderer learns keys that were rotated while it was down, even without i
   cluster.awaitHeight(height());
   const isVoter = () => !cluster.channelOf('orderer1').membership.lacksVote;
   expect(cluster.world.runUntil(isVoter, 30_000)).toBe(true);
-  // Its vote is needed now.
+  // The returning orderer is now needed for a majority.
   for (const name of ['orderer2', 'orderer3']) cluster.kill(name);
   cluster.awaitLeader();
   expect(submit(cluster, 'after')).toMatchObject({ status: 200 });
 });
 
-test('a key that one channel assigns to an orderer cannot impersonate it in other channels', () => {
+test('a key that one channel assigns to an orderer cannot be used to impersonate that orderer in other channels', () => {
   const cluster = new MemoryCluster({ seed: 53, orderers: 3, channels: ['mychannel', 'another'] });
   const stranger = nodeCrypto.createSigner(new Uint8Array(32).fill(0x51));
   cluster.start();

@@ -111,7 +111,7 @@ describe('a block that all orderers have pruned', () => {
     );
     cluster.world.runFor(100);
     expect(answers.every(({ status }) => status === 200)).toBe(true);
-    // One read fetches the lengths, and another the block.
+    // One archive read fetches the table of block lengths, and a second read fetches the block.
     expect(cluster.archive.reads).toHaveLength(2);
   });
 
@@ -126,8 +126,8 @@ describe('a block that all orderers have pruned', () => {
     const { code, message, retryable } = cluster.ask(fetch, '100').json.error;
     expect({ code, retryable }).toEqual({ code: 'ARCHIVE_DAMAGED', retryable: false });
     expect(message).toContain('restore it from a copy of the archive');
-    // Orderers of release 0.4 send this request, and only this error code stops them from deleting
-    // their own copy.
+    // Orderers of release 0.4 send this request. They would delete their own copy of the block if
+    // the reply had any other error code.
     const named = cluster.ask(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
     expect(named.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', cause: 'ARCHIVE_DAMAGED' });
     cluster.archive.refused.set(SECOND, networkFailure('notAllowed', ' (status 403)'));

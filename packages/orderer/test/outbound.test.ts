@@ -45,7 +45,7 @@ function sending() {
     starts: { marksFor: () => ({ own: NO_START, known: NO_START }), mayPromise: () => true },
     seal: { of: () => new Uint8Array(8) } as never,
   });
-  /** Sends these messages turn by turn, and returns the subjects used. */
+  /** Sends each list of messages in a separate flush, and returns the subjects used. */
   const subjectsOf = (...turns: readonly (readonly Message[])[]): string[] => {
     for (const messages of turns) {
       for (const message of messages) outbound.send(channel, message);

@@ -91,7 +91,7 @@ describe('the median of clocks', () => {
     );
   });
 
-  test('never runs ahead while a minority is wrong, however many clocks are unknown', () => {
+  test('is never ahead of the correct clocks if only a minority is wrong, however many clocks are unknown', () => {
     const clocks = fc.tuple(
       fc.array(right, { minLength: 1, maxLength: 5 }),
       fc.array(wrong, { maxLength: 4 }),

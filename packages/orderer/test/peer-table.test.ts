@@ -6,7 +6,7 @@ import { PeerTable } from '../src/peers/peer-table.ts';
 import type { Ports } from '../src/ports.ts';
 import { MemoryCluster } from './support/memory-cluster.ts';
 
-test('a newer configuration applies only to its own channel, not to a later namesake', () => {
+test('a newer configuration applies only to its own channel, not to a later channel with the same name', () => {
   const cluster = new MemoryCluster({ seed: 57, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();

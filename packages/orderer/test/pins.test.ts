@@ -6,7 +6,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeTo } from './support/settings.ts';
 
 describe("a channel that is listed in an orderer's configuration", () => {
-  test('causes only a warning after it is removed, even if a new channel has its name', () => {
+  test('causes only a warning after the channel is removed, even if a new channel has the same name', () => {
     const cluster = new MemoryCluster({ seed: 701, orderers: 1 });
     cluster.start();
     const name = cluster.awaitLeader();

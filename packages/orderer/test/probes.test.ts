@@ -113,7 +113,7 @@ describe('probes', () => {
     expect(sent).toHaveLength(2);
   });
 
-  test('are sent every fourth tick while idle, and when another voter suspects the leader', () => {
+  test('are sent every fourth tick while idle, and immediately if another voter suspects that the leader has exited', () => {
     const { probes, sent, ended, tick } = watched(['timeout', 'timeout', 'timeout'], true);
     probes.suspectLeader();
     tick(16);

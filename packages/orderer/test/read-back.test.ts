@@ -1,4 +1,6 @@
-/** Tests the pacing of archive read-back alongside other work. */
+/**
+ * Tests how an orderer paces the verification of archived blocks (read-back) alongside other work.
+ */
 import { formatBlockLengths, TILE_WIDTH } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { readBack } from '../src/archive/pruning/read-back.ts';
@@ -37,12 +39,12 @@ function pausesFor(blockMs: number): readonly number[] {
   return pauses;
 }
 
-test('read-back pauses after each range, and for longer in a busy process', () => {
+test('archive verification pauses after each range of blocks, and pauses longer in a busy process', () => {
   const [quick, busy] = [pausesFor(0.1), pausesFor(0.5)];
   expect(busy.length).toBeGreaterThan(1);
   expect(busy[0]).toBeCloseTo(5 * quick[0]!);
 });
 
-test('a suspended process does not pause for days afterward', () => {
+test('archive verification does not pause for days after the process was suspended', () => {
   expect(Math.max(...pausesFor(3_600_000))).toBeLessThanOrEqual(1_000);
 });

@@ -171,14 +171,14 @@ describe("an orderer's lag", () => {
     expect(catchUp.behind(channel)).toBe(200);
   });
 
-  test('is not taken from another member or from heartbeats', () => {
+  test('is not derived from heartbeats, or from appends that a non-leader sends', () => {
     const { channel, catchUp } = follower();
     catchUp.received(channel, append(500, 3));
     catchUp.received(channel, { type: 'heartbeat', from: 2, term: 7, commit: 500 } as never);
     expect(catchUp.behind(channel)).toBe(0);
   });
 
-  test('is forgotten unless the leader repeats it', () => {
+  test('is reset unless the leader keeps reporting its commit index', () => {
     const { clock, channel, catchUp } = follower();
     catchUp.received(channel, append(2 ** 53 - 2));
     clock.nowMs = 1_001;

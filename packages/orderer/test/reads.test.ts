@@ -48,7 +48,7 @@ describe('waiting reads', () => {
     stop();
   });
 
-  test('notify subscribers of every advance until they stop, even from the callback', () => {
+  test('notify a subscriber of each new height until it unsubscribes, which it can do from its callback', () => {
     const reads = new Reads(context);
     const heard: number[] = [];
     const stop = reads.follow(() => {
@@ -61,7 +61,7 @@ describe('waiting reads', () => {
     expect(reads.isWantedBelow(9)).toBe(false);
   });
 
-  test('are not affected by a reader that asks again from its callback', () => {
+  test('are not affected by a reader that starts a new read from its callback', () => {
     const reads = new Reads(context);
     const other: boolean[] = [];
     reads.whenBelow(0, 100, () => reads.whenBelow(5, 100, () => {}));

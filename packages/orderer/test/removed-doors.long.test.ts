@@ -95,7 +95,9 @@ function askAll(cluster: MemoryCluster, id: string): Set<string> {
   return answers;
 }
 
-/** Starts readers at every moment while an orderer leaves the channel. */
+/**
+ * Keeps starting new readers throughout an orderer's removal from the channel, and returns them.
+ */
 function followersOfLeaving(seed: number): readonly Follower[] {
   const cluster = started(seed);
   const removed = followerIn(cluster);
@@ -143,7 +145,7 @@ describe('an orderer that was removed from a channel', () => {
     expect(cluster.ask(subjects.info(CHANNEL), '').status, 'nobody serves it').toBe(503);
   });
 
-  test('stops serving when its removal begins, since it might never see the completion', () => {
+  test('stops serving when its removal begins, because it might never learn that the removal completed', () => {
     const cluster = started(83);
     const removed = followerIn(cluster);
     propose(cluster, removed, CHANNEL);

@@ -107,15 +107,15 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.channelOf(removed).counters.elections).toBe(0);
   });
 
-  test('votes for members that do not know yet that its removal is committed', () => {
+  test('still votes for members that do not yet know that its removal has been committed', () => {
     const cluster = started(65);
     const leader = cluster.awaitLeader();
     const [removed, ...others] = NAMES.filter((name) => name !== leader);
     propose(cluster, removed!, 'mychannel');
     const channel = cluster.channelOf(leader);
     expect(cluster.world.runUntil(() => channel.config.outgoing.length > 0, 1_000)).toBe(true);
-    // The final step now needs both other members. They store it, but the leader does not yet know
-    // that.
+    // The final step of the removal now needs both other members. They store that entry, but the
+    // leader does not yet know that they have.
     cluster.isCut = (from, to) => from === removed && to === leader;
     const hasAll = () => others.every((name) => cluster.channelOf(name).status.last === 6);
     expect(cluster.world.runUntil(hasAll, 1_000)).toBe(true);
@@ -177,7 +177,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(Math.max(...lagsMs)).toBeLessThan((tickMs * heartbeatTicks) / 2);
   });
 
-  test('can, after being re-added, lead members that know it by its former id', () => {
+  test('can, after being re-added, lead members that still know it by its former node id', () => {
     const cluster = started(77);
     const removed = followerIn(cluster);
     const first = cluster.awaitLeader();
@@ -283,7 +283,7 @@ describe('an orderer that was removed and has lost its data', () => {
     expect(cluster.channelOf(removed).membership.whyNeeded).toBe(null);
   });
 
-  test('is ready with an older copy of its data, although a member would not be', () => {
+  test('is ready even with an outdated copy of its data, which would make a current member unready', () => {
     const cluster = started(82);
     const removed = removedWhileDown(cluster);
     const leader = cluster.awaitLeader();

@@ -64,7 +64,7 @@ test('a channel that the orderer has left is no longer scrubbed or repaired', ()
   expect(left.repair.accept).not.toHaveBeenCalled();
 });
 
-test('a block that no member has does not prevent the repair of other blocks', () => {
+test('a damaged block that is unavailable on every member does not prevent the repair of other blocks', () => {
   const fetchBlock = vi.fn();
   const channels = [
     damagedChannel('alone', ['orderer1']),

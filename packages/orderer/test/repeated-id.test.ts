@@ -5,7 +5,7 @@
 import { expect, test, vi } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
-test('followers accept an id from an earlier block, keep running, and return its first receipt', () => {
+test("if a faulty leader repeats an id, followers accept the block and still return the id's first receipt", () => {
   const cluster = new MemoryCluster({ seed: 5, orderers: 3 });
   const submit = (payload: string, id: string) =>
     cluster.ask(subjects.submit('mychannel'), payload, { 'Nats-Msg-Id': id });

@@ -28,7 +28,7 @@ class Loop {
     });
   }
 
-  /** Runs one turn, and returns its duration. */
+  /** Runs one iteration of the event loop, and returns its duration. */
   turn(): number {
     const startedAtMs = this.nowMs;
     for (const callback of this.#soon.splice(0)) callback();
@@ -80,7 +80,7 @@ describe('time-sliced requests', () => {
     expect(loop.ask('honest')).toBe(true);
   });
 
-  test('are charged for the whole buffer that they keep alive', () => {
+  test('count toward the memory quota with the size of the whole buffer that they keep alive', () => {
     const loop = new Loop();
     const countTaken = (user: string, payloadOf: () => Uint8Array): number => {
       let taken = 0;

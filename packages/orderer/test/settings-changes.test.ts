@@ -119,7 +119,7 @@ describe('a settings change', () => {
     expect(cluster.channelOf(cluster.awaitLeader()).configAt.number).toBe(0);
   });
 
-  test('that would leave no running majority is rejected unless it is forced', () => {
+  test('is rejected unless forced if too few of the remaining voters are running to form a majority', () => {
     const [down, leaving] = cluster.nodes.filter(({ name }) => name !== cluster.awaitLeader());
     cluster.kill(down!.name);
     cluster.world.runFor(3_000);
@@ -159,7 +159,7 @@ describe('with an administrator policy, a change', () => {
     const policies = { admins: { keys: keys.slice(0, 2), required: 2 } };
     const known = signers.map((signer) => keys.indexOf(encodeKey(signer.publicKey)));
     const [first, second, stranger] = [0, 1, 2].map((place) => known.indexOf(place));
-    // An administrator key that cannot sign would make further changes impossible.
+    // If an administrator key that cannot sign were added, no further change could be approved.
     expect(change({ policies }).error).toMatchObject({
       code: 'NOT_APPROVED',
       message: expect.stringContaining(keys[0]!),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SharedPage } from '../src/metrics/shared-page.ts';
 
-test('concurrent scrapes share a page, and the next waits nine times the render time', async () => {
+test('concurrent scrapes share one metrics page, and the next page is delayed by nine times the render time', async () => {
   let made = 0;
   const page = new SharedPage(async () => {
     const endsAtMs = performance.now() + 20;

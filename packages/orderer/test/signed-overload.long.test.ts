@@ -94,7 +94,7 @@ test('a burst is ordered in sequence without a long pause, and each signature is
   expect(lastMs).toBeLessThan((1.5 * 1_200 * 1_000) / PER_SECOND);
 });
 
-test('clients with a ten-second timeout get as many receipts as that time allows', async () => {
+test('clients with a ten-second timeout get receipts for as many transactions as can be verified in that time', async () => {
   const running = clusterWith(() => PER_SECOND);
   const { ordered } = await submit(running, 3_000, 10_000);
   expect(ordered).toBeGreaterThan(0.6 * 10 * PER_SECOND);

@@ -158,7 +158,7 @@ describe('a queue that is shared by users', () => {
     expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([false, 'THROTTLED']);
   });
 
-  test('rejects a frame that fits only in part, unless its user has nothing else queued', () => {
+  test('rejects a frame that fits only in part if its user already has transactions queued', () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     const frame = frameOf(idsOf('next', 60).map((id) => encoded(id, 'x')));
     expect(queue.refusalOfFrame('alice', frame)).toBeNull();
@@ -167,7 +167,7 @@ describe('a queue that is shared by users', () => {
     expect(queue.refusalOfFrame('bob', frame)).toBeNull();
   });
 
-  test("requeues rejected proposals at the front of each user's lane", () => {
+  test("puts the transactions of a rejected proposal back at the front of each user's queue", () => {
     const queue = new SubmissionQueue(roomy, 1);
     for (const user of ['a', 'b']) pushAll(queue, requestOf(idsOf(user, 120), 'x', user));
     queue.putBack(queue.takeFor({ ...block, maxTransactions: 130 }));

@@ -71,7 +71,7 @@ describe('the life cycle of a submission', () => {
     expect(idsIn(desk.submissions.queue.take(100))).toEqual(['a', 'of-another-request']);
   });
 
-  test('a transaction does not overtake an earlier duplicate that had no room to wait', () => {
+  test('a transaction is not queued if an earlier one in its request was rejected for having too many waiters', () => {
     const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
     for (let attempt = 0; attempt < 9; attempt++) desk.submit([['a', 'x']], 100);
     desk.submit([
@@ -95,7 +95,7 @@ describe('the life cycle of a submission', () => {
     expect(fresh.lines).toMatchObject([{ id: 'b', ...refused(413, 'TRANSACTION_TOO_LARGE')[0] }]);
   });
 
-  test('losing leadership fails queued transactions, and keeps proposed ones waiting', () => {
+  test('losing leadership fails queued transactions, while proposed transactions keep waiting for an outcome', () => {
     const desk = new Desk();
     const proposed = desk.submit([['a', 'x']]);
     desk.propose(5, 2);
@@ -164,7 +164,7 @@ describe('a transaction proposed by a deposed leader', () => {
     expect(held).toMatchObject({ replies: 1, lines: [{ status: 200, block: 6 }] });
   });
 
-  test('is not rejected while its id is queued on the same orderer, which leads again', () => {
+  test('is not rejected if the same orderer has become leader again and has its id queued', () => {
     const desk = new Desk();
     const { held } = heldAt(desk);
     const again = desk.submit([['a', 'x']]);
@@ -187,7 +187,7 @@ describe('a transaction proposed by a deposed leader', () => {
 });
 
 describe('deadlines', () => {
-  test('a deadline that passed since the last sweep is enforced when the block is cut', () => {
+  test('a deadline that expires between periodic checks is enforced when the block is cut', () => {
     const desk = new Desk();
     const late = desk.submit([['a', 'x']], 100);
     const early = desk.submit([['b', 'x']], 1_000);
@@ -222,7 +222,7 @@ describe('deadlines', () => {
     expect(late.replies).toBe(1);
   });
 
-  test('that expire for many waiters on one id need only one queue lookup', () => {
+  test('the expiry of many requests that wait for the same id needs only one queue lookup', () => {
     const desk = new Desk();
     desk.submit([['a', 'x']], 100);
     const frame = Array.from({ length: 50 }, (): [string, string] => ['a', 'x']);
@@ -235,8 +235,11 @@ describe('deadlines', () => {
   });
 });
 
-describe('a rejection that names an id', () => {
-  /** The rejections that only a leader can issue, each from an unconfirmed leader. */
+describe('a rejection that names a transaction id', () => {
+  /**
+   * The rejections that only a leader can issue. Each comes from a leader that has not yet passed a
+   * quorum check.
+   */
   const refusals: readonly [string, (desk: Desk) => { lines: unknown[] | null }][] = [
     ['DEADLINE_PASSED', (desk) => lateIn(desk)],
     [
@@ -281,7 +284,7 @@ describe('a rejection that names an id', () => {
     return desk;
   };
 
-  test.each(refusals)('%s waits until a majority has confirmed the leader', (code, refuse) => {
+  test.each(refusals)('%s is held until a quorum check confirms the leader', (code, refuse) => {
     const desk = unconfirmed();
     const submitted = refuse(desk);
     desk.quorumChecks.advance();
@@ -291,7 +294,7 @@ describe('a rejection that names an id', () => {
     expect(submitted.lines).toMatchObject([{ id: 'a', error: { code } }]);
   });
 
-  test.each(refusals)('%s is not reported by an unconfirmed leader', (_, refuse) => {
+  test.each(refusals)('%s is not reported by a leader that fails the quorum check', (_, refuse) => {
     const desk = unconfirmed();
     const submitted = refuse(desk);
     desk.quorumChecks.advance();
@@ -300,7 +303,7 @@ describe('a rejection that names an id', () => {
     expect(desk.quorumChecks.isPending).toBe(false);
   });
 
-  test('is reported immediately if this orderer generated the id', () => {
+  test('is reported without a quorum check if this orderer generated the id', () => {
     const desk = unconfirmed();
     desk.isFrozen = true;
     const frame = { ...frameOf([encoded('a', 'x')]), id: 'made' } as const;
@@ -318,7 +321,7 @@ describe('a rejection that names an id', () => {
     expect(batch!.lines).not.toMatchObject([{ id: 'a' }]);
   });
 
-  test('waits for leader confirmation in a bounded list', () => {
+  test('waits for the quorum check only if the number of waiting rejections is below a limit', () => {
     const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
     desk.isConfirmed = false;
     desk.isFrozen = true;
@@ -330,7 +333,7 @@ describe('a rejection that names an id', () => {
 });
 
 describe('memory limits', () => {
-  test('the waiters on a duplicate transaction are limited, and later ones must retry', () => {
+  test('only a limited number of requests can wait for the same transaction, and later requests must retry', () => {
     const desk = new Desk({ transactionsMax: 1, bytesMax: 1024 });
     const first = desk.submit([['a', 'x']]);
     const waiting = Array.from({ length: 4 }, () => desk.submit([['a', 'x']]));

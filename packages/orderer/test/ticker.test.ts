@@ -37,14 +37,14 @@ function ticking(count: number, isIdle = false) {
 }
 
 describe('ticks', () => {
-  test('arrive individually at a channel that is not quiescent', () => {
+  test('are delivered one at a time to a channel that is not quiescent', () => {
     const { world, ticks, times } = ticking(12);
     world.runFor(10 * TICK_MS + 1);
     expect(ticks).toEqual(Array(12).fill(Array(10).fill(1)));
     expect(times()).toBe(10);
   });
 
-  test('wake the process once per tick for a few channels, and four times for a thousand', () => {
+  test('wake the process once per tick for a few channels, and four times per tick for a thousand', () => {
     const few = ticking(12);
     few.world.runFor(10 * TICK_MS + 1);
     expect(few.wakes()).toBe(10);
@@ -54,7 +54,7 @@ describe('ticks', () => {
     expect(many.wakes()).toBe(40);
   });
 
-  test('that were skipped arrive together', () => {
+  test('that a quiescent channel skipped are delivered together', () => {
     const { world, ticks, channels } = ticking(2);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(3);
@@ -89,7 +89,7 @@ describe('ticks', () => {
     expect(ticks).toEqual([[1, 6, 1, 1], [1]]);
   });
 
-  test('of all phases arrive in one wakeup of an idle process', () => {
+  test('of all channels are delivered in one wakeup of an idle process, even if they are staggered', () => {
     const { world, ticks, channels, wakes } = ticking(1_000, true);
     world.runFor(1.5 * TICK_MS);
     for (const channel of channels) channel.begin(3);
@@ -100,7 +100,7 @@ describe('ticks', () => {
     expect(ticks.every((each) => each.at(-1) === 4)).toBe(true);
   });
 
-  test('arrive individually again after a channel wakes, except those skipped while idle', () => {
+  test('are delivered one at a time again after a channel wakes, except for those skipped while it was idle', () => {
     const { world, ticks, channels, times, wakes } = ticking(1, true);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(1_000);
@@ -112,7 +112,7 @@ describe('ticks', () => {
     expect([wakes(), times()]).toEqual([5, 5]);
   });
 
-  test('stop for a channel that stays quiescent, and for all when the ticker stops', () => {
+  test('stop for a channel that stays quiescent, and for all channels when the ticker stops', () => {
     const { world, ticks, channels, ticker } = ticking(2);
     world.runFor(TICK_MS + 1);
     channels[0]!.begin(Number.POSITIVE_INFINITY);

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import type { Channel } from '../src/channel/channel.ts';
 import { TurnScheduler, type TurnSchedulerOptions } from '../src/channel/turn-scheduler.ts';
 
-test('a turn that is due after the orderer has stopped writes nothing, because the disk may be closed', () => {
+test('a group commit that is due after the orderer has stopped writes nothing, because the disk might be closed', () => {
   const scheduled: (() => void)[] = [];
   const dependencies: Partial<TurnSchedulerOptions> = {
     clock: {

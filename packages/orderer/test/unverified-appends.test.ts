@@ -83,7 +83,7 @@ test('copies of a pending append are not verified', () => {
   expect(stepped).toEqual(['took 1+3, commit 1', 'took 4+1, commit 1']);
 });
 
-test('an append with only a commit index takes no queue slot, and the newest is taken last', () => {
+test('appends that carry only a commit index take no queue slot, and the newest one is processed after the queue', () => {
   const { receive, answer, stepped } = follower();
   for (let index = 2; index <= 61; index++) {
     receive(index, index);

@@ -99,7 +99,7 @@ test('a user is rejected immediately if its backlog is too long, and others are 
   expect(add('two', 0, 'early')).toBeNull();
 });
 
-test('users take turns', () => {
+test('the transactions of different users are verified round-robin', () => {
   const { add, fill, answers, admitted } = waiting();
   fill();
   for (const id of ['a', 'b', 'c']) add('one', 0, id);
@@ -108,7 +108,7 @@ test('users take turns', () => {
   expect(idsOf(admitted)).toEqual(['first-0', 'a', 'd', 'b', 'c']);
 });
 
-test('one user can fill the queue, and other users still get an equal share', () => {
+test('one user can fill the verification queue, but a second user still gets an equal share of it', () => {
   const { add } = waiting(4);
   expect(add('one', 0, 'a', 'b', 'c', 'd')).toBeNull();
   expect(add('one', 0, 'e')).toBe('OVERLOADED');

@@ -146,7 +146,7 @@ test('a clone is private and writable even if the original is read-only', async 
 describe.runIf(isRoot).each([
   ['belongs to another user', () => fs.chownSync(at('shared'), NOBODY, NOBODY)],
   ['a group can write to', () => fs.chmodSync(at('shared'), 0o770)],
-])('as root, in a directory that %s, file access', (_, share) => {
+])('file access as root, in a directory that %s,', (_, share) => {
   beforeEach(() => {
     for (const name of ['shared', 'private']) fs.mkdirSync(at(name));
     fs.writeFileSync(at('private/file'), 'private');
@@ -197,7 +197,7 @@ describe.runIf(isRoot).each([
     );
   });
 
-  test('does not read through a link that is redirected after its target was examined', () => {
+  test('does not read through a link that is redirected after its target was checked', () => {
     fs.writeFileSync(at('shared/own'), 'own');
     fs.symlinkSync('own', at('shared/input'));
     for (const name of ['own', 'input']) fs.lchownSync(at('shared', name), NOBODY, NOBODY);
@@ -242,10 +242,13 @@ describe.runIf(isRoot).each([
   );
 });
 
-test.runIf(isRoot)("root follows a user's link to a directory of the same user", () => {
-  fs.mkdirSync(at('disk'));
-  fs.symlinkSync('disk', at('data'));
-  for (const name of ['', 'disk', 'data']) fs.lchownSync(at(name), NOBODY, NOBODY);
-  writeFile(at('data/file'), 'x');
-  expect([read('disk/file'), readTextFile(at('data/file'))]).toEqual(['x', 'x']);
-});
+test.runIf(isRoot)(
+  "root follows a user's link if it points to a directory that the same user owns",
+  () => {
+    fs.mkdirSync(at('disk'));
+    fs.symlinkSync('disk', at('data'));
+    for (const name of ['', 'disk', 'data']) fs.lchownSync(at(name), NOBODY, NOBODY);
+    writeFile(at('data/file'), 'x');
+    expect([read('disk/file'), readTextFile(at('data/file'))]).toEqual(['x', 'x']);
+  },
+);

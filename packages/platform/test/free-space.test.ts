@@ -23,7 +23,7 @@ test('df is not needed if the preferred I/O size equals the block size', () => {
   expect(blockBytesOf({ bsize: 4_096, blocks: 100, bavail: 10 }, never)).toBe(4_096);
 });
 
-test('the preferred I/O size is used if df is missing or does not know the size', () => {
+test('the preferred I/O size is used as the block size if df is missing or reports no size', () => {
   const unknown = 'Filesystem 1024-blocks Used Available Capacity Mounted on\nx - - - - /src\n';
   for (const text of ['', unknown]) expect(blockBytesOf(shared, () => text)).toBe(shared.bsize);
 });

@@ -79,7 +79,10 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
       .replaceAll('PLAIN', `localhost:${plain.port}`)
       .replaceAll('DIR', server.directory);
 
-  /** Returns the transport or the error message of Cairn, and the transport or "fails" for psql. */
+  /**
+   * Returns two results: the transport or error message from Cairn, and the transport or "fails"
+   * from psql.
+   */
   async function connectBoth(target: string, variable = ''): Promise<[string, string]> {
     const url = `postgres://${expand(target)}`;
     const variables = {

@@ -5,7 +5,7 @@ import { OutboxCursor } from '../src/outbox-cursor.ts';
 const isPolled = (cursor: OutboxCursor, position: number): boolean =>
   cursor.ranges.some(({ low, high }) => low <= position && position <= high);
 
-test('a gap is polled for as long as a transaction that could fill it is open', () => {
+test('a gap in the outbox positions is polled for as long as an open transaction could still fill it', () => {
   const cursor = new OutboxCursor();
   cursor.read([1, 2, 5], false);
   for (let own = 100; own < 1_000; own++) {
@@ -19,7 +19,7 @@ test('a gap is polled for as long as a transaction that could fill it is open', 
   expect(cursor.ranges).toEqual([{ low: 6, high: Number.MAX_SAFE_INTEGER }]);
 });
 
-test('polls skip deleted rows, until the sequence moves backward', () => {
+test('polls skip the positions of deleted rows, unless the sequence is reset to a lower value', () => {
   const cursor = new OutboxCursor();
   for (const own of [100, 101]) cursor.observe({ last: 1_000_000, own, oldest: own });
   cursor.read([], false);
@@ -35,7 +35,7 @@ const histories = fc
     rows.map(([delay, commits], at) => ({ position: at + 1, end: at + 1 + delay, commits })),
   );
 
-test('each row is read once, after all rows that committed before it got a position', () => {
+test('each row is read once, and after every row that committed before this row got its position', () => {
   const [limits, paces] = [fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 9 })];
   const play = fc.property(histories, limits, paces, (rows, limit, pace) => {
     const cursor = new OutboxCursor();

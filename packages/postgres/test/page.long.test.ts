@@ -152,7 +152,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     expect(as('reports', 'SELECT count(*) > 0 FROM cairn.transactions').trim()).toBe('t');
   });
 
-  test('has rows that can still be proved after the voters change', async () => {
+  test('produces rows that can still be proved after the voters change', async () => {
     // The remaining voter is not a majority of the voters in block 0.
     await here('member', 'remove', 'orderer2,orderer3', '-c', 'mychannel');
     sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('after-exchange', 'x')`);

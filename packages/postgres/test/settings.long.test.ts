@@ -220,7 +220,7 @@ describe.skipIf(findPostgres() === null)(
       await until('the row is ordered', () => isCopied(name));
     });
 
-    test('hands over to a standby if it is cut off before a COMMIT, and survives', async () => {
+    test('is replaced by a standby connector if its network fails before a COMMIT, and keeps running', async () => {
       const { name, options, isCopied, createTables, insert } = await createShop();
       await createTables();
       // The network goes silent after the connector has locked the `ledger` table.

@@ -16,7 +16,8 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   let setting: Setting;
   const sql = (statements: string): string => setting.server.sql(statements);
   /**
-   * Asynchronous, because `sql` would block this process while waiting for a lock that it holds.
+   * This is asynchronous because `sql` blocks the process, which would deadlock if a connector in
+   * the same process held a needed lock.
    */
   const change = async (statements: string): Promise<void> =>
     void (await (await setting.connect()).query(statements));
@@ -180,7 +181,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(order.split('\n').map(Number)).toEqual(Array.from({ length: 5000 }, (_, at) => at + 1));
   });
 
-  test('a row is marked as refused only if it is at fault; otherwise it waits', async () => {
+  test('a row is marked as refused only if the row itself caused the refusal, and is otherwise retried', async () => {
     const words = ['writer', 'add', 'billing', '-c', 'signed', '--dir', setting.cluster.directory];
     expect((await cairn(words)).exitCode).toBe(0);
     const client = await setting.cluster.sdk();

@@ -36,7 +36,8 @@ describe('configuration changes', () => {
       fc.property(operations, (wanted) => {
         const joint = enterJoint(start, wanted);
         fc.pre(joint.ok);
-        // Track steps that would remove all voters, which only the simple path rejects.
+        // Record whether any step was rejected. A simple change rejects a step that would remove
+        // all voters, whereas a joint change does not.
         const simple = wanted.reduce<{ now: ConfState; refused: boolean }>(
           ({ now, refused }, each) => {
             const result = simpleChange(now, [each]);

@@ -1,7 +1,7 @@
 /**
- * Tests that nothing is sent before it is on disk. The cases come from persistence bugs in other
- * systems (numbered B-nn), and from etcd's scenarios about late acknowledgements from the local
- * disk.
+ * Tests that nothing is sent before it is on disk. The cases come from known persistence bugs in
+ * other Raft implementations (numbered B-nn), and from etcd's scenarios about late acknowledgements
+ * from the local disk.
  */
 
 import { describe, expect, test } from 'vitest';

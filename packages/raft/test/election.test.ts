@@ -385,7 +385,7 @@ describe('PreVote', () => {
     expect([2, 3].filter((each) => net.core(each).role === 'leader').length).toBe(1);
   });
 
-  test("a restarted voter's pre-votes are ignored during the lease, and it follows", () => {
+  test("a restarted voter's pre-votes are ignored while the leader's lease holds, and the voter becomes a follower", () => {
     const net = new Network(3, both);
     net.campaign(1);
     net.tick(1, 3);
@@ -453,7 +453,7 @@ test('messages addressed to another member, or sent by member 0, are ignored [B-
   expect(solo.core.status).toEqual(before);
 });
 
-test('a node that is held back never campaigns, but still votes', () => {
+test('a node that is barred from campaigning (holdBack) still votes', () => {
   const solo = new Solo({ terms: [1] });
   solo.step(heartbeat(2, 1));
   solo.core.holdBack(true);

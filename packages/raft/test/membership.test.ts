@@ -335,7 +335,7 @@ describe('leadership transfer', () => {
     },
   );
 
-  test('a second transferee replaces the first, and repeating the same one has no effect [SecondTransfer]', () => {
+  test('a transfer to a second member replaces the first transfer, and repeating a transfer has no effect [SecondTransfer]', () => {
     const net = elected();
     net.isolate(3);
     net.propose(1, 'x');

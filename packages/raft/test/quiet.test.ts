@@ -76,7 +76,7 @@ function tickHeard(leader: Solo): void {
   leader.step(heartbeatAnswer(2, leader.core.term));
 }
 
-describe('a quiet group', () => {
+describe('an idle Raft group', () => {
   test('behaves exactly as if every tick and message had been processed', () => {
     fc.assert(
       fc.property(
@@ -112,7 +112,7 @@ describe('a quiet group', () => {
     expect([heartbeatsIn(4), heartbeatsIn(40)]).toEqual([1, 20]);
   });
 
-  test('makes its idle leader step down at a heartbeat if no majority responds', () => {
+  test('has its leader step down at a heartbeat if no majority responds', () => {
     const leader = leading({ checkQuorum: true, restsWhenIdle: true });
     for (let tick = 0; tick < 97; tick++) tickHeard(leader);
     const quiet = [];
@@ -125,7 +125,7 @@ describe('a quiet group', () => {
     expect(quiet.filter((ticks) => ticks === 0).length).toBeLessThanOrEqual(quiet.length / 4 + 1);
   });
 
-  test('keeps its idle leader while a majority hears it, despite vote requests', () => {
+  test('keeps its leader despite vote requests, as long as a majority receives its heartbeats', () => {
     const leader = leading({ checkQuorum: true, restsWhenIdle: true });
     for (let tick = 0; tick < 150; tick++) {
       tickHeard(leader);
@@ -161,7 +161,7 @@ describe('a quiet group', () => {
     expect([answer(3, leader.core.term), answer(2, 1), answer(1, 2)]).not.toContain(true);
   });
 
-  test('reports when its only pending effects are messages', () => {
+  test('reports when it has only messages to send, and nothing to write or apply', () => {
     const leader = new Solo({ terms: [1] });
     leader.lead();
     expect(leader.core.hasOnlyMessages).toBe(false);

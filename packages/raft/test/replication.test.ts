@@ -315,7 +315,7 @@ describe('progress', () => {
       acknowledge();
       expect(inflight()).toBe(expected);
     }
-    // The last heartbeat counts as late only when the next one is due.
+    // A heartbeat counts as unanswered only when the next heartbeat is due.
     heartbeat();
     for (const expected of [16, 8, 4, 2, 2]) {
       heartbeat();
@@ -353,7 +353,7 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
 
-  test('a member that rejects acknowledged entries gets no append until a heartbeat', () => {
+  test('a member that rejects entries it had acknowledged gets no append until it answers a heartbeat', () => {
     const solo = leader();
     solo.propose('a');
     solo.core.unreachable(id(2));
@@ -391,7 +391,7 @@ describe('progress', () => {
     },
   );
 
-  test('a response that only tells a stale leader the term does not imply an empty log', () => {
+  test("a response whose only purpose is to report a newer term is not taken to mean that the member's log is empty", () => {
     // As in an orderer, the log starts after an entry that every member has.
     const solo = leader({ base: [1, 1] });
     solo.propose('a');

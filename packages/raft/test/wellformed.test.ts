@@ -47,7 +47,7 @@ describe('a term is accepted', () => {
     }
   });
 
-  test('if it is one above the highest allowed term, and a millisecond has passed', () => {
+  test('if it is one above the current limit, once a millisecond has passed and raised that limit', () => {
     const highest = termsExplained(now);
     expect(faultOf(vote(2, highest + 1, [1, 1]), follower, termsExplained(now + 1))).toBeNull();
   });
@@ -73,7 +73,7 @@ describe('a message is rejected', () => {
     expect(validate(rejected(2, 5, 20, [21, 1]), leader)).toBe('badNumber');
   });
 
-  test('if a no-op does not start a term, or another kind of entry does', () => {
+  test('if the first entry of a term is not a no-op, or a no-op appears later in a term', () => {
     const taken = [entry(4, 3, 'noop'), entry(5, 3), entry(6, 5, 'noop')];
     expect(validate(append(2, 5, { prev: [3, 2], entries: taken }))).toBeNull();
     const repeated = [entry(4, 3, 'noop'), entry(5, 3, 'noop')];

@@ -53,7 +53,7 @@ describe.each([
       expect(disk.get(key('c'))).toBeUndefined();
     }));
 
-  test('shows a commit when done is called, even if the key was read earlier in the turn', () =>
+  test('makes a commit visible by the time done is called, even if the key was read just before', () =>
     withDisk(async (disk) => {
       await committed(disk, [put('a', 'one')]);
       for (let round = 0; round < 20; round += 1) {

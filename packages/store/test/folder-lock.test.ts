@@ -77,7 +77,8 @@ describe('a folder lock', () => {
     }
   });
 
-  // LMDB's lock alone admitted two processes a few times in a thousand.
+  // When only LMDB's own lock was used, two processes held the lock together in a few of every
+  // thousand attempts.
   test('is part of the data directory lock', async () => {
     const data = join(directory, 'data');
     mkdirSync(data);

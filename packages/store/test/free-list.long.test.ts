@@ -27,9 +27,9 @@ test('a commit does not rewrite the whole free list after a removal', async ({ s
   };
   const measureCommits = async (): Promise<number> => {
     const start = writtenBytes();
-    // A block that fits no gap makes LMDB load and rewrite as much of the free list as its limit
-    // allows. Later commits scan the loaded part, so the bytes written are a proxy for their CPU
-    // time.
+    // If a block is too large for every gap, LMDB loads the free list up to a size limit, and
+    // rewrites the loaded part. Later commits scan the loaded part, so the bytes written are a
+    // proxy for their CPU time.
     for (let at = 0; at < 20; at++) await commit([append(0, 120_000)]);
     return writtenBytes() - start;
   };

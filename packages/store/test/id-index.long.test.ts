@@ -96,7 +96,7 @@ describe('a large merge', () => {
     expect(ledger.channel.index.statistics.backlogIds).toBe(0);
   });
 
-  test('keeps its input runs until a manifest that omits them is durable', () => {
+  test('keeps its input runs until the new manifest, which no longer lists them, is durable', () => {
     const ledger = merging();
     const commit = ledger.disk.commit.bind(ledger.disk);
     let removals = 0;
@@ -190,7 +190,7 @@ describe('damage', () => {
   });
 });
 
-describe('data of release 0.5', () => {
+describe('an id index written by release 0.5', () => {
   const legacy = () => new Ledger().add(6, 5_000).becomeLegacy();
   const legacyPages = ({ disk }: Ledger) =>
     disk
@@ -198,7 +198,7 @@ describe('data of release 0.5', () => {
       .map(({ value }) => Buffer.from(value).toString('latin1'))
       .join('');
 
-  test('can be looked up at every step of its migration, which changes no legacy page', () => {
+  test('answers lookups at every step of its migration, which leaves the old pages unchanged', () => {
     const ledger = legacy();
     const before = legacyPages(ledger);
     expect(ledger.channel.index.statistics).toMatchObject({ ids: 30_000, backlogIds: 30_000 });
@@ -224,7 +224,7 @@ describe('data of release 0.5', () => {
     }
   });
 
-  test('is upgraded again after 0.5 has indexed part of the newer blocks', () => {
+  test('survives an upgrade, a downgrade and a second upgrade, with new blocks added in between', () => {
     const ledger = legacy().add(2, 5_000);
     ledger.downgrade();
     ledger.open();
@@ -233,7 +233,7 @@ describe('data of release 0.5', () => {
     ledger.add(1, 10).becomeLegacy().expectIntact(97);
   });
 
-  test('is closed to 0.5 by an interrupted downgrade, which can be abandoned or repeated', () => {
+  test('cannot be opened by release 0.5 after an interrupted downgrade, which can be abandoned or repeated', () => {
     const ledger = legacy().add(5, 5_000);
     ledger.downgrade(1);
     expect(ledger.format).toBe(5);
@@ -258,13 +258,13 @@ describe('data of release 0.5', () => {
     expect(ledger.format).toBe(3);
   });
 
-  test('is written about once by a downgrade, even if its random ids do not fit in memory', () => {
+  test('has each page written about once by a downgrade, even if its random ids do not fit in memory', () => {
     const ledger = new Ledger().add(24, 5_000);
     const writes = ledger.downgrade(Number.POSITIVE_INFINITY, 100);
     expect(writes).toBeLessThan(1.1 * ledger.keysOf(TABLES.legacyIndex).length);
   });
 
-  test('is upgraded again after 0.5 has indexed more blocks than this release had indexed', () => {
+  test('is migrated correctly if release 0.5 has indexed further blocks since an earlier upgrade', () => {
     const ledger = legacy().add(1, 100);
     const manifest = ledger.disk.get(manifestKey(0))!;
     const stalePage = ledger.keysOf(TABLES.indexPage)[0]!;
@@ -277,7 +277,7 @@ describe('data of release 0.5', () => {
     expect(ledger.disk.get(stalePage)).toBeUndefined();
   });
 
-  test('is upgraded again after a rollback in the middle of the migration', () => {
+  test('is migrated correctly if an earlier migration was interrupted by a rollback to release 0.5', () => {
     const ledger = legacy().add(1, 5_000);
     expect(ledger.channel.index.statistics.backlogIds).toBeGreaterThan(0);
     ledger.downgrade();
@@ -289,7 +289,7 @@ describe('data of release 0.5', () => {
   });
 });
 
-test('the format is raised until a downgrade if 0.5 could not load the newer blocks', () => {
+test('the format version is raised, until the next downgrade, if the blocks added since the upgrade are too large for release 0.5 to load', () => {
   const ledger = new Ledger().add(1, 1);
   ledger.finishBackgroundWork();
   expect(ledger.format).toBe(3);

@@ -1,4 +1,7 @@
-/** The limits that only a large id index reaches: the filter budget and the rollback limit. */
+/**
+ * Tests the limits that only a large id index reaches: the memory budget for filters, and the
+ * number of new ids beyond which release 0.5 can no longer open the data.
+ */
 
 import type { Index } from '@cairn/raft';
 import { expect, test } from 'vitest';

@@ -77,7 +77,7 @@ describe('the size of the data file', () => {
     await reopened.close();
   });
 
-  test('is limited by the disk unless the file system has a lower limit', () => {
+  test('is limited by the disk, unless the file system has a smaller maximum file size', () => {
     const ofSize = (type: number, bytes: number) => ({ type, bsize: 4096, blocks: bytes / 4096 });
     const [xfs, ext4] = [0x58465342, 0xef53];
     expect(sizeLimitOn(ofSize(xfs, 3 * TEBIBYTE), 0).limitBytes).toBe(12 * TEBIBYTE);

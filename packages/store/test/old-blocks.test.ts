@@ -34,7 +34,7 @@ const schedule = (action: () => void): void => {
   if (isWaiting) actions.push(action);
   else action();
 };
-/** Lets this many outstanding writes reach the disk. */
+/** Lets the given number of outstanding writes reach the disk. */
 const settle = (count = Number.POSITIVE_INFINITY): void => {
   for (let at = 0; at < count && actions.length > 0; at += 1) actions.shift()!();
 };
@@ -155,7 +155,7 @@ describe('pruning', () => {
     expect(channel.block(601)).toBeNull();
   });
 
-  test('ends an entry range before a pruned block, and refuses one that starts there', () => {
+  test('makes a read of log entries stop before a pruned block, or fail if it starts at a pruned block', () => {
     write();
     cut();
     const numbers = (low: number, high: number): (number | null)[] =>
@@ -197,7 +197,7 @@ describe('in the pruned range', () => {
     expect(count(TABLES.number)).toBe(601 - 256 + STAY.length);
   });
 
-  test('a damaged hash record marks its blocks as damaged, and each repair restores one', () => {
+  test("a damaged record of hashes marks all its blocks as damaged, and repairing a block restores that block's hash", () => {
     damage(1);
     expect(damaged()).toEqual(Array.from({ length: 255 }, (_, at) => at + 1));
     expect(channel.tree.hashes(0, 2)).toEqual([CHANNEL_ID, null]);
@@ -244,14 +244,14 @@ describe('in the pruned range', () => {
     expect(damages).toHaveLength(255);
   });
 
-  test('a damaged `kept` record changes nothing', () => {
+  test('damage to the record of the first retained block (`kept`) has no effect', () => {
     disk.damage(soleKey(channel.slot, TABLES.kept), (value) => value.subarray(1));
     restart();
     expect([channel.kept, withBytes(256)]).toEqual([256, STAY]);
     expect(damaged()).toEqual([]);
   });
 
-  test("a block's log entry needs no repair", () => {
+  test('repairing the log entry of a pruned block writes nothing', () => {
     let isDone = false;
     written = [];
     channel.repairEntry(indexOf(7), () => {
@@ -261,7 +261,7 @@ describe('in the pruned range', () => {
   });
 });
 
-test('a suspect block is remembered until it is cleared', () => {
+test('the number of a block that is marked as suspect survives a restart, until the mark is cleared', () => {
   expect(channel.doubted).toBeNull();
   channel.markDoubted(7, () => {});
   restart();
@@ -273,7 +273,7 @@ test('a suspect block is remembered until it is cleared', () => {
 });
 
 describe('during pruning', () => {
-  test('`kept` is written first, and then 16 blocks are deleted per transaction', () => {
+  test('the number of the first retained block is written first, and then 16 blocks are deleted per transaction', () => {
     write();
     isWaiting = true;
     written = [];

@@ -1,4 +1,7 @@
-/** The latest known process starts of other orderers, with the keys that authenticated them. */
+/**
+ * Tests the record of each other orderer's latest process start, which is used to detect a stale
+ * copy of its data. Each start is stored with the key that authenticated it.
+ */
 
 import { describe, expect, test } from 'vitest';
 import { MemoryDisk } from '../../../test/support/memory.ts';
@@ -42,12 +45,12 @@ describe('the recorded process starts of another orderer', () => {
     expect(known).toEqual([start(6, 1, one), start(5, 9, one), start(5, 2, other)]);
   });
 
-  test('are replaced by the first start with a MAC, even a lower one, if they have no MAC', () => {
+  test('are discarded if they are unauthenticated and an authenticated start arrives, even an earlier one', () => {
     const known = knownAfter(start(4, 8, null), start(5, 2 ** 32 - 1, null), start(5, 3, key(1)));
     expect(known).toEqual([start(5, 3, key(1))]);
   });
 
-  test('are limited to a few for each key, regardless of other keys', () => {
+  test('are limited to a few per signing key, and starts under other keys do not evict them', () => {
     const own = [1, 2, 3, 4, 5].map((directory) => start(directory, 1, key(1)));
     const others = Array.from({ length: 200 }, (_, at) => start(at, 1, key(2 + (at % 50))));
     const known = knownAfter(...own, ...others);
@@ -55,7 +58,7 @@ describe('the recorded process starts of another orderer', () => {
     expect(known.length).toBeLessThanOrEqual(64);
   });
 
-  test('lose their keys when the orderer runs a release without MACs', () => {
+  test('become unauthenticated if that orderer later runs a release without message authentication', () => {
     expect(knownAfter(start(4, 8, key(1)), start(5, 3, null))).toEqual([
       ...[start(4, 8, null), start(5, 3, null)],
     ]);

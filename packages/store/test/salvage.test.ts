@@ -32,7 +32,10 @@ async function createLedger(name: string) {
   return { directory, path, file, startOf };
 }
 
-/** Returns the previous transaction's state record with its node header, and the page that holds it. */
+/**
+ * Returns the state record as the previous LMDB transaction left it, including its node header, and
+ * the page that holds the record.
+ */
 function previousState({ file, startOf }: Awaited<ReturnType<typeof createLedger>>) {
   const previous = Buffer.from(file);
   previous.writeBigUInt64LE(0n, startOf('newer meta page') + 152);
@@ -108,7 +111,7 @@ describe('a damaged data file', () => {
   });
 
   test.each(['record count', 'record offset'])(
-    'does not yield an outdated vote from unused page space after damage to the %s',
+    'does not yield an outdated vote left in the unused part of a page after damage to the %s',
     async (damaged) => {
       const ledger = await createLedger(damaged);
       const { directory, path, file, startOf } = ledger;

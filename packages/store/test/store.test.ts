@@ -84,7 +84,7 @@ const batch = (mark: number, ...ids: readonly [string, number][]): IndexBatch =>
 const refused = (code: string) => expect.objectContaining({ code });
 
 describe('a store', () => {
-  test('is created once, keeps its directory number, and reports whether it was created', () => {
+  test('is created only once, keeps the number that identifies its data directory, and reports whether it is new', () => {
     expect(store.created).toBe(true);
     const again = Store.open(disk, { directory: () => 99 });
     expect(again.created).toBe(false);
@@ -126,7 +126,7 @@ describe('a store', () => {
     expect(Store.open(disk, options).channels()).toEqual(store.channels());
   });
 
-  test('forgets a channel that was left, and never reuses its slot or directory number', () => {
+  test('forgets a channel that the orderer has left, and never reuses its slot or its node identity', () => {
     const other = created(store, 'other', 2);
     for (let number = 1; number <= 700; number += 1) {
       const entries = [entry(number + 1, 1, 'data', number)];
@@ -154,8 +154,8 @@ describe('a store', () => {
     expect(records(other.slot)).toBeGreaterThan(0);
     expect(again.channels().map(({ name }) => name)).toEqual(['other']);
     expect(again.left().map(({ name }) => name)).toEqual(['mychannel']);
-    // The channel's votes are forgotten, so no configuration may mistake the recreated channel for
-    // the same node.
+    // The channel's votes were deleted, so the recreated channel needs a new directory number.
+    // Otherwise, it could be mistaken for the same Raft node.
     expect(created(again, 'mychannel', 1)).toMatchObject({ slot: 2, directory: DIRECTORY + 1 });
     expect(created(again, 'third', 3)).toMatchObject({ slot: 3, directory: DIRECTORY });
   });
@@ -169,7 +169,7 @@ describe('a store', () => {
     expect(() => store.createChannel(sameId, () => {})).toThrow(refused('CHANNEL_EXISTS'));
   });
 
-  test('keeps channels separate, and writes a turn for several channels as one transaction', () => {
+  test('keeps channels separate, and writes a group commit for several channels as one transaction', () => {
     const second = created(store, 'second', 2);
     const update = (of: ChannelStore, block: number, id: string) => ({
       ...NOTHING,
@@ -187,7 +187,7 @@ describe('a store', () => {
     expect(second.lookup('a')).toBeNull();
   });
 
-  test('writes no part of a turn in which one update breaks a rule', () => {
+  test('writes no part of a group commit in which one update breaks a rule', () => {
     const second = created(store, 'second', 2);
     const good = { ...NOTHING, channel, hard: hardState(5, 1, 1) };
     const bad = { ...NOTHING, channel: second, hard: hardState(1, 0, 7) };
@@ -323,7 +323,7 @@ describe('assertions that stay on in production', () => {
     expect(disk.outstanding).toBe(0);
   });
 
-  test('the commit mark never decreases', () => {
+  test('the number of the last indexed block never decreases', () => {
     writeSome();
     write({ index: batch(2, ['a', 1]) });
     expect(() => write({ index: batch(1) })).toThrow(/mark never decreases/);
@@ -342,7 +342,7 @@ describe('assertions that stay on in production', () => {
     expect(channel.load()).toMatchObject({ last: 7, newestNumber: 4, indexMark: 3 });
   });
 
-  test('a channel is written at most once per turn', () => {
+  test('a channel is written at most once per group commit', () => {
     const update = { channel, ...NOTHING };
     expect(() => store.commit([update, update], () => {})).toThrow(/only once per turn/);
   });

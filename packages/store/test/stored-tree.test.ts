@@ -1,4 +1,4 @@
-/** Block hashes, subtree roots and handovers on disk. */
+/** Tests how block hashes, subtree roots and proofs of voter changes (handovers) are stored. */
 
 import type { Index, Term } from '@cairn/raft';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -131,7 +131,7 @@ describe('subtree roots', () => {
   });
 });
 
-test('handovers are stored by the number of their config block', () => {
+test('proofs of voter changes are stored under the number of their config block', () => {
   write(5);
   const text = new TextEncoder().encode('a handover');
   for (const number of [4, 2]) channel.tree.keepHandover(number, text, () => {});

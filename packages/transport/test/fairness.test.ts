@@ -8,14 +8,14 @@ function takeAll(allowance: Allowance, user: string): number {
   return taken;
 }
 
-describe('an allowance', () => {
+describe('a quota that users share', () => {
   test('is fully available to a single user', () => {
     const allowance = new Allowance(100);
     expect(takeAll(allowance, 'alice')).toBe(100);
     expect(allowance.refusalFor('alice')).toBe('OVERLOADED');
   });
 
-  test('has an equal share for a later user, regardless of what others hold', () => {
+  test('gives a later user an equal share, regardless of how much the other users hold', () => {
     const allowance = new Allowance(100);
     takeAll(allowance, 'alice');
     expect(takeAll(allowance, 'bob')).toBe(50);
@@ -25,7 +25,7 @@ describe('an allowance', () => {
     expect(takeAll(allowance, 'alice')).toBe(33);
   });
 
-  test('always grants an equal share, and bounds the total by the harmonic series', () => {
+  test('always grants an equal share, and keeps the total below the quota times a harmonic sum over the users', () => {
     const user = fc.constantFrom('a', 'b', 'c', 'd');
     const step = fc.record({ user, amount: fc.integer({ min: 1, max: 30 }), back: fc.boolean() });
     fc.assert(
@@ -85,8 +85,8 @@ describe('a limited resource', () => {
   });
 });
 
-describe('lanes', () => {
-  /** Queues each word in the lane of its first letter. */
+describe('per-user queues', () => {
+  /** Adds each word to the queue of the user named by its first letter. */
   function lanesOf(...words: readonly string[]): Lanes<string[]> {
     const lanes = new Lanes<string[]>(
       () => [],
@@ -112,7 +112,7 @@ describe('lanes', () => {
     expect(serveAll(lanes)).toEqual(['a1', 'b1', 'c1', 'a2', 'c2', 'a3']);
   });
 
-  test("keep a user's position after an out-of-turn removal, unless the lane is empty", () => {
+  test("keep a user's place in the rotation after an item is removed out of turn, unless that queue is now empty", () => {
     const lanes = lanesOf('a1', 'a2', 'b1', 'c1');
     for (const user of ['a', 'b']) {
       lanes.find(user)?.shift();

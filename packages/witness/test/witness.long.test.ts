@@ -196,7 +196,7 @@ describe('cairn witness', () => {
     });
   });
 
-  test('keeps the evidence of a fork, and signs nothing until it has been deleted', async () => {
+  test('keeps the evidence of a fork, and signs nothing until the evidence has been deleted', async () => {
     const [channel, other] = [newChannel(), newChannel('another')];
     other.grow(4);
     const folder = temporaryFolder();
@@ -248,7 +248,7 @@ describe('cairn witness', () => {
     await witness.signed(15);
   });
 
-  test('starts after a recovery from a state that an administrator provides', async () => {
+  test('can start after a recovery if an administrator provides a trusted state or a checkpoint', async () => {
     const { channel, silent, state } = await channelWithoutHandover();
     const log = await startLog(channel);
     log.handle = serving(silent);

@@ -10,7 +10,10 @@ afterEach(() => vi.unstubAllEnvs());
 
 const mistake = (message: string) => new CommandError('CHANNEL_FILE_INVALID', 2, message);
 
-/** `steps`: what the editor does to the file each time, as shell commands. */
+/**
+ * `steps` holds one shell command for each time the editor opens the file. It stands in for the
+ * user's edit.
+ */
 async function edit(steps: readonly string[], accept: (text: string) => string) {
   const folder = temporaryFolder();
   vi.stubEnv('TMPDIR', folder);

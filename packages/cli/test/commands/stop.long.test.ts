@@ -1,5 +1,6 @@
 /**
- * `cairn orderer stop` while another command is changing the orderers and may need this one's vote.
+ * Tests `cairn orderer stop` while another command is changing the orderers and may need the vote
+ * of the orderer to be stopped.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +29,7 @@ async function homeWithOrderer(): Promise<ClusterDirectory> {
   return clusterDir;
 }
 
-test('stop waits for the other command, and then stops the orderer', async () => {
+test('stop waits for a command that is changing the orderers, and then stops the orderer', async () => {
   const clusterDir = await homeWithOrderer();
   const words = ['stop', 'orderer1', '--dir', clusterDir.directory];
   let stopping: ReturnType<typeof cairn> | null = null;
@@ -42,7 +43,7 @@ test('stop waits for the other command, and then stops the orderer', async () =>
 });
 
 test.each(['stop orderer1 --force', 'kill orderer1', 'down'])(
-  '%s does not wait for the other command',
+  '%s does not wait for a command that is changing the orderers',
   async (line) => {
     const clusterDir = await homeWithOrderer();
     await withProcessLock(clusterDir, async () => {
@@ -53,7 +54,7 @@ test.each(['stop orderer1 --force', 'kill orderer1', 'down'])(
 );
 
 test.each(['remove orderer1', 'replace orderer1 orderer2'])(
-  'member %s waits for the other command, which may stop an orderer',
+  'member %s waits for a command that is changing the orderers and might stop one',
   async (line) => {
     const clusterDir = await homeWithOrderer();
     const words = ['member', ...line.split(' '), '-c', 'mychannel', '--dir', clusterDir.directory];
@@ -63,12 +64,12 @@ test.each(['remove orderer1', 'replace orderer1 orderer2'])(
       const first = await Promise.race([changing, new Promise((done) => setTimeout(done, 1_000))]);
       expect(first).toBeUndefined();
     });
-    // It now looks for the orderers and finds none.
+    // Once the lock is released, the command looks for the orderers and finds none.
     expect((await changing!).notes).not.toContain('changing the orderers');
   },
 );
 
-test('the message names the command that holds the lock, and the alternatives', async () => {
+test('the message about a held lock names the command that holds it, and the alternatives', async () => {
   const clusterDir = await homeWithOrderer();
   const again = () =>
     withProcessLock(clusterDir, async () => {}, { patienceMs: 0, otherwise: ', or add --force' });

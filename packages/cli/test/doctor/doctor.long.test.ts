@@ -126,7 +126,7 @@ function portOf(listener: 'http' | 'operations'): number {
   return Number(new RegExp(`${listener}:\\s+port: (\\d+)`).exec(text)?.[1]);
 }
 
-test('reports a NATS outage first, and its effect on 100 channels in one line', async () => {
+test('reports a NATS outage first, and summarizes its effect on 100 channels in one line', async () => {
   const problem = 'There is no connection to NATS.';
   const channels = Array.from({ length: 100 }, (_, at) => ({
     channel: `channel-${at}`,
@@ -187,7 +187,7 @@ describe("checking an orderer's files", () => {
     expect(finding?.message).toContain('chmod 600');
   });
 
-  test('the key of another orderer is reported as a problem, with both keys shown', async () => {
+  test('a key that belongs to another orderer is reported, along with the expected key', async () => {
     pinGenesis();
     copyFileSync(clusterDir.signingSeed('orderer2'), clusterDir.signingSeed('orderer1'));
     const [finding] = found(await one(), 'genesis');
@@ -257,7 +257,7 @@ describe('the data directory', () => {
     expect(found(await one(), 'data')).toMatchObject([{ state: 'problem' }]);
   });
 
-  test('that lacks a previously created channel is reported as lost', async () => {
+  test('is reported as having lost its data if it lacks a channel that was created earlier', async () => {
     pinGenesis();
     const sentence = /does not hold mychannel: this orderer has lost its data/;
     expect(found(await one(), 'data')[0]?.message).toMatch(sentence);
@@ -292,7 +292,7 @@ test('a port that is in use is reported as a problem', async () => {
   expect(operations).toMatchObject({ state: 'ok' });
 });
 
-test('a prefix that differs from the others only in case causes a warning', async () => {
+test('a subject prefix that differs from that of the other orderers only in letter case causes a warning', async () => {
   const path = clusterDir.ordererFile('orderer1');
   writeFileSync(path, readFileSync(path, 'utf8').replace('prefix: cairn', 'prefix: CAIRN'));
   expect(found(await one(), 'configuration')).toMatchObject([
@@ -301,7 +301,7 @@ test('a prefix that differs from the others only in case causes a warning', asyn
 });
 
 describe('the NATS check', () => {
-  test('passes with the configuration from init, and reports the unserved channel', async () => {
+  test('passes with the configuration from init, and reports that no orderer serves the channel', async () => {
     await startNats();
     const diagnosis = await one();
     for (const check of ['nats', 'login', 'permissions']) {
@@ -326,7 +326,7 @@ describe('the NATS check', () => {
     expect(more).toEqual([]);
   });
 
-  test('reports a problem that lists the denied subjects that an orderer needs', async () => {
+  test('lists the subjects that an orderer needs but is denied', async () => {
     await startNats((text) => text.replaceAll('"cairn.*.raft.orderer1.*", ', ''));
     const [finding] = found(await one(), 'permissions');
     expect(finding).toMatchObject({ state: 'problem' });

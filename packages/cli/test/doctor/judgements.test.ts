@@ -69,7 +69,7 @@ describe('a NATS server', () => {
     });
   });
 
-  test('is reported as a problem if max_payload is below a block, and as a warning if old', () => {
+  test('is a problem if its max_payload is smaller than a block, and causes a warning if it is outdated', () => {
     expect(judged({ max_payload: 655_360 })).toMatchObject({ state: 'problem' });
     expect(judged({ max_payload: 65_536 }).message).toContain('up to 64.0 KiB');
     expect(judged({ headers: false })).toMatchObject({ state: 'problem' });
@@ -130,7 +130,7 @@ describe('clocks', () => {
     expect(found.state).toBe('ok');
   });
 
-  test('that differ more cause a warning, or a problem if over ten seconds apart', () => {
+  test('that differ by over a second cause a warning, and by over ten seconds a problem', () => {
     const warned = checkClocks([reading('orderer1', -3_000), reading('orderer2', 0)]);
     expect(warned.state).toBe('warning');
     expect(warned.message).toBe('The clock of orderer2 is 3.0 s ahead of that of orderer1.');
@@ -218,7 +218,7 @@ describe('old blocks', () => {
     expect(judged([...members, member('orderer3')], alone)).toEqual([]);
   });
 
-  test('in two archives with the same id cause a warning that these might be one archive', () => {
+  test('cause a warning if their two archives have the same id, and so might be a single archive', () => {
     const channel = { channel: 'mychannel', members: [member('orderer1', 512)], height: 2_000 };
     expect(checkOldBlocks(channel, [look('orderer1', true, 'here', 'here')])).toMatchObject([
       {

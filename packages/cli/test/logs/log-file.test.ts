@@ -36,7 +36,7 @@ test('long lines and many lines are found across chunk boundaries', () => {
   }
 });
 
-test('logs are merged by time, and a line without a time stays after its predecessor', () => {
+test('logs are merged by time, and a line without a timestamp stays after the line that preceded it', () => {
   const at = (time: number, msg: string) => JSON.stringify({ level: 30, time, msg });
   expect(merged([[at(1, 'a'), '  at stack', at(5, 'b')], [at(3, 'c')]])).toEqual([
     ...[at(1, 'a'), '  at stack', at(3, 'c'), at(5, 'b')],

@@ -1,6 +1,6 @@
 /**
- * Audits of the Merkle tree in a data directory, with hashes, roots and handovers that are
- * well-formed but wrong.
+ * Tests audits of the Merkle tree in a data directory whose hashes, roots or voter-change proofs
+ * (handovers) are well-formed but wrong.
  */
 import { type Block, Frontier, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
@@ -86,7 +86,7 @@ test('pruned blocks are verified by their hashes', async () => {
   expect(await audited(cut)).toEqual({ counts: [600, elsewhere], findings: [] });
 });
 
-test('a wrong hash of a pruned block is detected through the root or the next block', async () => {
+test('a wrong stored hash of a pruned block is detected by the Merkle root or by the link from the next block', async () => {
   const wrongAt = (number: number) =>
     audited(async (stored) => {
       await cut(stored);
@@ -99,7 +99,7 @@ test('a wrong hash of a pruned block is detected through the root or the next bl
   expect(last.findings[0]).toMatch(/^256: .*hash of the previous block/);
 });
 
-test('hashes, roots and handovers that do not match are reported', async () => {
+test('stored hashes, roots and voter-change proofs that do not match the blocks are reported', async () => {
   const wrong = new Uint8Array(32).fill(7);
   const other = new ModelChannel();
   other.exchange([

@@ -10,7 +10,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
 import { cairn } from '../../../../test/support/session.ts';
 
-test('a file of the wrong kind is identified, however it was saved', async () => {
+test('a file passed to the wrong option is identified by its content, however it was saved', async () => {
   const channel = new ModelChannel();
   channel.grow(3);
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
@@ -61,7 +61,7 @@ test.each([
   expect(exitCode).toBe(exitCodes.verificationFailed);
 });
 
-test('an error in a state or proof names the file and how to get a new one', async () => {
+test('an error in a trusted state or a proof names the file, and explains how to get a new file', async () => {
   const channel = new ModelChannel();
   channel.grow(3);
   const folder = temporaryFolder();

@@ -109,14 +109,14 @@ describe("comparing the members' copies of a block", () => {
     expect(compareCopies(afterGenesis(), copies).forked).toEqual(['orderer1']);
   });
 
-  test('reports a block that no member has', () => {
+  test('reports a block that is missing on every member', () => {
     expect(compareCopies(afterGenesis(), row({}))).toMatchObject({
       findings: [{ member: 'every member', message: 'no member has it' }],
     });
   });
 });
 
-test('blocks that all members pruned are read once, and blocks on disk are compared', async () => {
+test('a block that all members have pruned is read only once, and blocks still on disk are compared', async () => {
   const chain = [genesis.bytes, blockOne('x').bytes];
   const askedFor = async (...kept: readonly number[]): Promise<string[]> => {
     const asked: string[] = [];

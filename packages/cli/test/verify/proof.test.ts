@@ -30,7 +30,7 @@ function provenTransaction(channel = new ModelChannel()) {
   return { channel, folder, proof };
 }
 
-test('without --genesis, the message names the file or the command that writes it', async () => {
+test('without --genesis, the error names the genesis file, or the command that writes that file', async () => {
   const { channel, folder, proof } = provenTransaction();
   const words = ['verify', '--proof', proof, '--dir', folder];
   const elsewhere = await cairn(words);
@@ -47,7 +47,7 @@ test('without --genesis, the message names the file or the command that writes i
   expect((await cairn([...words, '--genesis', kept])).exitCode).toBe(exitCodes.done);
 });
 
-test('the proof in a receipt must be for the same transaction', () => {
+test("a proof that is embedded in a receipt must be for the receipt's transaction", () => {
   const { channel, proof } = provenTransaction();
   const { hash, header } = channel.blocks.at(-1)!;
   const place = { block: header.number, index: 0, blockHash: toHex(hash) };
@@ -120,7 +120,7 @@ test('the output shows what was proved, when, and which keys signed it', async (
   expect(await shown(2)).toContain('(5,000 bytes; use --json for the full payload)');
 });
 
-test('if only the trusted state rejects a proof, the error says how to get a new one', async () => {
+test('if a proof is valid from block 0 but not from the trusted state, the error explains how to get a new proof', async () => {
   const { channel, folder, proof } = provenTransaction();
   channel.exchange([
     [4, 0],

@@ -41,16 +41,19 @@ test('the main thread rechecks only the signature that the worker threads reject
   expect({ faults, inline }).toEqual({ faults: [[50, 'SIGNATURE']], inline: 1 });
 }, 60_000);
 
-test.each([1, 7, 256])('a false copy is found if a member sends batches of %i', async (size) => {
-  const copies: Record<string, Uint8Array[]> = { a: chain, b: withFalseSignature(33), c: chain };
-  const client = {
-    batchOf: async (member: string, from: number, blocksMax: number) =>
-      copies[member]!.slice(from, from + Math.min(blocksMax, member === 'b' ? size : 256)),
-    blockOf: async (member: string, number: number) => ({ bytes: copies[member]![number] }),
-  } as unknown as ChannelClient;
-  const members = Object.keys(copies).map((name) => ({ name, height: name === 'c' ? 40 : 61 }));
-  expect(await auditMembers(client, members, () => {})).toMatchObject({
-    verified: 61,
-    findings: [{ member: 'b', number: 33, message: expect.stringContaining('SIGNATURE') }],
-  });
-});
+test.each([1, 7, 256])(
+  "one member's copy with a forged signature is detected if that member sends batches of %i blocks",
+  async (size) => {
+    const copies: Record<string, Uint8Array[]> = { a: chain, b: withFalseSignature(33), c: chain };
+    const client = {
+      batchOf: async (member: string, from: number, blocksMax: number) =>
+        copies[member]!.slice(from, from + Math.min(blocksMax, member === 'b' ? size : 256)),
+      blockOf: async (member: string, number: number) => ({ bytes: copies[member]![number] }),
+    } as unknown as ChannelClient;
+    const members = Object.keys(copies).map((name) => ({ name, height: name === 'c' ? 40 : 61 }));
+    expect(await auditMembers(client, members, () => {})).toMatchObject({
+      verified: 61,
+      findings: [{ member: 'b', number: 33, message: expect.stringContaining('SIGNATURE') }],
+    });
+  },
+);

@@ -41,7 +41,10 @@ const second = genesisMadeAt(2);
 
 type Standing = JoinState | null | readonly [JoinState, typeof first];
 
-/** Builds one reply per orderer from its standing in the channel. Null means no reply. */
+/**
+ * Builds one reply per orderer, which reports the orderer's progress in creating the channel. Null
+ * means no reply.
+ */
 function answers(...standings: readonly Standing[]): JoinAnswers {
   return new Map(
     standings.map((standing, at) => {
@@ -79,7 +82,7 @@ describe('a channel', () => {
     expect(genesis.config.members.map(({ key }) => key)).toEqual(NAMES.map(keyOf));
   });
 
-  test('reuses a deterministically chosen genesis block if some members have prepared it', () => {
+  test('reuses a deterministically chosen genesis block if an interrupted attempt left some on the members', () => {
     const both = [second, first].map(({ block }) => toHex(block.hash)).sort();
     for (const standings of [
       [['prepared', first], 'none', ['prepared', second]],
@@ -90,12 +93,12 @@ describe('a channel', () => {
     }
   });
 
-  test('is created from the current definition if it was prepared from another one', () => {
+  test('is created from the current definition if an interrupted attempt used a different definition', () => {
     const other = genesisMadeAt(1, { timeoutMs: 5 });
     expect(plan(answers(['prepared', other], 'none', 'none')).genesis.config.createdMs).toBe(7);
   });
 
-  test('is started on the prepared members if other members have already started it', () => {
+  test('is started on the members that only store its genesis block if another member already runs it', () => {
     expect(plan(answers('active', 'prepared', 'prepared'))).toMatchObject({
       isNew: false,
       waiting: ['orderer2', 'orderer3'],
@@ -103,7 +106,7 @@ describe('a channel', () => {
     });
   });
 
-  test('is never recreated after a member has started it; empty members count as lost', () => {
+  test('is never recreated once a member has started it, and members without it are reported as having lost it', () => {
     expect(plan(answers('none', 'none', 'active'))).toMatchObject({
       isNew: false,
       waiting: [],

@@ -69,7 +69,7 @@ describe('the status of a channel', () => {
     );
   });
 
-  test('reports where old blocks are, and why they are not pruned', () => {
+  test('reports where old blocks are stored, and why they are not being pruned', () => {
     const own = answer('orderer1', { kept: 512, archivedHeight: 1_024 });
     const other = answer('orderer2', { kept: 0, archivedHeight: 768, staying: 'It is away.' });
     const status = statusOf([own, other, answer('orderer3')]);
@@ -93,7 +93,8 @@ describe('the status of a channel', () => {
     expect(isNeeded(channel, 'orderer3')).toBe(true);
     expect(hasVote(channel, 'orderer5')).toBe(false);
     expect(codesOf(channel.answers)).toContain('MEMBER_APART');
-    // The member's report alone is not enough, because the member may be out of date.
+    // The member's own report that it has no leader is not enough to count it as down, because that
+    // report may be out of date.
     expect(statusOf([leader, ...others, answer('orderer5')]).up).toBe(4);
     const told = answer('orderer2', {
       members,
@@ -130,7 +131,7 @@ describe('the status of a channel', () => {
     expect(members.find(({ state }) => state === 'leader')).toMatchObject({ height: 9, lag: 0 });
   });
 
-  test('includes late signatures and missing handovers that the leader reports', () => {
+  test('includes the late signatures and missing voter-change proofs that the leader reports', () => {
     const message = 'No majority of the voters has signed block 9 yet: orderer1 does not answer.';
     const uncertified = { forMs: 9_000, message };
     const unproved = [{ block: 7, voters: ['orderer6', 'orderer7', 'orderer8'] }];
@@ -177,7 +178,7 @@ describe('the status of a channel', () => {
     });
   });
 
-  test('has no leader if the leader does not reply, even if the others still name it', () => {
+  test('has no leader if the leader does not reply, even if the followers still report it as their leader', () => {
     const status = statusOf(['orderer1', 'orderer3', 'orderer4'].map((name) => answer(name)));
     expect(status.leader).toBeNull();
     expect(status.problems.map(({ code }) => code)).toEqual([
@@ -244,7 +245,7 @@ describe('a member whose data directory was replaced', () => {
   const members = [member(2, 'orderer2'), member(3, 'orderer3'), member(4, 'orderer1')];
   const of = (orderer: string, node: number, changes: Partial<InfoReply> = {}) =>
     answer(orderer, { voters, members, node, ...changes });
-  // It does not know yet that it is node 4.
+  // The member does not know yet that its new node id is 4.
   const behind = of('orderer1', 0, { height: 3, leader: null });
 
   test('has no vote until it has caught up, so both other voters are needed for a quorum', () => {
@@ -293,7 +294,7 @@ describe('problems that orderers report about themselves', () => {
     problem: { code: 'CHANNEL_FORKED', message: 'Other blocks from 2 on.' },
   });
 
-  test('are listed with their names, forks first', () => {
+  test('are listed with the names of the orderers, forks first', () => {
     const sound = ['orderer1', 'orderer2', 'orderer3'].map((name) => answer(name));
     const { problems, up, members } = statusOf([...sound, damaged, forked]);
     expect(problems.map(({ message }) => message)).toEqual([

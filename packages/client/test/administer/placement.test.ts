@@ -20,7 +20,7 @@ test('a hundred channels are spread evenly, whatever the number of replicas', ()
   );
 });
 
-test('orderers that hold fewer channels catch up first', () => {
+test('new channels go to the orderers with the fewest channels until all have the same number', () => {
   const held = orderersOf([20, 20, 20, 0, 0]);
   for (let channel = 0; channel < 100; channel++) placeChannel(held, 3);
   expect([...held.values()]).toEqual([72, 72, 72, 72, 72]);

@@ -52,7 +52,7 @@ describe('a batched stream', () => {
     }
   });
 
-  test('never exposes a false signature of a certified block', async () => {
+  test('never exposes a forged proposer signature, even on a certified block', async () => {
     const { blocks } = await read({ tamper: flipping(5, HEADER_BYTES + 3) });
     const block = blocks[5]!;
     expect([block.hash, block.certified]).toEqual([toHex(channel.blocks[5]!.hash), true]);
@@ -61,7 +61,7 @@ describe('a batched stream', () => {
     expect({ ...blocks[6] }).toMatchObject({ signature: toHex(channel.blocks[6]!.signature) });
   });
 
-  test('rejects a false signature immediately if the block is not certified', async () => {
+  test('rejects a forged proposer signature immediately if the block is not certified', async () => {
     const { end, blocks } = await read({ tamper: flipping(15, HEADER_BYTES + 3) });
     expect([end, blocks.length]).toEqual(['VERIFICATION_FAILED', 15]);
   });

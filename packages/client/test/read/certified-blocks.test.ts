@@ -51,7 +51,7 @@ describe('a block', () => {
     expect(codeOf(await settled(world, client.block(6)))).toBe('VERIFICATION_FAILED');
   });
 
-  test('that a checkpoint covers is requested again if an orderer lags', async () => {
+  test('is requested again if a checkpoint covers it but a lagging orderer does not have it yet', async () => {
     const [channel] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 9 };
@@ -181,7 +181,7 @@ describe('a stream', () => {
     expect(found.map(([number]) => number)).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test('checks the uncertified blocks that it yielded against the next checkpoint', async () => {
+  test('verifies blocks that it has yielded as uncertified once the next checkpoint arrives', async () => {
     const [channel, forged] = twoHistories();
     const world = stage();
     const script: Script = { channel, certified: 5 };
@@ -206,8 +206,8 @@ describe('a stream', () => {
   });
 
   /**
-   * Follows from block 5 with slow replies while the channel grows. `later` applies after the first
-   * new block.
+   * Follows a growing channel from block 5, with slow replies. The script changes in `later` take
+   * effect after the first new block.
    */
   async function followFromAfar(shown: ModelChannel, later: Partial<Script>) {
     const [channel] = twoHistories();

@@ -3,7 +3,10 @@ import { expect, test } from 'vitest';
 import { CertifiedHeight } from '../../src/read/certified-height.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
 
-/** Reads a new block every second, and returns the seconds in which the orderers were queried. */
+/**
+ * Reads a new block every second, and returns the times, in seconds, at which the orderers were
+ * asked for the certified height.
+ */
 async function secondsAsked(failures: readonly ErrorCode[], seconds: number): Promise<number[]> {
   const time = new VirtualTime();
   const asked: number[] = [];

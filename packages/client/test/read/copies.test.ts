@@ -58,7 +58,7 @@ describe('a copy of a channel', () => {
     }
   });
 
-  test('verifies from block 0 after voter changes, even if it ends before them', async () => {
+  test('verifies from block 0 even if the voters changed after the end of the copy', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     channel.exchange([
@@ -120,7 +120,7 @@ describe('a copy of a channel', () => {
     expect(await judge(channel, forked)).toMatchObject({ bad: [], isCertified: false });
   });
 
-  test('lists the blocks that cannot be verified because their configuration was altered', async () => {
+  test('reports an altered config block, and the later blocks that cannot be verified without it', async () => {
     const channel = new ModelChannel();
     channel.grow(2);
     channel.exchange([

@@ -1,4 +1,6 @@
-/** A channel's state after recoveries, and the proofs derived from it. */
+/**
+ * Tests deriving a channel's trusted state after recoveries, and building proofs from that state.
+ */
 import {
   blockConsistency,
   formatCheckpoint,
@@ -53,8 +55,8 @@ function grown(blocks: number, approvers = administrators, note = ''): ModelChan
   return channel;
 }
 
-describe('the state of a channel', () => {
-  test('is derived from handovers if they lead to the current voters', async () => {
+describe('the trusted state of a channel', () => {
+  test('is derived from the proofs of voter changes if they lead to the current voters', async () => {
     const channel = grown(3);
     const first = await find(channel);
     expect(first).toMatchObject({ isProved: true, lost: null });
@@ -86,7 +88,7 @@ describe('the state of a channel', () => {
     expect(await find(channel)).toMatchObject({ isProved: false, lost: null });
   });
 
-  test('can be derived from an earlier state whose keys were compared by hand', async () => {
+  test('can be derived from an earlier trusted state whose keys the user has checked manually', async () => {
     const channel = grown(3, []);
     channel.recover(2);
     const { state } = await find(channel);
@@ -98,7 +100,7 @@ describe('the state of a channel', () => {
     expect(await find(channel, state)).toMatchObject({ isProved: true, lost: null });
   });
 
-  test('reports which blocks of the older state a recovery discarded', async () => {
+  test('reports which blocks covered by the previous trusted state were discarded by a recovery', async () => {
     const before = await find(grown(9));
     const channel = grown(5);
     channel.recover(1);
@@ -148,7 +150,7 @@ describe('the state of a channel', () => {
     const before = await find(grown(5));
     const forged = grown(9, administrators, 'forged');
     await expect(find(forged, before.state)).rejects.toMatchObject({ code: 'FORKED' });
-    // A recovery only explains differences from its own block number on.
+    // A recovery can explain differences only at or after the block at which it took place.
     forged.recover(1);
     await expect(find(forged, before.state)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
   });
@@ -170,7 +172,7 @@ describe('a proof for a reader who has a trusted state', () => {
       new TreeSource(crypto, over(answersOf(channel))),
     );
 
-  test("uses the state's own tree, or includes the handovers since that state", async () => {
+  test('uses the Merkle tree of that state, or includes proofs of the voter changes since that state', async () => {
     const channel = grown(300, []);
     const { state } = await find(channel);
     for (const voters of [
@@ -192,7 +194,7 @@ describe('a proof for a reader who has a trusted state', () => {
     expect((await proveFor(channel, newest, 7)).length).toBeLessThan(recent.length);
   });
 
-  test('needs a new state after a recovery, except for blocks of an intact state', async () => {
+  test('needs a new state after a recovery, unless the old state covers the block and lost no blocks', async () => {
     const [{ state: whole }, { state: cut }] = [await find(grown(5)), await find(grown(9))];
     const channel = grown(5);
     channel.recover(1);
@@ -215,7 +217,7 @@ describe('a proof for a reader who has a trusted state', () => {
   });
 });
 
-test('a supplied checkpoint updates a light client only if its voters signed it', async () => {
+test("a supplied checkpoint updates a light client only if the channel's voters signed the checkpoint", async () => {
   const channel = grown(3);
   channel.recover(2);
   const { text } = channel.checkpoint();

@@ -66,7 +66,7 @@ describe('a light client', () => {
     }
   });
 
-  test('follows voters and keys as they change, and continues from its state', async () => {
+  test('tracks changes of voters and keys, and can resume from its saved state', async () => {
     const channel = new ModelChannel();
     let client = lightClient(channel);
     const sets = [
@@ -191,7 +191,7 @@ describe('two conflicting histories', () => {
     const [left, right] = split(first, second);
     const client = lightClient(left);
     await client.update();
-    // If the second tree is smaller, the client compares its tiles with those of the first tree.
+    // If the second tree is smaller, the client checks it against the tiles of the first tree.
     const serve: Serve = (request) =>
       honest(request.startsWith('tile') && second < first ? left : right)(request);
     const error = await failureOf(lightClient(left, serve, { state: client.state }));
@@ -228,7 +228,7 @@ describe('two conflicting histories', () => {
 });
 
 describe('without signatures from a majority', () => {
-  test('in the last five minutes, the newest checkpoint is reported as stale', async () => {
+  test('that are at most five minutes old, the newest checkpoint is reported as stale', async () => {
     const channel = new ModelChannel();
     channel.grow(3);
     const now = () => (channel.timeS + 301) * 1000;
@@ -237,7 +237,7 @@ describe('without signatures from a majority', () => {
     expect((await client.update({ maxAgeMs: 400_000 })).height).toBe(4);
   });
 
-  test('on a handover, the application must supply a checkpoint, but only once', async () => {
+  test('for a change of voters, the application must supply a trusted checkpoint, but only once', async () => {
     const channel = new ModelChannel();
     channel.exchange([
       [4, 0],

@@ -1,6 +1,6 @@
 /**
- * Errors from a state file that was altered in transit blame the file, never the voters or the
- * proof.
+ * If a trusted state file was altered in transit, the error must blame that file, never the voters
+ * or the proof.
  */
 import { formatNote, orThrow, proveTransaction, trustAfter, trustGenesis } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
@@ -74,7 +74,7 @@ test.each([
   expect(verdictWith(text)).toContain(why);
 });
 
-describe('a state that an application vouched for without signatures', () => {
+describe('an unsigned trusted state that the application supplies', () => {
   const { trust, checkpoint } = stateOf(channel);
   const unsigned = { trust, checkpoint: { ...checkpoint!, signatures: [] } };
 
@@ -82,7 +82,7 @@ describe('a state that an application vouched for without signatures', () => {
     expect(verdictWith(formatState(unsigned))).toBe(valid);
   });
 
-  test('is not evidence against the voters', () => {
+  test('is blamed instead of the voters if it contradicts their checkpoint', () => {
     const root = checkpoint!.text.split('\n')[2]!;
     const other = formatState(unsigned).replace(root, changedAt(root, 5));
     expect(verdictWith(other)).toMatch(blamesState);

@@ -28,7 +28,10 @@ function grown(blocks: number, approvers = administrators): ModelChannel {
   return channel;
 }
 
-/** The channel before a recovery (13 blocks) and after it (the first 6, and 4 new ones). */
+/**
+ * Returns the channel before a recovery (13 blocks) and after it (the first 6 of those blocks,
+ * followed by 4 new blocks).
+ */
 function recovered(approvers = administrators, approving = approvers.slice(0, 1)) {
   const [before, after] = [grown(12, approvers), grown(5, approvers)];
   after.recover(1, approving);
@@ -99,7 +102,7 @@ describe('after a recovery that administrators approved, an application', () => 
     expect(await settled(world, read())).toEqual([...after.blocks.keys()]);
   });
 
-  test('that follows the channel learns that a block it has already read was lost', async () => {
+  test('that follows the channel is told if the recovery discarded a block that it has already read', async () => {
     const { before, after } = recovered();
     const world = stage();
     const script = play(world, before);
@@ -179,7 +182,7 @@ describe('an application that has seen certified blocks accepts a recovery', () 
   });
 });
 
-test('a verifier replaces only the configurations that a recovery lost', async () => {
+test('after a recovery, a verifier replaces only the cached configurations that were discarded', async () => {
   const lost = grown(3, []);
   lost.exchange([...firstVoters, [4, 0]]);
   lost.grow(1);

@@ -207,7 +207,7 @@ describe('following a channel', () => {
     expect(log.starts).toEqual([0, 3]);
   });
 
-  test('switches orderers immediately if one exits, but not if it is only silent', async () => {
+  test('switches orderers immediately if the serving orderer exits, but not if it is only silent', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);
@@ -255,7 +255,7 @@ describe('following a channel', () => {
     expect(told.slice(2)).toEqual(['NO_ANSWER']);
   });
 
-  test('resumes immediately on another orderer when its orderer leaves the channel', async () => {
+  test('resumes immediately on another orderer when the serving orderer leaves the channel', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);

@@ -101,7 +101,7 @@ describe('a search by time in 900 blocks, of which 512 are pruned,', () => {
     }
   });
 
-  test('fails only if the start of the range could be in a lost archive file', async () => {
+  test('fails on a lost archive file only if the start of the range could be in that file', async () => {
     const isLost = (number: number) => number >= 100 && number < 300;
     for (let since = 0; since < 520; since += 5) {
       const found = await search(since, isLost).catch(({ code }) => ({ first: code }));

@@ -123,7 +123,7 @@ describe('a fetched block', () => {
     );
   });
 
-  test('under a configuration that a non-member signed is rejected', async () => {
+  test('is rejected if its config block was signed by a non-member', async () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addConfig(200, signerOf(66));
@@ -181,7 +181,7 @@ describe('a fetched block', () => {
   });
 });
 
-test('an invalid config block is not cached, as the next orderer could be honest', async () => {
+test('an invalid config block is not cached, because another orderer might return the genuine block', async () => {
   const world = stage();
   const channel = threeConfigs();
   let lies = true;

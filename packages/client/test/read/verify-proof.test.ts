@@ -113,7 +113,7 @@ describe('evidence', () => {
     );
   });
 
-  test('about another channel of the same orderers counts for that channel only', () => {
+  test('from another channel is rejected, even if both channels have the same orderers', () => {
     const payments = new ModelChannel(firstVoters, 'payments');
     expect(() => verifyEvidence(twoBlocks(2), { genesis: payments.genesis })).toThrow(
       /neither the given block 0/,

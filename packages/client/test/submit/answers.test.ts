@@ -39,7 +39,7 @@ describe('parsing the reply to a batch frame', () => {
   const rangesReply = (ranges: readonly object[], channelId = CHANNEL_ID) =>
     lines({ status: 200, channel: 'demo', channelId, ranges });
 
-  test('a range covers consecutive transactions', () => {
+  test('one range of receipts covers several consecutive transactions', () => {
     const { block, blockHash } = receiptOf('a');
     const { status, error } = refusalOf('ID_CONFLICT');
     const timestampMs = 1_766_530_800_000;
@@ -80,7 +80,7 @@ describe('parsing the reply to a batch frame', () => {
     expect(answers.map(({ kind }) => kind)).toEqual(['silence', 'silence']);
   });
 
-  test('ranges from another ledger with the same name settle no transaction', () => {
+  test('receipts from another ledger with the same name do not resolve any submission', () => {
     const { block, blockHash } = receiptOf('a');
     const range = { count: 1, id: 'a', block, index: 0, blockHash, duplicate: false };
     const [answer] = answersIn(pinned(), ['a'], rangesReply([range], '12'.repeat(32)));
@@ -107,12 +107,12 @@ describe('parsing the reply to a batch frame', () => {
     expect(pin.channelId).toBe(null);
   });
 
-  test('a refusal for a different id settles no transaction', () => {
+  test('a refusal for a different id does not resolve any submission', () => {
     const other = { ...refusalOf('TRANSACTION_TOO_LARGE'), id: 'b' };
     expect(answersIn(pinned(), ['a'], lines(other))[0]!.kind).toBe('silence');
   });
 
-  test('a refusal without an id does not rule out that an earlier request was ordered', () => {
+  test('a refusal without an id leaves open whether an earlier request ordered the transaction', () => {
     const refused = refusalOf('NOT_LEADER');
     const { status, error } = refused;
     for (const reply of [lines(refused), rangesReply([{ count: 1, status, error }])]) {

@@ -1,4 +1,7 @@
-/** Tests how `submitAtomic` handles old orderers, lost replies and replies that do not fit. */
+/**
+ * Tests how `submitAtomic` handles orderers of older releases, lost replies, and replies that do
+ * not match the request.
+ */
 import { type CairnError, refusal } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -21,7 +24,10 @@ function conflictOn(id: string): Reply {
   return { all: refusal('BATCH_CONFLICT', { id: 'a', conflicts }) };
 }
 
-/** The last reply is repeated. Resolves with 'committed' or the error. */
+/**
+ * Submits a batch against scripted replies, of which the last is repeated. Resolves with
+ * 'committed' or the error.
+ */
 async function outcomeAfter(...replies: Reply[]): Promise<CairnError | 'committed'> {
   const world = stage();
   serveInfo(world);
@@ -36,7 +42,7 @@ async function outcomeAfter(...replies: Reply[]): Promise<CairnError | 'committe
   return await outcome;
 }
 
-test('the rejection of an older orderer is retried, and ends with a hint to upgrade', async () => {
+test('a batch that an older orderer rejects is retried, and finally fails with advice to upgrade', async () => {
   expect(await outcomeAfter(tooOld, tooOld, receipts)).toBe('committed');
   expect(await outcomeAfter(tooOld)).toMatchObject({
     code: 'OUTCOME_UNKNOWN',
@@ -56,7 +62,7 @@ test('batches that an older orderer rejects do not delay other submissions', asy
   expect(single.receipt).toBeDefined();
 });
 
-test('a batch that is too large for a reply is resent whole', async () => {
+test('a batch that is refused with BATCH_TOO_LARGE is resent without being split', async () => {
   expect(await outcomeAfter({ all: refusalOf('BATCH_TOO_LARGE') }, receipts)).toBe('committed');
 });
 

@@ -35,7 +35,7 @@ test('a batch returns a receipt per item, and a retry returns the same positions
   expect(again).toMatchObject(receipts.map((receipt) => ({ ...receipt, duplicate: true })));
 });
 
-test('a conflict tells a repeated payment from a lost race', async () => {
+test('a conflict error distinguishes a repeated payment from one that lost a race with another payment', async () => {
   const { channel } = ledger;
   const { blockHash } = (await channel.submitAtomic(transfer('pay-1', 0)))[0]!;
   const repeated = await errorOf(channel.submitAtomic(transfer('pay-1', 1)));
@@ -111,7 +111,7 @@ test.each<[string, unknown, string]>([
   expect(await ledger.channel.lookup('a')).toBeNull();
 });
 
-test('a batch of only keys needs eventIds, to distinguish it from an identical one', async () => {
+test('a batch that only appends to keys needs eventIds, so that a retry differs from an identical new batch', async () => {
   const submit = (payload: string) =>
     ledger.channel.submitAtomic([{ key: 'k', after: 0, payload }]);
   await expect(submit('{"amount":5}')).rejects.toThrow('eventId');

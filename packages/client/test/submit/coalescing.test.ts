@@ -45,7 +45,7 @@ const frameFate = fc.oneof(
 );
 
 describe('coalescing', () => {
-  test('gives each submission exactly one outcome, its own, whatever the replies are', async () => {
+  test('gives each submission its own outcome exactly once, whatever the replies are', async () => {
     const bursts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 });
     const fates = fc.array(frameFate, { maxLength: 12 });
     await fc.assert(

@@ -29,7 +29,7 @@ test.each<[FrameEvent, Partial<Route>, number, PauseKind]>([
   expect(nextAttempt(event, route, 2)).toEqual(next);
 });
 
-test('retryAfterMs applies only to the pause after a reply', () => {
+test('retryAfterMs affects only the delay that follows the reply containing it', () => {
   const least = { below: () => 0, bytes: (count: number) => new Uint8Array(count) };
   const pauses = ['none', 'jitter', 'leader', 'asked'] as const;
   expect(pauses.map((pause) => pauseMs(least, pause, 1, 900))).toEqual([0, 50, 50, 900]);
@@ -43,7 +43,7 @@ describe('the timeout of an attempt', () => {
     expect(found).toEqual([ATTEMPT_TIMEOUT_MS, 2 * ATTEMPT_TIMEOUT_MS, 4_000]);
   });
 
-  test("is three times a slow reply's latency, if the deadline allows", () => {
+  test('is three times the latency of a slow reply, if the deadline allows', () => {
     const found = [60_000, 2_500, 1].map((remainingMs) => attemptTimeoutMs(slow, 0, remainingMs));
     expect(found).toEqual([3_000, 2_500, ATTEMPT_TIMEOUT_MS]);
   });

@@ -16,8 +16,8 @@ interface Orderers {
 class Load {
   #nowMs = 0;
   /**
-   * The number of open submissions when a new one starts. A raised limit takes effect only
-   * afterwards.
+   * The number of submissions in flight when a new one starts. An increase of the limit affects
+   * only later submissions.
    */
   #open = OPEN_TRANSACTIONS_MIN;
   readonly limit = new OpenLimit({
@@ -47,11 +47,11 @@ class Load {
 
 const near = { distanceMs: 5, transactionsPerMs: 100 };
 
-test('with low latency, the limit on open submissions stays low under sustained load', () => {
+test('with low latency, the limit on submissions in flight stays low under sustained load', () => {
   expect(new Load().run(1_000, near)).toBeLessThan(1.3 * OPEN_TRANSACTIONS_MIN);
 });
 
-test('the limit tracks the bandwidth-delay product, and drops with a closer leader', () => {
+test('the in-flight limit tracks the bandwidth-delay product, and drops if a new leader has lower latency', () => {
   const load = new Load();
   const mean = load.run(1_000, { distanceMs: 400, transactionsPerMs: 100 });
   expect(mean).toBeGreaterThan(400 * 100);
@@ -60,7 +60,7 @@ test('the limit tracks the bandwidth-delay product, and drops with a closer lead
   expect(load.run(1_000, near)).toBeLessThan(1.3 * OPEN_TRANSACTIONS_MIN);
 });
 
-test('zero latency still gives a valid limit', () => {
+test('zero latency still gives a valid in-flight limit', () => {
   const load = new Load();
   for (let i = 0; i < 500; i++) {
     load.limit.measuring(() => {})(receiptOf('a'));
@@ -68,7 +68,7 @@ test('zero latency still gives a valid limit', () => {
   }
 });
 
-test('the limit stays low from the start if the orderers are saturated', () => {
+test('the in-flight limit stays low from the start if the orderers are saturated', () => {
   const load = new Load();
   const busy = { distanceMs: 5, transactionsPerMs: 50 };
   for (let i = 0; i < 200; i++) {
@@ -77,14 +77,14 @@ test('the limit stays low from the start if the orderers are saturated', () => {
   }
 });
 
-test('large transactions count toward the limit by their size', () => {
+test('large transactions count toward the in-flight limit in proportion to their size', () => {
   const { limit } = new Load();
   expect(limit.hasRoom(OPEN_TRANSACTIONS_MIN - 1, 1024 * 1024)).toBe(true);
   expect(limit.hasRoom(OPEN_TRANSACTIONS_MIN, 0)).toBe(false);
   expect(limit.hasRoom(16, 16 * BATCH_BYTES_MAX)).toBe(false);
 });
 
-test('the limit has a maximum', () => {
+test('the in-flight limit never exceeds its maximum', () => {
   const load = new Load();
   load.run(50, { distanceMs: 2_000, transactionsPerMs: 100 });
   expect(load.limit.max).toBe(OPEN_TRANSACTIONS_MAX);

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { errorOf, outcomeUnknown, pendingOf } from '../../src/submit/pending.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 
-test('an unknown outcome does not also say that the transaction is in no block', () => {
+test('the error for an unknown outcome never states that the transaction was not ordered', () => {
   const transaction = { id: parseTxId('a'), payload: Uint8Array.of(1) };
   const pending = pendingOf(transaction, 0, () => {});
   const messageAfter = (code: 'DEADLINE_PASSED' | 'NO_LEADER') => {

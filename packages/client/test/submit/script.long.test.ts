@@ -3,7 +3,7 @@
  * flapping connection.
  *
  * `CAIRN_HASHES=FILE` writes a hash per seed, covering every request, every outcome and their
- * times. A refactoring of the client must not change it.
+ * times. A refactoring of the client must not change these hashes.
  */
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Tests which key files can sign: only those whose key has no other purpose. */
+/** Tests which key files can sign transactions. A key that already has another purpose cannot. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

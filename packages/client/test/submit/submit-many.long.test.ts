@@ -131,7 +131,7 @@ describe('submitMany', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('reads no more input than the limit of open submissions', async () => {
+  test('reads no more input than the limit on submissions in flight allows', async () => {
     const world = stage();
     let read = 0;
     function* input() {
@@ -255,7 +255,7 @@ describe('submitMany', () => {
     expect(seen.done).toBe(true);
   });
 
-  test('settles open submissions and fails the remaining input if the client closes', async () => {
+  test('resolves the submissions in flight and fails the remaining input if the client closes', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const seen = collect(channelOf(world).submitMany(numbered(30), { concurrency: 10 }));

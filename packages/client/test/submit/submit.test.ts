@@ -67,7 +67,7 @@ describe('submitting', () => {
     expect(outcome.receipt).toEqual(receiptOf('large'));
   });
 
-  test("a caller's payload is never reused as a frame buffer, even if sizes match", async () => {
+  test("a caller's payload buffer is never reused to build a frame, even if it has the right size", async () => {
     const world = stage();
     const channel = world.client.channel(CHANNEL);
     const payload = new Uint8Array(512 * 1024).fill(7);
@@ -217,7 +217,7 @@ describe('retrying', () => {
     expect(named.map(({ ids }) => ids)).toEqual([['first'], ['second']]);
   });
 
-  test('a transaction whose leader exited goes to the next leader as soon as it is elected', async () => {
+  test('a transaction is resent to the new leader right after the election if the old leader exited', async () => {
     const world = stage();
     const { time } = world;
     const begunAtMs = time.monotonicMs();
@@ -284,7 +284,7 @@ describe('retrying', () => {
     expect(asked).toBeLessThan(100);
   });
 
-  test('no leader lookup is made while a busy leader replies in order', async () => {
+  test('the client does not look up the leader while a busy leader keeps replying in order', async () => {
     const world = stage();
     const { time, ordererBus } = world;
     let asked = 0;
@@ -313,7 +313,8 @@ describe('retrying', () => {
     serveBatch(world, () => 'silence');
     const old = serveBatch(world, () => 'silence', subjectsOf().batchTo(CHANNEL, 'orderer2'));
     const next = serveBatch(world, accept, subjectsOf().batchTo(CHANNEL, 'orderer3'));
-    // The new leader takes over before the second attempt, and the others learn of it afterwards.
+    // The new leader takes over before the second attempt, but the other orderers learn of the new
+    // leader only after that attempt.
     const isKnown = () => time.monotonicMs() >= begunAtMs + 1_200;
     serveInfo(
       world,
@@ -347,7 +348,7 @@ describe('retrying', () => {
     expect(outcome.receipt).toBeDefined();
   });
 
-  test('if a direct attempt also times out, the client looks up the new leader', async () => {
+  test('if an attempt sent directly to the leader also times out, the client looks up the new leader', async () => {
     const world = stage();
     let leader = 'orderer2';
     serveBatch(world, () => 'silence');
@@ -536,7 +537,7 @@ describe('at the deadline', () => {
     expect(outcome.error?.code).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('the error is the last refusal if no attempt can have been ordered', async () => {
+  test('the error is the last refusal if it is certain that no attempt was ordered', async () => {
     const world = stage();
     serveBatch(world, ({ ids }) => ids.map(() => refusalOf('OVERLOADED', 100)));
     const outcome = submit(world, { timeoutMs: 1_000 });
@@ -552,7 +553,7 @@ describe('at the deadline', () => {
     expect(outcome.error?.code).toBe('DISCONNECTED');
   });
 
-  test('of one submission, other submissions are not affected', async () => {
+  test('of one submission, submissions with later deadlines continue', async () => {
     const world = stage();
     serveBatch(world, ({ ids, atMs }) =>
       atMs < 3_000 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -565,7 +566,7 @@ describe('at the deadline', () => {
     expect(long.receipt).toEqual(receiptOf('long'));
   });
 
-  test('a submission fails, and late receipts settle only the other submissions', async () => {
+  test('a submission fails permanently, and a late reply resolves only the submissions that are still waiting', async () => {
     const world = stage();
     const { ordererBus, time } = world;
     serveBatch(world, ({ ids, message }) => {
@@ -587,7 +588,7 @@ describe('at the deadline', () => {
     expect(world.time.timerCount).toBe(0);
   });
 
-  test('no timer is left running if no submission is open', async () => {
+  test('no timer is left running once no submission is pending', async () => {
     const world = stage();
     serveBatch(world, accept);
     submit(world);
@@ -596,7 +597,7 @@ describe('at the deadline', () => {
   });
 });
 
-describe('an id chosen by the application, which could have been submitted before,', () => {
+describe('a submission with an application-chosen id, which might have been used before,', () => {
   const unknownBecauseOf = (cause: string) => ({ code: 'OUTCOME_UNKNOWN', cause });
 
   test.each([
@@ -615,17 +616,20 @@ describe('an id chosen by the application, which could have been submitted befor
           ids.map((id) => ({ ...refusal('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' }), id })),
         ),
     ],
-  ] as const)('has an unknown outcome, unlike a generated id: %s', async (_, cause, begin) => {
-    const world = stage();
-    begin(world);
-    const [chosen, fresh] = [
-      submit(world, { id: 'a', timeoutMs: 1_000 }),
-      submit(world, { timeoutMs: 1_000 }),
-    ];
-    await world.time.pass(1_001);
-    expect(chosen.error?.refusal.error).toMatchObject(unknownBecauseOf(cause));
-    expect(fresh.error?.code).toBe(cause);
-  });
+  ] as const)(
+    'has an unknown outcome where a generated id would get a definite error: %s',
+    async (_, cause, begin) => {
+      const world = stage();
+      begin(world);
+      const [chosen, fresh] = [
+        submit(world, { id: 'a', timeoutMs: 1_000 }),
+        submit(world, { timeoutMs: 1_000 }),
+      ];
+      await world.time.pass(1_001);
+      expect(chosen.error?.refusal.error).toMatchObject(unknownBecauseOf(cause));
+      expect(fresh.error?.code).toBe(cause);
+    },
+  );
 
   test('has an unknown outcome if no orderer replies, as the channel might exist', async () => {
     const world = stage();
@@ -634,7 +638,7 @@ describe('an id chosen by the application, which could have been submitted befor
     expect(outcome.error?.refusal.error).toMatchObject(unknownBecauseOf('NO_ANSWER'));
   });
 
-  test('has an unknown outcome, reported immediately, if the channel is not found', async () => {
+  test('immediately fails with an unknown outcome if the channel is not found', async () => {
     const world = stage();
     serveOthers(world);
     const [chosen, fresh] = [submit(world, { id: 'a' }), submit(world)];
@@ -659,7 +663,7 @@ describe('an id chosen by the application, which could have been submitted befor
   });
 });
 
-test("a retry carries the first attempt's age, so it is not reported as a duplicate", async () => {
+test('a retry states how long ago the first attempt was sent, so the leader does not call it a duplicate', async () => {
   const world = stage();
   const heard = serveBatch(world, ({ ids }, index) =>
     index === 0 ? 'silence' : ids.map((id) => receiptOf(id)),
@@ -672,10 +676,10 @@ test("a retry carries the first attempt's age, so it is not reported as a duplic
   expect(Number(sentWithinMs[1])).toBeGreaterThanOrEqual(elapsedMs);
 });
 
-test('a resubmission after a receipt is a duplicate, even if its reply is lost', async () => {
+test('a resubmission after a receipt is reported as a duplicate, even if the first reply to it is lost', async () => {
   const world = stage();
-  // The leader cannot tell that it is a duplicate, because the unanswered attempt could have
-  // ordered it.
+  // The leader cannot tell that the resubmission is a duplicate, because its own unanswered first
+  // attempt could have ordered the transaction.
   serveBatch(world, ({ ids }, index) =>
     index === 1 ? 'silence' : ids.map((id) => receiptOf(id, { duplicate: false })),
   );
@@ -712,7 +716,8 @@ describe('the send window', () => {
     burst('first');
     await world.time.pass(10);
     expect(heard).toHaveLength(32);
-    // Attempts end after 1, 3, 7 and 10 seconds, which leaves 2 of 32 frames.
+    // Attempts time out after 1, 3, 7 and 10 seconds. Each timeout halves the window, which shrinks
+    // from 32 frames to 2.
     await world.time.pass(10_500);
     heard.length = 0;
     burst('second');
@@ -739,7 +744,7 @@ describe('the send window', () => {
     expect(outcomes[0]!.error).toBeUndefined();
   });
 
-  test('lets receipts through even if refused callers retry immediately', async () => {
+  test('keeps delivering receipts even if callers that it refuses retry immediately', async () => {
     const world = stage();
     serveBatch(world, accept);
     const channel = world.client.channel(CHANNEL);
@@ -778,7 +783,7 @@ describe('cancellation', () => {
     expect(heard).toHaveLength(1);
   });
 
-  test('closing the client settles open submissions with what is known about them', async () => {
+  test('closing the client rejects each pending submission with what is known about its outcome', async () => {
     const world = stage();
     serveBatch(world, () => 'silence');
     const sent = submit(world, { id: 'sent' });

@@ -15,7 +15,7 @@ describe('interpreting an answer', () => {
     });
   });
 
-  test('a permanent refusal settles the submission if no attempt can have been ordered', () => {
+  test('a permanent refusal is final if it is certain that no earlier attempt was ordered', () => {
     expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), false)).toMatchObject({ kind: 'settled' });
   });
 
@@ -23,7 +23,7 @@ describe('interpreting an answer', () => {
     expect(verdictOf(refused('TRANSACTION_TOO_LARGE'), true)).toMatchObject({ kind: 'unknown' });
   });
 
-  test('an id conflict always settles the submission, because no attempt can be in a block', () => {
+  test('an id conflict is always final, because it proves that no attempt was ordered', () => {
     expect(verdictOf(refused('ID_CONFLICT'), true)).toMatchObject({ kind: 'settled' });
   });
 
@@ -48,7 +48,7 @@ describe('interpreting an answer', () => {
     expect(verdictOf(refused('DEADLINE_PASSED'), false)).toMatchObject({ inDoubt: false });
   });
 
-  test('a refusal with a cause rules out this attempt, but not earlier submissions', () => {
+  test('a refusal with a `cause` shows that this attempt was not ordered, but says nothing about earlier uses of the id', () => {
     const answer = refused('OUTCOME_UNKNOWN', { cause: 'NOT_LEADER' });
     expect(verdictOf(answer, false)).toMatchObject({ inDoubt: false, isOfId: false });
     expect(verdictOf(refused('OVERLOADED'), false)).toMatchObject({ isOfId: true });

@@ -1,6 +1,6 @@
 /**
- * A scripted sender for `deliver`. It honors the window and acknowledgements, and fails where the
- * test says.
+ * A scripted sender for `deliver`. It honors the window and acknowledgements, and injects the
+ * faults that the test specifies.
  */
 import { type Block, concatBytes, utf8Decode } from '@cairn/ledger';
 import { headerNames, type Refusal, subjectsOf } from '@cairn/transport';

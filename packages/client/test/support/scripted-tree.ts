@@ -23,9 +23,9 @@ export interface Script {
   certified: number;
   /** If false, orderers serve blocks and tiles, but no checkpoints. */
   signs?: boolean;
-  /** This many proof requests reach an orderer that does not have the block yet. */
+  /** The number of proof requests that reach an orderer that does not have the block yet. */
   behind?: number;
-  /** This many block requests reach an orderer that does not have the block yet. */
+  /** The number of block requests that reach an orderer that does not have the block yet. */
   lags?: number;
   /** Only block requests are answered. */
   hangs?: boolean;

@@ -2,7 +2,7 @@ import type { ChannelClient, Configuration } from '@cairn/client';
 import { expect, test, vi } from 'vitest';
 import { waitForMembership } from '../../src/channels/change.ts';
 
-test('a change that takes long to apply suggests the command that shows why', async () => {
+test('a slow membership change prints a hint to run cairn status for details', async () => {
   const looks = [[1], [1], [1], []];
   const configuration = async () =>
     ({

@@ -22,7 +22,7 @@ test('a new member whose signing key differs from the one in the cluster directo
   ]);
 });
 
-test('a transfer fails if another voter takes over instead of the requested one', async () => {
+test('a leadership transfer fails if a voter other than the requested one becomes leader', async () => {
   const transferTo = (to: string | null) => {
     const leaders = ['orderer1', 'orderer3'];
     const client = { channel: () => ({ info: async () => ({ leader: leaders.shift() }) }) };
@@ -33,7 +33,10 @@ test('a transfer fails if another voter takes over instead of the requested one'
   await expect(transferTo('orderer2')).rejects.toThrow('orderer3 took over mychannel instead of');
 });
 
-/** Returns ports on which orderer1 accepts every transfer. */
+/**
+ * Returns a bus and a clock for administration requests. On this bus, orderer1 accepts every
+ * leadership transfer.
+ */
 function acceptingOrderer(): AdministrationPorts {
   const bus = createMemoryBroker().connect({ name: 'orderer1' });
   onTestFinished(() => bus.close());

@@ -40,7 +40,7 @@ describe('a channel definition', () => {
     ['batch: {timeoutMs: "2.000"}', /"batch\.timeoutMs" must be a/],
     ['description: 2026', /"description" must be text: put it in quotes/],
   ])(
-    'with "%s" is rejected, because block 0 would permanently store a different value',
+    'with "%s" is rejected, because block 0 would permanently store a value other than the one written',
     (line, cause) => {
       expect(() => parseChannelFile('a.yaml', `channel: a\n${line}\n`)).toThrow(cause);
     },

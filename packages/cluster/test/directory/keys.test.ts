@@ -10,7 +10,7 @@ import {
 } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 
-test('a machine without seeds takes the administrators of new channels from the key list', () => {
+test('a machine without private keys reads the administrators of new channels from the list of public keys', () => {
   const clusterDir = clusterDirectoryAt(join(temporaryFolder(), 'first'));
   generateSpareAdministrator(clusterDir);
   generateMissingKeys(clusterDir, ['admin']);

@@ -55,7 +55,8 @@ test.runIf(process.platform === 'linux')(
   'a killed process counts as running until its last thread has exited',
   async () => {
     const clusterDir = clusterDirectoryAt(temporaryFolder());
-    // The last thread releases the memory before the ports and locks, which widens the window.
+    // The last thread frees the process's memory before it releases the ports and locks, which
+    // makes the race easier to hit.
     const started = launchNode(
       clusterDir,
       'orderer1',
@@ -84,7 +85,7 @@ test('a process that survives SIGKILL is not reported as stopped', async () => {
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('killed');
 });
 
-test('an unrelated process with a reused id is left alone', async () => {
+test('an unrelated process that has reused the process id is left alone', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   mkdirSync(clusterDir.runDirectory);
   const stranger = { pid: process.pid, startTime: 'another time' };
@@ -93,7 +94,7 @@ test('an unrelated process with a reused id is left alone', async () => {
   expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('notRunning');
 });
 
-test('a process whose record is damaged is found by its command line', async () => {
+test('a process is found by its command line if the file that records it is damaged', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const [script, config] = [
     join(clusterDir.directory, 'stay.js'),

@@ -19,7 +19,7 @@ function running() {
   return { clusterDir, identity };
 }
 
-test('a guard stops the processes even if their directory was removed with the command', async () => {
+test('a guard stops the processes even if the cluster directory was deleted before the command was killed', async () => {
   const { clusterDir, identity } = running();
   async function* killed() {
     await sleep(600);

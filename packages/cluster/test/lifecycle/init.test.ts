@@ -102,7 +102,7 @@ describe('init', () => {
     expect(snapshot(clusterDir)).toEqual(before);
   });
 
-  test('keeps block 0 of an edited definition and reports the edit', () => {
+  test('keeps the existing block 0 if the channel definition was edited, and reports the edit', () => {
     const { clusterDir, options, channelsDirectory } = setUp();
     initialise(clusterDir, options);
     const before = foundHere(clusterDir);
@@ -153,7 +153,7 @@ describe('init', () => {
     expect(() => initialise(clusterDir, five)).toThrow(/was created with 3 orderers, not 5/);
   });
 
-  test('refuses to replace a lost signing key while its data exists', () => {
+  test("refuses to replace an orderer's lost signing key while that orderer's data exists", () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     rmSync(clusterDir.signingSeed('orderer2'));
@@ -163,7 +163,7 @@ describe('init', () => {
     expect(existsSync(clusterDir.signingSeed('orderer2'))).toBe(false);
   });
 
-  test('creates no signing seed for a member whose seed is only on its own machine', () => {
+  test('does not generate a new private key for a member that keeps its key on its own machine', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     foundHere(clusterDir);

@@ -53,7 +53,8 @@ test.each(commands.map((words, at) => [words.slice(0, 3).join(' '), at] as const
       const clusterDir = await homeBefore(command);
       if (!(await killedAt(at, () => run(clusterDir, words)))) break;
       const { exitCode, notes } = await run(clusterDir, words);
-      // If a removal was killed after its last change, repeating it finds nothing to remove.
+      // If a removal was killed after its final write, the repeated command finds nothing to
+      // remove.
       const isOver = words.includes('remove') && exitCode === exitCodes.notFound;
       expect({ at, notes, exitCode: isOver ? 0 : exitCode }).toMatchObject({ at, exitCode: 0 });
       expect({ at, ...contentOf(clusterDir) }).toEqual({ at, ...wanted });

@@ -6,7 +6,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { prepareCluster } from '../../src/lifecycle/init.ts';
 
-test('a port that is in use is not recorded, so that the next start does not retry it', async () => {
+test('a port that is in use is not saved in the configuration, so the next start can choose another', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;

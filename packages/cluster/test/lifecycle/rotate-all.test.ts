@@ -31,7 +31,8 @@ beforeEach(() => {
 });
 
 /**
- * Runs a round that may be interrupted, and returns the orderers whose keys it started to rotate.
+ * Runs a rotation of all keys, optionally interrupted, and returns the orderers whose keys it
+ * started to rotate.
  */
 async function round(first: string | null, interruptedAt = Number.POSITIVE_INFINITY) {
   const [rotated, notes]: [string[], string[]] = [[], []];
@@ -50,7 +51,7 @@ async function round(first: string | null, interruptedAt = Number.POSITIVE_INFIN
   return { rotated, notes: notes.join('\n') };
 }
 
-test('repeating the command resumes an interrupted round, and says so', async () => {
+test('repeating the command resumes an interrupted rotation of all keys, and reports that it is resuming', async () => {
   expect((await round('orderer2', 2)).rotated).toEqual(['orderer2', 'orderer1']);
   const { rotated, notes } = await round('orderer2');
   expect(rotated).toEqual(['orderer1', 'orderer3']);
@@ -66,17 +67,21 @@ test.each([
   ['weeks later', 'orderer2', 20 * DAY_MS],
   ['after the theft of another key', 'orderer3', 0],
   ['when the clock was set back', 'orderer2', -20 * DAY_MS],
-])('%s, every current key is replaced', async (_when, stolen, laterMs) => {
-  await round('orderer2', 2);
-  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + laterMs });
-  const { rotated, notes } = await round(stolen).finally(() => vi.useRealTimers());
-  // The rotation of orderer1 is half done, so its next key dates from the interrupted round.
-  expect(rotated[0]).toBe('orderer1');
-  expect(rotated.slice(1)).toEqual([stolen, ...all.filter((name) => name !== stolen)]);
-  expect(notes).toContain('Starting a new rotation of all keys');
-});
+])(
+  '%s, an interrupted rotation starts over and replaces every current key',
+  async (_when, stolen, laterMs) => {
+    await round('orderer2', 2);
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + laterMs });
+    const { rotated, notes } = await round(stolen).finally(() => vi.useRealTimers());
+    // The rotation of orderer1 was half done, so it is completed first, with the key that the
+    // interrupted run generated.
+    expect(rotated[0]).toBe('orderer1');
+    expect(rotated.slice(1)).toEqual([stolen, ...all.filter((name) => name !== stolen)]);
+    expect(notes).toContain('Starting a new rotation of all keys');
+  },
+);
 
-test('a new round starts if the list of the previous round is damaged or has no date', async () => {
+test('the rotation starts over if the progress file of the previous rotation is damaged or has no date', async () => {
   const path = join(clusterDir.keysDirectory, 'rotations.json');
   await round('orderer1', 3);
   for (const text of ['{"first"', '{"first":"orderer1","left":["orderer3"]}']) {
@@ -99,7 +104,7 @@ test('the suggested command includes --all until all keys are replaced', async (
   ]);
 });
 
-test('Ctrl-C prints the command that finishes the round', async () => {
+test('Ctrl-C prints the command that finishes the rotation', async () => {
   await round('orderer1', 2);
   const words = ['orderer', 'rotate-key', 'orderer1', '--all', '--dir', clusterDir.directory];
   // The lock prevents the command from contacting the cluster, which is not running.

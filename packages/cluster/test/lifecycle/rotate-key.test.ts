@@ -19,7 +19,9 @@ const fatal = (error: unknown): never => {
   throw error;
 };
 
-/** Opens a data directory and reads its number. The caller must close the disk. */
+/**
+ * Opens a data directory and reads the number that identifies it. The caller must close the disk.
+ */
 async function opened(directory: string) {
   const disk = await openLmdbDisk({ directory, mapBytes: 1024 ** 3, fatal });
   return { disk, number: Store.open(disk, { directory: () => 5 }).directory };
@@ -41,7 +43,7 @@ async function orderer() {
   return { directory, seedFile, words: ['orderer', 'rotate-key', '--config', config] };
 }
 
-test('the seed is replaced, and the data directory gets a new number to vote again', async () => {
+test('the private key is replaced, and the data directory gets a new identity so that it can rejoin as a voter', async () => {
   const { directory, seedFile, words } = await orderer();
   const { disk, number } = await opened(directory);
   expect(number).toBe(5);

@@ -48,7 +48,7 @@ test('reports the missing blocks of an orderer for each channel, with its height
   expect(catchUpProgress(channels, 'orderer3'), 'no channel names it').toBeNull();
 });
 
-test("catch-up progress counts the orderer's own blocks and votes, not the channel's", () => {
+test("catch-up progress is based on the blocks and votes of the orderer itself, not on the channel's height", () => {
   const channels = [channel('audit', 120, 0), channel('late', 300, 1)];
   expect(catchUpProgress(channels, 'orderer1')?.held).toBe(421);
 });

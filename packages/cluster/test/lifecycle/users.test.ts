@@ -36,7 +36,7 @@ describe('cairn user add', () => {
     ['no', 1, false],
     ['yes', 0, true],
   ])(
-    'asks for confirmation before the first token restricts the REST API: %s',
+    'asks for confirmation before adding the first token, which makes the REST API require tokens: %s',
     async (answer, exitCode, isClosed) => {
       const { clusterDir } = clusterThatIsDown();
       const keyboard = Object.assign(Readable.from([`${answer}\n`]), { isTTY: true });
@@ -154,7 +154,7 @@ test('the configuration has no deny rules, which nats-server does not apply to o
   expect(readFileSync(clusterDir.natsConfiguration, 'utf8')).not.toContain('deny');
 });
 
-test('the users file is updated in place, so that a single-file mount sees changes', async () => {
+test('the users file is updated in place, so that a container that bind-mounts the file sees changes', async () => {
   const { clusterDir } = clusterThatIsDown();
   const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
   // An open file descriptor keeps its inode, like a single-file mount.

@@ -19,7 +19,9 @@ const CHANGES = [
 
 const functions = fs as unknown as Record<string, Change>;
 
-/** Returns whether the command was killed. It is not killed if it makes fewer than `at` writes. */
+/**
+ * Kills the command at write number `at`. Returns false if the command finished before that write.
+ */
 export async function killedAt(at: number, command: () => Promise<unknown>): Promise<boolean> {
   const whole = new Map(CHANGES.map((name) => [name, functions[name]!]));
   let changes = 0;

@@ -137,8 +137,8 @@ export class RunningCluster {
   }
 
   /**
-   * Waits until every orderer is ready and knows each channel's leader. Readiness alone ignores
-   * channels that have not begun.
+   * Waits until every orderer is ready and knows each channel's leader. Readiness alone is not
+   * enough, because it ignores channels that have never had a leader.
    */
   async ready(): Promise<void> {
     const isWell = async (name: string) => {

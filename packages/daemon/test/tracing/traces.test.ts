@@ -168,7 +168,7 @@ describe("a submission's trace", () => {
     expect(all).not.toContain('"trace_id":"0000');
   });
 
-  test('is dropped if it arrives in a trace notice for another channel', async () => {
+  test('is dropped if another orderer forwards it for a different channel', async () => {
     const { id } = newTrace();
     const bytes = Buffer.concat([
       Buffer.from([0x54, 1]),

@@ -2,8 +2,8 @@
  * Chains that exercise each clause of the derivation rule and each attack that it prevents.
  * `make-vectors.ts` saves them as permanent vectors.
  *
- * Each scenario states by hand whether each transaction is accepted, and how many are in each
- * block.
+ * The expected results are written by hand: whether each transaction is accepted, and how many
+ * transactions each block has.
  */
 import { ChannelConfiguration } from '../../src/configuration/channel.ts';
 import { applyUpdate } from '../../src/configuration/update.ts';

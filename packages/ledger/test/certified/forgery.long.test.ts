@@ -1,7 +1,7 @@
 /**
- * Searches for forged proofs in random histories with membership changes, key rotations, recoveries
- * and thefts of a minority of the current keys. After a theft, either the stolen keys or all keys
- * are replaced.
+ * Searches for forged proofs in random channel histories. A history includes membership changes,
+ * key rotations, recoveries, and thefts in which a minority of the current keys is stolen. After a
+ * theft, either the stolen keys or all keys are replaced.
  *
  * Starting from block 0 and from each trusted state, a model explores everything that was signed or
  * that the thief can sign. A forged proof must pass exactly when the model reaches a configuration
@@ -204,8 +204,8 @@ class History {
   readonly #another = (): Key => `${100 + ++this.#keys}.0`;
 
   /**
-   * Removes each key and adds its successor. With an odd number of voters, no step lowers the
-   * quorum.
+   * Replaces each key by removing it and then adding its successor. With an odd number of voters,
+   * no step lowers the quorum.
    */
   #replace(leaving: readonly Key[], successorOf: (key: Key) => Key): void {
     for (const key of leaving) {
@@ -306,7 +306,10 @@ class History {
     return proveTransaction(this.#source(state, []), this.blocks[1]!, 0, []);
   }
 
-  /** Proves the genuine transaction in the history's last tree, with the minimum of handovers. */
+  /**
+   * Proves the genuine transaction in the history's last tree, with as few voter-change proofs
+   * (handovers) as possible.
+   */
   truth(from: Configuration): string {
     const last = this.#after(from).at(-1) ?? from;
     const handovers: string[] = [];
@@ -330,8 +333,8 @@ class History {
   }
 
   /**
-   * Returns the handovers that lead to a configuration in which the thief has a majority, or null.
-   * The thief may add signatures to genuine trees.
+   * Returns the voter-change proofs (handovers) that lead to a configuration in which the thief has
+   * a majority, or null. The thief is allowed to add signatures to genuine trees.
    */
   pathToStolenMajority(from: Configuration): readonly string[] | null {
     const ways = new Map<Configuration, readonly (() => string)[]>([[from, []]]);
@@ -355,7 +358,9 @@ class History {
     return this.configurations.filter((each) => each.number > number && each.origin === origin);
   }
 
-  /** Tries a mix of handovers, including one to the thief's own keys. */
+  /**
+   * Tries a mix of voter-change proofs, including one that makes the thief's own keys the voters.
+   */
   attempt(from: Configuration): string {
     const { origin } = from;
     const { some, below } = this.#rng;

@@ -86,7 +86,7 @@ describe('a transaction proof', () => {
     expect(valid(checkProof(saved, options)).block).toBe(217);
   });
 
-  test('is rejected with an error that identifies the broken link, if it has one', () => {
+  test('is rejected with an error that identifies which step of the proof is invalid', () => {
     const other = channel.blocks[218]!;
     const header = other.bytes.slice(0, 142);
     const foreign = new ModelChannel([[4, 0]]);
@@ -180,7 +180,7 @@ describe('a transaction proof', () => {
     expect(refusal).toMatchObject({ message: expect.stringMatching(/ML-DSA-44.*Ed25519 key/) });
   });
 
-  test('dates a transaction so that at least one honest voter vouches for the time', () => {
+  test('reports a time by which the transaction existed, confirmed by at least one honest voter', () => {
     const [first, second, third] = channel.config.nodes;
     const signedAt = (node: typeof first, timeS: number) =>
       noteSignatureOf(
@@ -261,7 +261,7 @@ describe('after every voter was replaced twice and all keys were rotated', () =>
     expect(handovers.length).toBeGreaterThan(4);
   });
 
-  test('no handover can be omitted or swapped, and a redundant one is harmless', () => {
+  test('no proof of a voter change can be omitted or swapped, and a redundant one is harmless', () => {
     expectReturned(validate([]), 'TOO_FEW_SIGNATURES');
     expectReturned(validate(handovers.slice(0, -4)), 'TOO_FEW_SIGNATURES');
     expect(valid(validate([handovers[0]!, ...handovers])).height).toBe(old.size);
@@ -270,7 +270,7 @@ describe('after every voter was replaced twice and all keys were rotated', () =>
     expectReturned(validate([header]), 'BAD_HANDOVER');
   });
 
-  test('a handover that the voters did not certify is rejected', () => {
+  test('a voter change that the voters did not certify is rejected', () => {
     const own = new ModelChannel();
     own.exchange([
       [1, 0],

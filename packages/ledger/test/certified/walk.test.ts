@@ -48,7 +48,7 @@ describe('a proof of a block that is older than the trusted state', () => {
   const unsigned = { ...late.checkpoint!, signatures: late.checkpoint!.signatures.slice(0, 1) };
   const own = prove({ handovers: [], checkpoint: unsigned });
 
-  test("verifies against that state's tree without handovers or a majority", () => {
+  test("verifies against that state's tree, without proofs of voter changes or a majority of signatures", () => {
     expect(orThrow(validate(own, late))).toMatchObject({
       block: 1,
       height: late.checkpoint!.size,
@@ -66,7 +66,7 @@ describe('a proof of a block that is older than the trusted state', () => {
 });
 
 describe('a newer checkpoint', () => {
-  test('verifies from every state, given the later handovers', () => {
+  test('verifies from every trusted state, given proofs of the voter changes since that state', () => {
     for (const state of [early, late]) expect(orThrow(validate(prove({}), state)).block).toBe(1);
     expect(orThrow(validate(prove({ handovers: [] }), late)).restsOn).toMatchObject({ keys: 2 });
   });
@@ -88,7 +88,7 @@ describe('a newer checkpoint', () => {
   });
 });
 
-test('the result reports the smallest quorum on the path from block 0', () => {
+test('the result reports the smallest quorum that the proof relies on, starting from block 0', () => {
   const founded = new ModelChannel(voters(1));
   founded.grow(1);
   founded.exchange(voters(1, 2, 3, 4, 5));

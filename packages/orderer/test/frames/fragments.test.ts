@@ -102,8 +102,8 @@ describe('reassembly', () => {
       framesIn(pieces.slice(1).map((piece) => reassembler.accept('orderer2', opened(piece)))),
     );
     expect(endings.map((ending) => ending.length)).toEqual([0, 0, 0, 0, 0]);
-    // Frame 1 was evicted, and its late fragments evicted the next one, and so on. Raft retries
-    // them.
+    // Frame 1 was evicted. Its late fragments then evicted frame 2, and so on, so no frame
+    // completes. Raft resends the lost messages.
     expect(reassembler.tick()).toBe(0);
   });
 

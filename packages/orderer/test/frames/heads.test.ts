@@ -23,7 +23,7 @@ const opened = (bytes: Uint8Array): Frame => openFrame(bytes) as Frame;
 const readFrom = (frames: readonly Uint8Array[]): unknown[] =>
   frames.flatMap((frame): unknown => decodeHeads(opened(frame)));
 
-test('heads round-trip, in as few frames as the payload limit allows', () => {
+test('signed tree heads round-trip, in as few frames as the payload limit allows', () => {
   const [all, ...others] = encodeHeads(5, heads, 10_000);
   expect(others).toEqual([]);
   expect(opened(all!)).toMatchObject({ kind: 'heads', directory: 5, node: 0 });
@@ -33,7 +33,7 @@ test('heads round-trip, in as few frames as the payload limit allows', () => {
   expect(readFrom(several)).toEqual(heads);
 });
 
-test('a frame with a wrong count of heads is rejected', () => {
+test('a frame with a wrong count of signed tree heads is rejected', () => {
   const [frame] = encodeHeads(5, heads, 10_000);
   for (const count of [0, 1, 200]) {
     expect(decodeHeads(opened(changedAt(frame!, 49, count)))).toBe('truncated');

@@ -115,7 +115,7 @@ describe('a heartbeat frame', () => {
     expect(Buffer.from(frame!).toString('hex')).toBe(expected);
   });
 
-  test('can request a clock when it has no heartbeats', () => {
+  test("can request the peer's time even if it carries no heartbeats", () => {
     const [frame] = encodeHeartbeatFrames({ ...sender, asksForClock: true }, [], 1_000_000);
     expect(decode(frame!)).toMatchObject({ asksForClock: true, heartbeats: [] });
   });

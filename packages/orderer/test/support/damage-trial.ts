@@ -142,7 +142,8 @@ export function startWith(scenario: Scenario, content: Content): MemoryCluster {
   for (const { name, directory, founded, content: intact } of scenario.cluster.nodes) {
     const node = cluster.node(name);
     node.content = new Map(name === VICTIM ? content : intact);
-    // New directory numbers must differ from the ones that the scenario has drawn.
+    // Data directories that are created from now on must get different identifying numbers from
+    // those in the scenario.
     node.directory = directory + 500;
     for (const channel of founded) node.founded.add(channel);
   }
@@ -244,7 +245,7 @@ export function createScenario(
   });
   cluster.world.runFor(3_000);
   if (options.orderers > 1 && options.pruning === undefined) {
-    // A membership change produces config blocks and a handover.
+    // A membership change produces config blocks and the proof of the voter change.
     cluster.kill('orderer3');
     cluster.wipe('orderer3');
     cluster.start('orderer3');

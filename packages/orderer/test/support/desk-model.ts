@@ -25,8 +25,8 @@ export type Step =
   | { readonly kind: 'limit'; readonly bytesMax: number };
 
 /**
- * Another leader, whose log is a prefix of one of this orderer's earlier logs, followed by its own
- * blocks.
+ * Another leader. Its log consists of a prefix of a log that this orderer once had, followed by
+ * that leader's own blocks.
  */
 export interface OtherLeader {
   readonly log: number;
@@ -45,10 +45,13 @@ interface Tracked {
   readonly submitted: Submitted;
   readonly frame: readonly Sent[];
   readonly deadlineAtMs: number;
-  /** The positions of the request's ids before it arrived. */
+  /**
+   * The state of each id in the request (committed, queued and so on) before the request arrived.
+   */
   readonly stoodBefore: readonly Stand[];
   /**
-   * For each finished transaction, its id's position before and after the event that finished it.
+   * For each finished transaction, the state of its id before and after the event that finished the
+   * transaction.
    */
   readonly ends: (End | null)[];
   /**
@@ -129,7 +132,8 @@ export class DeskModel {
   }
 
   /**
-   * Runs a channel turn. The majority confirms a leader that has committed an entry of its term.
+   * Advances the pending quorum checks. A check succeeds if the leader has committed an entry of
+   * its own term.
    */
   #proveWhatIsTrue(): void {
     if (this.#leads) this.desk.quorumChecks.advance();
@@ -272,7 +276,8 @@ export class DeskModel {
   }
 
   /**
-   * Checks that every waiter has something to wait for, and that nothing is kept without a waiter.
+   * Checks that every waiting request refers to a pending transaction, and that no transaction is
+   * kept without a waiting request.
    */
   #checkWaiting(isSwept: boolean): void {
     const open = this.#open();
@@ -295,7 +300,7 @@ export class DeskModel {
     }
   }
 
-  /** Returns whether any log holds the id at an undecided index. */
+  /** Returns whether any log holds the id at an index that is not yet committed. */
   #mayCommit(id: string): boolean {
     return [this.#log, ...this.#logs].some((log) =>
       log.slice(this.#committed).some((entry) => holds(entry, id)),

@@ -58,7 +58,7 @@ export interface Node {
    */
   readonly founded: Set<string>;
   readonly evidence: { channel: string; reason: string }[];
-  /** The number of its data directory. */
+  /** The number that identifies the orderer's data directory. */
   directory: number;
 }
 
@@ -229,8 +229,8 @@ export class MemoryCluster {
         release: this.releases.get(node.name) ?? thisRelease,
         crypto: nodeCrypto,
         signer: node.signer,
-        // The first number identifies the directory. Later numbers are for channels that are
-        // recreated in it.
+        // The first call returns the number that identifies the data directory. Later calls return
+        // a new number for each channel that is recreated in that directory.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
         limits: this.#limits,
         archive: {

@@ -43,8 +43,8 @@ export function openStore(disk: Disk): Promise<ChannelStore & { readonly store: 
 }
 
 /**
- * One turn that appends the next block and commits everything before it. It also indexes the ids of
- * all earlier blocks, unless an index batch is still in flight.
+ * One write that appends the next block and commits everything before it. It also indexes the ids
+ * of all earlier blocks, unless an index batch is still in flight.
  */
 export function nextWrite(channel: ChannelStore, number: number, isIndexed = true): ChannelWrite {
   const index = (number + 1) as Index;

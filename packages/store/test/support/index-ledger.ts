@@ -63,7 +63,10 @@ export class Ledger {
     while (this.#actions.length > 0) this.#actions.shift()!();
   }
 
-  /** Of the commits in flight, the first `surviving` are found after the restart. */
+  /**
+   * Simulates a crash and a restart. `surviving` is the number of in-flight commits that reach the
+   * disk first.
+   */
   crash(surviving = 0): void {
     this.#actions = [];
     this.disk = this.disk.afterCrash(this.#schedule, surviving);

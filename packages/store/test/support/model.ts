@@ -67,7 +67,10 @@ export function modelAfter(state: ModelState, update: ChannelUpdate): ModelState
   };
 }
 
-/** Checks that the store matches the model. `readableLast` is where reads currently end. */
+/**
+ * Checks that the store matches the model. `readableLast` is the last log index that can currently
+ * be read.
+ */
 export function expectSame(channel: ChannelStore, model: ModelState, readableLast?: number): void {
   const last = model.log.length;
   expect(channel.load()).toEqual({

@@ -7,8 +7,8 @@ import { sourceOf } from './index-batch.ts';
 import { hardState, type ModelState, newestNumber } from './model.ts';
 
 /**
- * Each value is a fraction of what is possible when the step is taken, so that every random draw is
- * valid in every state.
+ * The random choices for one step. Each value is a fraction of the range that is valid when the
+ * step runs, so any choice is valid in any state.
  */
 export interface StepDraw {
   readonly termStep: number;

@@ -455,7 +455,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(await askText(alice, own.infoFrom('mychannel', 'orderer1'), 'one')).toBe('one');
     });
 
-    test('lets a user query an orderer, and acknowledge each message from it once', async () => {
+    test('lets a user query an orderer, and send exactly one acknowledgement for each message from that orderer', async () => {
       const errors: string[] = [];
       const orderer = await connect('orderer1');
       const alice = await connect('alice', { onError: (text) => errors.push(text) });
@@ -536,7 +536,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       });
     });
 
-    test('passes on only the messages that arrived before a service stopped', async () => {
+    test('answers the requests that arrived before a service stopped, and reports no responders for later ones', async () => {
       const bus = await connect();
       const client = await connect();
       let handled = 0;

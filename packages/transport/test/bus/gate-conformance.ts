@@ -16,7 +16,7 @@ import {
 } from './bus-conformance.ts';
 
 export function describeGate(name: string, openWorld: () => Promise<BusWorld>): void {
-  describe(`the gate of the ${name}`, () => {
+  describe(`the input validation of the ${name}`, () => {
     const given = worldOfEachTest(openWorld);
     const { connect } = given;
 

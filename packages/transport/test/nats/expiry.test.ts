@@ -52,7 +52,7 @@ const tlsOf = (name: string, certificate: string, key: string): string => {
 };
 
 test.skipIf(process.platform !== 'linux')(
-  'an expired certificate whose mounted file was replaced on the host is explained',
+  'the error for an expired certificate explains when a bind mount still shows the replaced file',
   () => {
     const path = fileOf('mounted.pem', expiredCertificate);
     const expired = (certFile: string) =>
@@ -120,7 +120,7 @@ test("a server's certificate can be read without logging in, and a server withou
   }
 });
 
-test('a lost connection is reported, then why it stays down, then its recovery', async () => {
+test('the log reports a lost connection, then the reason why reconnecting fails, and then the recovery', async () => {
   const good = tlsOf('good', selfSignedCertificate, selfSignedKey);
   let server = await startNatsServer({ configuration: good });
   const { port } = server;

@@ -69,7 +69,7 @@ describe('a refusal', () => {
     });
   });
 
-  test('distinguishes a null leader from an unknown one', () => {
+  test('distinguishes "there is no leader" (null) from a leader field that is omitted', () => {
     expect(refusal('NOT_LEADER', { leader: null }).error.leader).toBeNull();
     expect('leader' in refusal('NOT_LEADER').error).toBe(false);
   });
@@ -105,7 +105,7 @@ describe('a CairnError', () => {
     expect(error.refusal).toEqual(refusal('NO_NATS', { message: 'No NATS server answers.' }));
   });
 
-  test('has the exit code of its status, except for a failed verification', () => {
+  test('has the exit code for its status, except that a failed verification has its own exit code', () => {
     expect(exitCodeOfError(cairnError('CHANNEL_NOT_FOUND'))).toBe(3);
     expect(exitCodeOfError(cairnError('VERIFICATION_FAILED'))).toBe(5);
   });
