@@ -3,7 +3,8 @@
  * are served.
  *
  * Before an orderer prunes a block, it reads the archived file back with a nonce. Each response
- * echoes that nonce, so the orderer detects a cached response however the cache is configured.
+ * echoes that nonce, so the orderer can detect a cached response regardless of how the cache is
+ * configured.
  */
 
 import { access, constants } from 'node:fs/promises';
@@ -36,7 +37,8 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
     const answer = found ?? refuseWith(found === null ? 'NOT_ALLOWED' : 'NOT_FOUND');
     const question = context.req.query(NONCE_NAME) ?? '';
     const { headers } = answer;
-    // The checkpoint is replaced regularly, and a damaged file can be rewritten.
+    // Caches must revalidate, because the checkpoint is replaced regularly and a damaged file can
+    // be rewritten.
     headers.set('Cache-Control', 'no-cache');
     headers.set(NONCE_NAME, NONCE_PATTERN.test(question) ? question : 'none');
     // Caches forward range requests only if the full response advertises range support.
@@ -50,8 +52,8 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
 }
 
 /**
- * Returns false only if permission is denied, so that such a file is not reported as missing. Root
- * is also denied a link that another user controls.
+ * Returns false only if permission is denied, so that an unreadable file is not reported as
+ * missing. For root, a symbolic link that another user controls also counts as denied.
  */
 async function isReadPermitted(directory: string, path: string): Promise<boolean> {
   try {

@@ -23,8 +23,9 @@ export interface PinnedArchive {
 }
 
 /**
- * Records the identity of the archive. Unmounting a file system leaves an empty directory, in which
- * the archiver would otherwise start a new archive.
+ * Records the id of the archive in the directory, so that the caller can detect a change later.
+ * Unmounting a file system leaves an empty directory, in which the archiver would otherwise start a
+ * new archive.
  */
 export async function pinArchiveDirectory(directory: string): Promise<PinnedArchive> {
   const isGenerated = ensureArchiveId(directory);

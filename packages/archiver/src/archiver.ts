@@ -2,8 +2,8 @@
  * Copies the certified blocks of a channel to files, resuming from the files that already exist.
  *
  * Invariants: a file contains only data that a majority of the voters has certified, so two
- * archivers write identical files. The checkpoint is written last, so everything it covers exists,
- * except for blocks whose file is not yet complete.
+ * archivers write identical files. The checkpoint is written last, so every block that it covers is
+ * in the archive. The only exception is the newest blocks, which do not fill a file yet.
  */
 
 import { existsSync } from 'node:fs';
@@ -81,7 +81,10 @@ export interface CopyResult {
 
 type Progress = (done: number, total: number) => void;
 
-/** Error codes for a block that no orderer can serve. Release 0.4 uses only the first. */
+/**
+ * Error codes for a block that no orderer can serve. Release 0.4 uses only the first code in this
+ * list.
+ */
 const UNAVAILABLE_CODES: readonly string[] = ['ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED'];
 
 const TRIES_MAX = 8;
@@ -98,7 +101,7 @@ export class Archiver {
    * The Merkle tree over the complete files copied or verified so far. Null before the first round.
    */
   #tiles: TileWriter | null = null;
-  /** The next handover is at or after this block. */
+  /** The block number from which to search for the next handover (the proof of a voter change). */
   #handoverFrom = 1;
   /** Verifies the next file if it already exists. Null if the chain state must be fetched first. */
   #verifier: ChainVerifier | null = null;
@@ -368,8 +371,8 @@ export class Archiver {
   ): Promise<void> {
     const index = tiles.size / TILE_WIDTH;
     const hashes = await this.#hashesOf(checkpoint, index);
-    // The complete file may already exist if another archiver is ahead, or if a recovery discarded
-    // these blocks.
+    // A complete file for these blocks may already exist: another archiver may be ahead, or the
+    // file may predate a `cairn recover` that shortened the chain.
     const isArchived = await this.#hasIntactFile({ index, width: TILE_WIDTH }, hashes);
     this.#verifier = null;
     if (withBlocks && !isArchived) await this.#copyBlocks({ index, width: hashes.length }, hashes);
@@ -386,8 +389,9 @@ export class Archiver {
   }
 
   /**
-   * Writes `handover/N` for every N that a light client can request, which is the number following
-   * each config block. All requests since the previous membership change get the same proof.
+   * Writes the handovers, which prove changes of the voters. A light client requests `handover/N`
+   * with N set to the number of a config block plus one, so a file is written for each config
+   * block. Each file holds the proof of the first voter change at or after block N.
    */
   async #copyHandovers(): Promise<void> {
     for (;;) {
@@ -419,7 +423,10 @@ export class Archiver {
     }
   }
 
-  /** Returns the number of the block that a handover proves, or null if the handover is invalid. */
+  /**
+   * Returns the number of the config block that a handover (the proof of a voter change) proves, or
+   * null if the handover is invalid.
+   */
   async #numberOf(text: Uint8Array): Promise<number | null> {
     const proof = parseHandover(text);
     if (proof instanceof LedgerError) return null;
@@ -435,8 +442,8 @@ export class Archiver {
 
   /**
    * Removes partial files that a complete file has replaced, and partial block files older than the
-   * previous checkpoint. Larger partial files are kept: another archiver may have written more than
-   * `size` blocks and not yet its checkpoint.
+   * previous checkpoint. Partial files that extend beyond the first `size` blocks are kept, because
+   * another archiver may have written them and may be about to write its checkpoint.
    */
   async #removeReplaced(older: number, size: number): Promise<void> {
     const { directory } = this.#options;

@@ -80,7 +80,10 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   return { channel, channelId, certified: checkpoint.size, verified, faults };
 }
 
-/** Returns the archived checkpoint after verifying its signers through the archived handovers. */
+/**
+ * Returns the archived checkpoint, after using the archived proofs of voter changes (handovers) to
+ * verify that its signers are the channel's voters.
+ */
 async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<SignedCheckpoint> {
   const name = source.nameOf('checkpoint');
   const note = await readSmallFile(source, 'checkpoint');
@@ -136,7 +139,10 @@ function nullIfDamaged(error: unknown): null {
   throw error;
 }
 
-/** A config block that changes the voters, and each N for which `handover/N` holds its proof. */
+/**
+ * A config block that changes the voters. `asked` lists each N for which the file `handover/N` must
+ * hold the proof of this block.
+ */
 interface MembershipChange {
   readonly number: number;
   readonly hash: Uint8Array;

@@ -23,7 +23,10 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 export const parseHandover = (text: Uint8Array): ParsedProof | LedgerError =>
   parseProof(crypto, utf8Decode(text) ?? '');
 
-/** Returns the outgoing voters of a config block, ignoring any that an early release omitted. */
+/**
+ * Returns the outgoing voters of a config block, or an empty list if the block does not change the
+ * voters' keys. An outgoing voter that an early release did not record in the block is omitted.
+ */
 export const votersBefore = (block: Block): readonly Node[] =>
   leavingVoters(orThrow(configOf(block)));
 

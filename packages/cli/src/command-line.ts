@@ -58,7 +58,10 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   return { kind: 'run', command, values };
 }
 
-/** Commands whose argument is arbitrary text, so a trailing "help" is not a request for help. */
+/**
+ * Commands whose argument is arbitrary text. For these commands, a trailing "help" is the argument
+ * and not a request for help.
+ */
 const TEXT_COMMANDS = ['submit', 'prove'];
 
 interface CommandMatch {
@@ -167,8 +170,8 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
 }
 
 /**
- * Conditions, filters, and options that select what to verify. Repeating one with a different value
- * is an error, because the first value would be ignored while appearing to apply.
+ * Options that specify a condition, a filter, or what to verify. Repeating such an option with a
+ * different value is an error, because the first value would be silently ignored.
  */
 const SINGLE_VALUED: ReadonlySet<string> = new Set([
   ...['proof', 'receipt', 'evidence', 'data'],
@@ -249,7 +252,10 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
   ].join('\n');
 }
 
-/** Completes a command name, then the value of the next argument or preceding flag, or a flag. */
+/**
+ * Returns the shell completions at the cursor: command names, values for the next positional
+ * argument or for the preceding flag, or flag names.
+ */
 function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
   const { commands, names } = line;
   const current = typed.at(-1) ?? '';
@@ -280,7 +286,10 @@ function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
   return offered().filter((word) => word.startsWith(current));
 }
 
-/** The flag keeps its name so that completion scripts from earlier releases still work. */
+/**
+ * Returns the shell completion script. The flag that the script passes to the CLI must not be
+ * renamed, because scripts installed by earlier releases use it.
+ */
 const completionScript = `# Shell completion for cairn. Add this to ~/.bashrc or ~/.zshrc.
 if [ -n "$ZSH_VERSION" ]; then
   _cairn() {

@@ -90,8 +90,8 @@ export async function run(given: readonly string[], session: Session): Promise<n
     const { command, values } = parsed;
     json = values.json === true;
     const { dir } = values;
-    // CAIRN_DIR also applies to suggested commands, so they need --dir only if it was given as a
-    // flag.
+    // Suggested commands inherit CAIRN_DIR, so add --dir to them only if the directory differs from
+    // that variable.
     if (typeof dir === 'string' && dir !== variableIn(terminal.environment, 'CAIRN_DIR')) {
       terminal = { ...terminal, directory: dir };
     }

@@ -21,9 +21,9 @@ export const formatTimeLeft = (ms: number): string =>
   ms < 120_000 ? `${Math.ceil(ms / 1_000)} s left` : `${spanText(ms)} left`;
 
 /**
- * Returns a function that formats the average rate and the ETA, such as ", 9,000/s, 12 s left".
- * The average starts at the first report, because resumed work does not start at zero. It restarts
- * when the count goes back, as it does for each channel of a data directory.
+ * Returns a function that formats the average rate and the ETA, such as ", 9,000/s, 12 s left". The
+ * average starts at the first report, because resumed work does not start at zero. The average
+ * restarts when the count decreases, for example when an audit moves on to the next channel.
  */
 export function createRateFormatter(): (done: number, total: number, nowMs: number) => string {
   let start = { done: Number.POSITIVE_INFINITY, atMs: 0 };

@@ -4,7 +4,7 @@ import { z } from 'zod';
 
 const unitsMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** Returns null for a time that a change of the clocks skips or repeats. */
+/** Returns null for a local time that a daylight saving change skips or repeats. */
 function resolveLocal(date: string, time: string | undefined): number | null {
   if (time === undefined) return Date.parse(`${date}T00:00`);
   const asUtcMs = Date.parse(`${date}T${time}Z`);
@@ -14,7 +14,10 @@ function resolveLocal(date: string, time: string | undefined): number | null {
   return valid.length === 1 ? asUtcMs + valid[0]! : null;
 }
 
-/** Converts a duration ago or a date or timestamp (local time by default) to a `Date`. */
+/**
+ * Converts a relative time (`1h` means an hour ago), a date or a timestamp to a `Date`. The default
+ * time zone is the local one.
+ */
 export const timeSchema = z
   .string()
   .transform((text) => {

@@ -45,9 +45,10 @@ export interface Streams {
 const CLEAR = '\u001b[H\u001b[J';
 
 /**
- * A random marker that `paint` embeds in each color code. Printing strips the marker and escapes
- * any color code without it, since untrusted text cannot guess it. The marker consists of
- * four-digit numbers, so that functions that measure text width still recognize the code.
+ * A random marker that `paint` embeds in each color code. Untrusted text cannot guess the marker,
+ * so printing escapes every color code that lacks it, and removes the marker from the others. The
+ * marker consists of four-digit numbers, so that functions that measure text width still recognize
+ * the code.
  */
 const MARK = Array.from({ length: 4 }, () => `${randomInt(1000, 10_000)};`).join('');
 const marked = new RegExp(`(\\u001b\\[)${MARK}(\\d+m)`, 'g');

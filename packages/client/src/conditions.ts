@@ -3,15 +3,16 @@
  * the caller did not want, or return data that the caller believes to be filtered or verified.
  *
  * Other unknown options are allowed, because applications pass their own. For the same reason,
- * writes allow most filter names: `from` and `to` may describe a payment.
+ * calls that write accept most names that would be filters on a read: `from` and `to` may describe
+ * a payment.
  */
 import { cairnError, isListOptionName, isVersionName } from '@cairn/transport/errors';
 import { findIntendedOption, lettersOf } from './typos.ts';
 
 const PINS = ['channelid', 'genesis'];
 /**
- * The items of `submitMany` can be entries that were read earlier. In those entries, the other
- * condition names are data, so only these names count as conditions.
+ * The only names that count as conditions in an item of `submitMany`. An item can be an entry that
+ * was read earlier, whose ordinary fields would otherwise be mistaken for conditions.
  */
 const VERSION_CONDITIONS = ['key', 'after', 'expectedversion', 'ifversion', 'ifmatch', 'dryrun'];
 const CONDITIONS = [
@@ -47,7 +48,9 @@ const namesByCall: Readonly<Record<string, readonly string[]>> = {
 const PREFIX = /^(?:if|only|expected|expect|previous|prev|last|current|min|max)/;
 const SUFFIX = /(?:ms|time|timestamp|date|at|block|blocknumber|number|height|version|name|s)$/;
 
-/** Returns the condition or filter that `name` is a spelling of, or null. */
+/**
+ * Returns the condition or filter that `name` refers to, allowing for variant spellings, or null.
+ */
 function findCondition(name: string, conditions: readonly string[]): string | null {
   const letters = lettersOf(name);
   const stems = [letters, letters.replace(PREFIX, '')];
@@ -65,7 +68,10 @@ function findCondition(name: string, conditions: readonly string[]): string | nu
 const OWN_NAMES = ['channel', 'channels', 'format'];
 const LIST_CALLS = ['blocks', 'follow', 'followHeaders', 'firstBlockSince', 'newest'];
 
-/** Applies the REST API's vocabulary, except for names that are likely the application's data. */
+/**
+ * Returns whether the REST API treats `name` as a condition. Names that are likely to be the
+ * application's own data are excluded.
+ */
 function isRestCondition(call: string, name: string, value: unknown): boolean {
   if (!LIST_CALLS.includes(call)) return /^(?:if|expect)/i.test(name) && isVersionName(name);
   const isAscending = typeof value === 'string' && /^asc/i.test(value);
@@ -83,7 +89,7 @@ export function rejectCondition(
   if (value === undefined || value === null || value === false || OWN_NAMES.includes(name)) return;
   const condition = findCondition(name, namesByCall[call] ?? FILTERS);
   if (condition === null && !isRestCondition(call, name, value)) return;
-  // A wrapper might pass its own spelling of an option along with the real option.
+  // An application's wrapper might pass its own name for an option along with the supported name.
   const real = known.find((option) => lettersOf(option) === condition);
   if (real !== undefined && Reflect.get(options, real) === value) return;
   const advice =

@@ -30,9 +30,9 @@ export interface ConnectOptions {
   /** The name of a `nats` CLI context, which supplies any setting that other options omit. */
   readonly context?: string | undefined;
   /**
-   * The name of this application's NATS user, as passed to `cairn user add`. Orderers count its
-   * requests toward that user's fair share, and replies go to that user's inbox. Defaults to the
-   * name of the seed file.
+   * The name of this application's NATS user, as passed to `cairn user add`. Orderers share their
+   * capacity fairly among users, and count the application's requests under this name. Replies go
+   * to this user's inbox. Defaults to the name of the seed file.
    */
   readonly user?: string | undefined;
   /** Defaults to `_INBOX.<user>`, or to `_INBOX` if there is no user. */
@@ -133,7 +133,10 @@ export interface BlocksOptions {
   readonly to?: number | 'newest' | undefined;
   /** Returns only blocks with a timestamp at or after this time. */
   readonly since?: Time | undefined;
-  /** Returns only blocks with a timestamp before this time. A signal acts as it does in `follow`. */
+  /**
+   * Returns only blocks with a timestamp before this time. An `AbortSignal` instead ends the
+   * iteration without throwing, as in `follow`.
+   */
   readonly until?: Time | AbortSignal | undefined;
   /** How long to wait for the next block before failing. Defaults to 30,000. */
   readonly stallTimeoutMs?: number | undefined;
@@ -160,9 +163,8 @@ export interface FollowOptions {
   /** Ends the iteration by throwing the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Called with false and the reason when blocks cannot arrive because the connection or the
-   * orderer was lost, and with true when they can again. `follow` resumes automatically and skips
-   * no blocks.
+   * Called with false and the reason when the connection or the orderer is lost, and with true when
+   * blocks can be received again. `follow` resumes automatically and skips no blocks.
    */
   readonly onConnectionChange?: ConnectionListener | undefined;
 }

@@ -87,7 +87,10 @@ export class ChannelPin {
     this.#receiptHeight = Math.min(height, this.#receiptHeight);
   }
 
-  /** The pin to use for new calls: this one, or its successor after `giveUpFor`. */
+  /**
+   * The pin to use for new calls: this pin, or the new ledger's pin once `giveUpFor` has been
+   * called.
+   */
   get next(): ChannelPin {
     if (this.#successor === null) return this;
     const next = new ChannelPin(this.channel, this.#successor, false);

@@ -20,9 +20,12 @@ export class ApiError extends Error {
 export const unreachable = (): ApiError =>
   new ApiError('UNREACHABLE', 'The gateway is not responding.');
 
-/** The gateway counts as slow until it has answered no request at all for this long. */
+/**
+ * The gateway is reported as slow until it has been silent for this long, and as unreachable after
+ * that.
+ */
 const PATIENCE_MS = 30_000;
-/** When the first request after the latest response was sent. */
+/** When the oldest request since the gateway's latest response was sent. */
 let waitingSinceMs: number | null = null;
 
 /** A timeout does not distinguish a busy gateway from a dead connection. */
@@ -89,7 +92,8 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
     if (performance.now() - startedMs < READ_TIMEOUT_MS) readTimeoutMs = READ_TIMEOUT_MS;
     return response;
   } catch {
-    // A page that was hidden has stopped waiting.
+    // The request was canceled because the page was hidden, so it no longer counts as waiting for
+    // the gateway.
     if (init.signal?.reason?.name === 'AbortError') waitingSinceMs = null;
     throw signal.aborted ? unanswered() : unreachable();
   } finally {

@@ -69,7 +69,8 @@ export function Ring({ watch }: WatchProps) {
 function Orderer({ name, at, watch }: WatchProps & { readonly name: string; readonly at: Point }) {
   const role = watch.replayedRoleOf(name);
   const lag = Math.max(0, watch.height - (watch.orderers.get(name)?.height ?? 0));
-  // Orderers report at different times, up to half a second apart.
+  // Allow for extra lag at high block rates, because orderers report their heights up to half a
+  // second apart.
   const usualLag = LAG_SHOWN + watch.rate;
   const isSilent = role === 'down' || role === 'unknown';
   const share = isSilent ? 0 : 1 / (1 + Math.max(0, lag - usualLag) / 20);

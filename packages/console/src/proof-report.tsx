@@ -9,7 +9,10 @@ import { bytesText, namesText, numberText, timeText } from './text.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */
 const PRINTED_CHARACTERS = 800;
-/** Only a short payload keeps its lines, for the same reason. */
+/**
+ * A printed payload keeps its line breaks only up to this many lines, so that a report fits on one
+ * page.
+ */
 const PRINTED_LINES = 6;
 
 const headlines = {

@@ -10,7 +10,8 @@ import type { WatchProps } from './watch.ts';
 export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: readonly Row[] }) {
   const { channel } = watch.info;
   const times = rows.flatMap(({ checked }) => checked.header?.timestampMs ?? []);
-  // The rows have different offsets if daylight saving time started or ended between them.
+  // Rows have different UTC offsets if daylight saving time started or ended between their
+  // timestamps.
   const [zone, otherZone] = new Set(times.map((atMs) => zoneText(atMs)));
   const hasOneZone = zone !== undefined && otherZone === undefined;
   const time = hasOneZone ? `Time (${zone})` : 'Time';

@@ -108,7 +108,10 @@ export class ChannelWatch {
   #isVerifying = false;
   #startedAtMs = 0;
   #answeredAtMs = 0;
-  /** False while receiving elections from before the page was opened or became visible again. */
+  /**
+   * False while the incoming vote events belong to elections that happened before the page was
+   * opened or while it was hidden.
+   */
   #showsVotes = false;
   #isCaughtUp = false;
   #isCatchingUp = false;
@@ -159,7 +162,8 @@ export class ChannelWatch {
 
   isUp(name: string): boolean {
     const heardAtMs = this.orderers.get(name)?.heardAtMs ?? this.#startedAtMs;
-    // Time that is spent waiting for the gateway says nothing about the orderer.
+    // Measure the orderer's silence up to the gateway's last response, so that a slow gateway does
+    // not make the orderer appear down.
     return this.#answeredAtMs - heardAtMs < SILENT_MS;
   }
 
@@ -170,7 +174,10 @@ export class ChannelWatch {
     return this.orderers.get(name)?.role ?? 'unknown';
   }
 
-  /** Falls back to the leader that the gateway reported until that orderer's own state arrives. */
+  /**
+   * The current leader. Until a state message from that orderer arrives, this is the leader that
+   * the gateway reported.
+   */
   get leader(): string | null {
     const found = this.voters.find((name) => this.roleOf(name) === 'leader');
     const named = this.info.leader;

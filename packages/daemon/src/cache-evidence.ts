@@ -44,7 +44,8 @@ export class CacheEvidence {
       if (isRepeating || repeated !== undefined) return parseEchoedNonce(repeated) !== question;
       const ageS = Number(headers.age ?? 0);
       if (ageS > (performance.now() - asked.sinceMs) / 1_000 + ROUNDING_S) return true;
-      // Later requests with the same nonce may legitimately hit the cached first response.
+      // Check the cache headers only for the first request with a nonce. Later requests with the
+      // same nonce may legitimately get a cached copy of the first response.
       return isFirst && reportsCacheHit(headers);
     };
   }

@@ -18,8 +18,8 @@ const PERCENT_MAX = 1_000;
 const PERCENT_AT_START = 200;
 const SAMPLE_MS = 1_000;
 /**
- * Under load, at least one of this many samples follows a collection, so the smallest sample
- * approximates the live heap.
+ * The number of heap size samples. Under load, at least one of them is taken just after a
+ * collection, so the smallest sample approximates the live heap.
  */
 const SAMPLES = 15;
 

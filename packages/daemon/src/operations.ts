@@ -70,7 +70,8 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     healthResponse(state.running ? state.running.health.problem : startupMessage()),
   );
   app.get('/metrics', async () => {
-    // A failed scrape keeps the "orderer down" alert firing until the orderer serves its channels.
+    // Fail the scrape during startup, so that the "orderer down" alert keeps firing until the
+    // orderer serves its channels.
     if (state.running === null) return healthResponse(startupMessage());
     const text = await metricsPage.text();
     return new Response(text, { headers: { 'Content-Type': metrics.contentType } });

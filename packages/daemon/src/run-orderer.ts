@@ -101,8 +101,8 @@ export async function runOrderer(
       options.fatal(error);
       return;
     }
-    // Close the connections first. The exit may hang until the disk responds, and would keep them
-    // open.
+    // Close the connections first. The process may be unable to exit until the disk responds, and
+    // its connections would stay open for that long.
     const left = [closeListeners(), memberBus?.close(), bus?.close()];
     void Promise.allSettled(left).then(() => {
       log.flush();

@@ -5,9 +5,9 @@
  * `policies.fabricAdapters`. Rule 2 differs from rule 1 in that a config update may enable the
  * channel capability V3_0.
  *
- * The announcement is a Cairn config block, because nothing else stops an adapter of release 0.5.
- * Such an adapter skips every transaction that it does not understand, but fails on an unknown
- * setting.
+ * The announcement is a Cairn config block, because an adapter of release 0.5 must stop rather than
+ * derive a different chain. That adapter stops at an unknown setting, whereas it would skip an
+ * unknown transaction.
  *
  * Block headers and data depend only on the order of transactions, and not on clocks, adapter
  * settings or Cairn's block boundaries. Skipping a transaction is safe, but including a transaction
@@ -202,9 +202,10 @@ function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
 }
 
 /**
- * Throws if an older adapter that still follows the channel would skip the configuration `next`. If
- * the channel already has V3_0, no older adapter can be following it, because older adapters cannot
- * parse a V3_0 configuration.
+ * Throws if the configuration `next` needs a newer derivation rule than the channel has announced,
+ * because an older adapter would skip `next` and derive a different chain. If the channel already
+ * has V3_0, no older adapter can be following it, because older adapters cannot parse a V3_0
+ * configuration.
  */
 export function requireRule({ rule, configuration }: Derivation, next: ChannelConfiguration): void {
   if (!next.isV3 || configuration.isV3 || rule >= 2) return;

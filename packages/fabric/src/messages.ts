@@ -23,7 +23,10 @@ export type Envelope = Decoded<typeof envelope>;
 
 const timestamp = message({ seconds: [1, varint], nanoseconds: [2, varint] });
 
-/** Numbers are decoded at full width, because Fabric would truncate a type of 2^32 + 1 to 1. */
+/**
+ * Numeric fields are decoded as 64-bit values, so that out-of-range values can be detected. Fabric
+ * would truncate a `type` of 2^32 + 1 to 1.
+ */
 export const channelHeader = message({
   type: [1, varint],
   version: [2, varint],

@@ -28,7 +28,11 @@ export interface ChannelSelector {
 
 interface CachedChannel {
   readonly channel: ChannelClient;
-  /** The id that the in-process orderer reported for this name and that proved to be stale. */
+  /**
+   * The channel id that the in-process orderer reported for this name when the entry was cached.
+   * That id may belong to an old ledger, so the cached channel is used until the orderer reports a
+   * different id.
+   */
   readonly staleLocalId: string | null;
 }
 
@@ -92,8 +96,9 @@ export class Channels {
   }
 
   /**
-   * Called when the requested channel id differs from the cached one. Always rejects with a
-   * mismatch, but asks an orderer first so that `use` can retry if the cached id is stale.
+   * Called when the requested channel id differs from the cached id. Always rejects with
+   * `CHANNEL_MISMATCH`. It queries an orderer first, so that `use` can detect a stale cached id and
+   * retry.
    */
   async #confirm(known: ChannelClient, { name, channelId }: ChannelSelector): Promise<never> {
     await known.info({ timeoutMs: READ_TIMEOUT_MS });

@@ -58,7 +58,8 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
 }
 
 function isDroppedHeader(route: Route, request: RouteRequest, name: string): boolean {
-  // A batch would otherwise be committed without the signature that the caller sent.
+  // Reject signature headers on routes that do not support them. Otherwise, a batch would be
+  // committed without the signature that the caller sent.
   if (route.method === 'POST' && signatureHeaders.includes(name)) {
     return !route.parameters?.some((each) => each.name.toLowerCase() === name);
   }

@@ -51,8 +51,9 @@ const keyText = 'The key from keys/console.key in the cluster directory.';
 const keyParameter = parameter('header', keyHeader, keyText, z.string());
 
 /**
- * Orderers serve all channels, so users restricted to some channels cannot control them. The key
- * keeps out other users of this machine.
+ * Throws unless the caller may control orderers. Stopping an orderer affects all its channels, so a
+ * user who is restricted to some channels is rejected. The caller must also send the secret key,
+ * which keeps out other users of this machine.
  */
 function requireKey(key: string, { access, header }: RouteRequest): void {
   if (!access.maySubmit || access.channels !== null) {

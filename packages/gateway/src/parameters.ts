@@ -95,14 +95,15 @@ const idDescriptions = {
 };
 
 /**
- * The transaction id parameter. It is in the path, or in the query because proxies do not rewrite
- * the query.
+ * The transaction id parameter. It can be in the path, or in the query string for ids that a proxy
+ * would rewrite in a path.
  */
 export const idParameter = (place: 'path' | 'query'): RouteParameter =>
   parameter(place, 'id', idDescriptions[place], z.string().min(1).max(64));
 
 /**
- * Validates the requested id, and returns a function that resolves any quoting in a given channel.
+ * Validates the requested id. Returns a function that takes a channel and determines whether any
+ * quotes are part of the id (see `quoted-ids.ts`).
  */
 export function parseId({ path, query, reading }: RouteRequest, inPath = path('id')) {
   const checked = checkTxId(inPath || (query('id') ?? ''));

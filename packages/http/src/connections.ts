@@ -114,7 +114,7 @@ export class Connections {
     await closed;
     clearInterval(closingIdle);
     clearTimeout(closingAll);
-    // This also stops the HTTP server's internal timer.
+    // Also call the HTTP server's own `close`, which stops its internal timer.
     server.close();
   }
 

@@ -108,7 +108,8 @@ function guarded(app: ServedApp, hosts: AllowedHosts, connections: Connections):
     if (request.socket.destroyed) return;
     const refusal = refusalOf(request, hosts);
     if (refusal?.error.code === 'HOST_NOT_ALLOWED' && isProbe(request)) {
-      // Load balancers send arbitrary host names and need only the status code.
+      // Answer a health check with an unknown host name, but without a body. Load balancers send
+      // arbitrary host names and need only the status code.
       request.method = 'HEAD';
       response.setHeader('Content-Length', 0);
     } else if (refusal !== null) {

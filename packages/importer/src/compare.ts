@@ -77,7 +77,8 @@ function stringsOf(record: Uint8Array): string[] {
 export function isSimilar(record: Uint8Array, earlier: Uint8Array): boolean {
   const readings = [record, withDayFirst(record)].map(normalizeRecord);
   if (!readings.includes(normalizeRecord(earlier))) return false;
-  // No application turns 1300.00 into 1300,00 and leaves the other cells unchanged.
+  // Records with different decimal marks are different records, because no application turns
+  // 1300.00 into 1300,00 while leaving the other cells unchanged.
   const marks = [record, earlier].map(decimalMarksOf);
   if (marks.every(({ length }) => length === 1) && marks[0] !== marks[1]) return false;
   // JSON strings must match exactly. The exception is records with different string counts, which

@@ -69,8 +69,8 @@ class PlainLines {
 
 /**
  * An interrupted import may have committed only some of its frames, not necessarily the first.
- * Earlier releases kept 16 MiB in flight, in frames of at least 64 KiB or 2,000 lines, so this
- * sampling hits every frame.
+ * Earlier releases kept 16 MiB in flight, in frames of at least 64 KiB or 2,000 lines. With this
+ * sampling interval, at least one line of every such frame is looked up.
  */
 const SAMPLE_BYTES = 32 * 1024;
 const SAMPLE_LINE_BYTES = 33;

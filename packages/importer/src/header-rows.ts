@@ -90,17 +90,17 @@ export function countHeaderRows(lines: readonly string[], isTable: boolean): num
     isHeaderRow(cells, rows.slice(at + 1)) && !followsValues(at) ? [at] : [],
   );
   if (candidates.length === 0 && !startsWithWords) return 0;
-  // Group headings appear above the column names and do not fill every column, so the header ends
-  // no later than the first full row. A row of words after that may be a record. If no column has
-  // values that identify the header, the width of a full row is capped at the median, so that a row
-  // with extra cells is not mistaken for the first full row.
+  // The header ends no later than the first row that fills every column: group headings above the
+  // column names leave some columns empty, and a later row of words may be a record. If no column
+  // has values that identify the header, the number of columns is capped at the median row width,
+  // so that a row with extra cells is not mistaken for the column names.
   const widths = lines.flatMap((line, at) => (filled[at] ? cellsOf(line, separator).length : []));
   const median = widths.sort((a, b) => a - b)[widths.length >> 1]!;
   const width = Math.min(Math.max(...filled), candidates.length > 0 ? Infinity : median);
   const full = filled.findIndex((count) => count >= width);
   let last = Math.min(full, candidates.find((at) => at >= full) ?? candidates[0] ?? full);
-  // If a column has no name, the header row is not full. The first full row is then a record, so
-  // move back up to the header.
+  // If a column has no name, the header row has an empty cell, and the first row that fills every
+  // column is a record. In that case, move back up to the header.
   while (last > top && !candidates.includes(last) && rows[last]!.some(isValue)) last--;
   // Cells such as JFK and LAX look like units, but are data unless later rows contain values.
   const hasValuesBelow = rows.slice(last + 1).some(hasValues(1));

@@ -67,9 +67,9 @@ export function parseContentId(id: string): { series: string; occurrence: number
 }
 
 /**
- * Returns the record's series when its dates are read day first, or null if that reading changes no
- * date. Content ids interpret 03/11/2026 as March 11, but Excel in Britain writes 2026-11-03 in
- * that form.
+ * Returns the id series (the hash in a content id) that the record has if its dates are read as
+ * day/month/year, or null if that changes no date. Content ids interpret 03/11/2026 as March 11,
+ * but Excel in Britain writes November 3 that way.
  */
 export function dayFirstSeries(record: Buffer): string | null {
   const dayFirst = withDayFirst(record);
@@ -77,12 +77,15 @@ export function dayFirstSeries(record: Buffer): string | null {
 }
 
 /**
- * Release 0.5 used this series when the content id already belonged to a record with a different
- * decimal mark.
+ * Returns the id series (the hash in a content id) that release 0.5 used if the usual id already
+ * belonged to a record with a different decimal mark.
  */
 export const decimalMarkSeries = (series: string, record: Buffer): string =>
   `${series}${decimalMarksOf(record).slice(0, 1)}`;
 
-/** Returns the fallback series for a record whose usual id or series belongs to different data. */
+/**
+ * Returns the fallback id series (the hash in a content id) for a record whose usual id or series
+ * already belongs to different data.
+ */
 export const exactSeries = (usual: string, exactValues: string): string =>
   `exact-${keyOf(`${usual}\n${exactValues}`).toString('base64url')}`;

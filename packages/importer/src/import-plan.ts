@@ -36,11 +36,14 @@ export interface Step extends Line {
    * belongs to different data.
    */
   readonly action: 'submit' | 'duplicate' | 'skip' | 'similar' | 'conflict';
-  /** The transaction that a contested record was matched with. */
+  /**
+   * The existing transaction that the record was matched with, if the match needed a search beyond
+   * the record's usual id.
+   */
   readonly earlier?: Buffer;
 }
 
-/** Contested records that have the same values. */
+/** Records with identical values that could not be matched by their usual ids. */
 interface Group {
   readonly values: string;
   readonly exact: string;
@@ -68,11 +71,16 @@ export class ImportPlan {
    */
   readonly #facts = new Counter();
   #hasFacts = false;
-  /** The steps of contested records, by usual id. */
+  /**
+   * The planned action for each record that could not be matched by its usual id, keyed by that id.
+   */
   readonly #resolved = new Map<string, Step>();
-  /** The transactions that may match a contested record, by id. */
+  /**
+   * The payloads of the candidate transactions for records that could not be matched by their usual
+   * ids, keyed by transaction id.
+   */
   readonly #payloads = new Map<string, Buffer>();
-  /** For each block that contains one of this file's ids, the number of imported transactions. */
+  /** The number of imported transactions in each block that contains one of this file's ids. */
   readonly importedIn = new Map<number, number>();
 
   /** Until `match` is called, every record counts as new. A pipe cannot be matched in advance. */
@@ -187,8 +195,8 @@ export class ImportPlan {
   }
 
   /**
-   * Reads each series to its end, because an earlier file may have contained more occurrences of a
-   * record than this file does.
+   * Looks up all ids of each series (`SERIES-1`, `SERIES-2` and so on), because an earlier file may
+   * have contained more occurrences of a record than this file does.
    */
   async #findCandidates(ledger: LedgerLookup, groups: readonly Group[]): Promise<void> {
     const payloads = this.#payloads;

@@ -4,7 +4,10 @@ import { formatRange } from '@cairn/toolkit';
 const GROUPS_SHOWN = 5;
 
 export class LineGroups {
-  /** Holds at most one more group than is shown. */
+  /**
+   * Holds at most one more group than a message shows, which is enough to tell that some were
+   * omitted.
+   */
   readonly #groups: { readonly first: number; last: number }[] = [];
   #isInGroup = false;
 

@@ -175,8 +175,8 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
       `${name} ends with a row of totals (line ${lineCount}), which is not a transaction. Nothing was submitted. Delete the row, or use --records lines to submit each line as is.`,
     );
   }
-  // A missing line ending is the only sign of a file that was truncated in plain text or in the
-  // last cell of a row.
+  // If a file was truncated within a line of plain text or within the last cell of a row, the
+  // missing line ending is the only sign.
   const mayBeCut = recordCount > 0 && !input.endsWithLineFeed && !isJson(last);
   const note = `Line ${lineCount} has no line ending. If ${name} is still being written, that record may be incomplete.`;
   const notes = mayBeCut ? [note] : [];

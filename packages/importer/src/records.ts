@@ -37,8 +37,8 @@ export interface Source {
 }
 
 /**
- * Thrown if the lines of an input may not correspond to its records. The message describes the
- * input, as the predicate of a sentence.
+ * Thrown if the lines of an input may not correspond to its records. The message is worded to
+ * follow the name of the input.
  */
 export class AmbiguousInput extends Error {
   readonly suggestion: Format;
@@ -105,7 +105,8 @@ class FormatDetector {
     if (isBlank(line)) return this.#csv.see(line);
     this.#filled++;
     const json = classifyJson(line.bytes);
-    // The first line was a comment or a marker above the JSON values.
+    // True if JSON records start on the second line, so that the first line is a comment or a
+    // marker.
     const isBelowOther = this.#filled === 2 && !this.#isFirstJson && startsJsonRecord(line);
     if (this.#filled === 1) {
       this.#isFirstJson = startsJsonRecord(line);

@@ -65,8 +65,8 @@ export class TableShape {
     const repeated = this.#headers.find(({ names }) => {
       const filled = cells.filter((cell) => cell !== '');
       const shared = new Set(filled.map((cell) => cell.toLowerCase()).filter((c) => names.has(c)));
-      // Most names are enough for a match, because a later export may have renamed or reordered
-      // some columns.
+      // A row counts as a repeated header if most of the column names match, because a later export
+      // may have renamed or reordered some columns.
       const isMost = 2 * shared.size > Math.max(names.size, filled.length);
       return isMost && (shared.size === filled.length || hasOnlyNames(filled));
     });

@@ -111,7 +111,8 @@ function createShortPath(folder: string, name: string): { readonly path: string;
     const descriptor = openFile(folder, 'r');
     return { path: `/proc/self/fd/${descriptor}/${name}`, end: () => closeSync(descriptor) };
   }
-  // The temporary directory of macOS alone takes 48 bytes.
+  // Fall back to /tmp if the path would be too long. On macOS, the path of the temporary directory
+  // alone takes 48 bytes.
   const fits = Buffer.byteLength(join(tmpdir(), 'cairn-random/f', name)) <= SOCKET_PATH_BYTES_MAX;
   const place = mkdtempSync(join(fits ? tmpdir() : '/tmp', 'cairn-'));
   symlinkSync(absolute(folder), join(place, 'f'));

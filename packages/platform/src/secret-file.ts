@@ -8,9 +8,10 @@ interface Stats {
 }
 
 /**
- * As in OpenSSH, group permissions count only if this user owns the file. A seed that root
- * provides, such as a Kubernetes secret or a systemd credential, must be readable through a group
- * (or an ACL that looks like one), or this process could not read it.
+ * Returns whether other users can access the file. As in OpenSSH, group permissions count only if
+ * this user owns the file. A seed that root provides, such as a Kubernetes secret or a systemd
+ * credential, must be readable through a group (or an ACL that looks like one), or this process
+ * could not read it.
  */
 function isExposed({ mode, uid }: Stats): boolean {
   const isOwn = uid === process.getuid?.();

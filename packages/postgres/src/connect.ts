@@ -54,7 +54,8 @@ export async function connect(settings: Settings): Promise<pg.Client> {
 function logIn(settings: Settings): Promise<pg.Client> {
   const { password, literalPassword = password } = settings;
   return negotiate(settings).catch((error) => {
-    // Poolers and servers report a wrong password with different codes.
+    // Retry only after a wrong password, which PostgreSQL reports as SQLSTATE class 28 and
+    // connection poolers report as 08P01.
     if (literalPassword === password || !/^(28|08P01)/.test(error.code)) throw error;
     return negotiate({ ...settings, password: literalPassword });
   });

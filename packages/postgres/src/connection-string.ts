@@ -65,10 +65,14 @@ const IRREGULAR_VARIABLES: Settings = {
 
 const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^:/?]*)(?::([^/?]*))?@)?([^/?]*)\/?([^?]*)\??(.*)$/s;
 const KEYWORD_PAIR = /\s*(\w+)\s*=\s*(?:'((?:\\.|[^'\\])*)'|(?!')((?:\\.|[^\s\\])*))\s*/gy;
-/** Excludes the characters of other URLs, whose password would be printed as a database name. */
+/**
+ * Matches a bare database name. It excludes the punctuation of URLs, so that a URL with an unknown
+ * scheme is not printed as a database name along with its password.
+ */
 const DATABASE_NAME = /^[^\s=:/@][^=:/@]*$/;
 /**
- * Matches user info that contains "?". As in release 0.6, `host:5432?user=a@b` is a query instead.
+ * Matches the `user:password@` part of a URL even if it contains "?". As in release 0.6, the "?" in
+ * `host:5432?user=a@b` starts a query instead.
  */
 const QUESTION_IN_USER_INFO =
   /(?<=^postgres(?:ql)?:\/\/)(?!(?:\[[^\]]*\]|[^:?@[]|:\d*(?=[,?]))*\?[^@]*=)[^/@]*@/;
@@ -91,7 +95,8 @@ function pairsIn(text: string): string[][] {
   const servers = hosts.split(',').map((each) => /^\[?(.*?)\]?(?::([^:\]]*))?$/s.exec(each)!);
   const [host, port] = [1, 2].map((at) => servers.map((server) => server[at] ?? '').join());
   const parts = Object.entries({ user, password, host: host!, port: port!, dbname });
-  // In a query, libpq keeps "+", but earlier releases read it as a space. A login tries both.
+  // libpq treats "+" in the query string literally, but earlier Cairn releases read it as a space.
+  // The connector tries both forms of the password.
   const literal = new URLSearchParams(query.replaceAll('+', '%2B')).getAll('password').at(-1);
   return [
     ...parts.map(([name, value]) => [name, decode(value)]),
@@ -106,7 +111,7 @@ export function parseConnectionString(text: string, environment: Settings): Sett
   const settings = { ...given };
   for (const name of [...FREE_OPTIONS, ...Object.keys(CHOICES)]) {
     const variable = IRREGULAR_VARIABLES[name] ?? `PG${name.replaceAll('_', '').toUpperCase()}`;
-    // `ssl` is not an option of libpq, so PGSSL belongs to some other program.
+    // libpq has no `ssl` option, so ignore PGSSL, which must be meant for another program.
     if (name !== 'ssl' && environment[variable]) settings[name] ??= environment[variable];
   }
   for (const [name, value = ''] of Object.entries(settings)) {

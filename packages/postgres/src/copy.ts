@@ -87,8 +87,8 @@ DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
 
 /**
  * A trigger or rule can discard an INSERT or DELETE, or change a row, without raising an error.
- * Comparing the rows is expensive, so the connector compares them only if the tables have such a
- * trigger or rule.
+ * Reading the written rows back to check them is expensive, so the connector does that only if the
+ * tables have a trigger or rule that could interfere.
  */
 const countWritten = `
 SELECT (SELECT count(*) FROM "SCHEMA".blocks WHERE number BETWEEN $1 AND $2) + count(*) FILTER (WHERE NOT EXISTS (
@@ -104,8 +104,8 @@ const insertHandover = `
 INSERT INTO "SCHEMA".handovers (number, proof) VALUES ($1, $2) ON CONFLICT DO NOTHING`;
 
 /**
- * Runs last, because it blocks lease renewal until the commit. Updates no row if a database restore
- * has left a gap before block $4.
+ * This statement runs last in its transaction, because its row lock blocks lease renewal until the
+ * commit. It updates no row if a database restore has left a gap before block $4.
  */
 const updateLedger = `
 UPDATE "SCHEMA".ledger SET checkpoint = $2, bytes_max = coalesce($3, bytes_max) WHERE lease_holder = $1

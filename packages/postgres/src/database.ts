@@ -48,8 +48,9 @@ SELECT pg_backend_pid() AS pid, CASE WHEN current_setting('transaction_timeout',
   THEN set_config('transaction_timeout', '0', true) END`;
 
 /**
- * Omits the blocking statement, which may contain application data. If the holder of a lock is
- * waiting for a replica, the replica is the cause.
+ * Describes what a slow statement is waiting for. The text of the blocking statement is omitted,
+ * because it may contain application data. If the lock holder is itself waiting for a synchronous
+ * replica, the replica is reported as the cause.
  */
 const describeWait = `
 SELECT CASE WHEN EXISTS (

@@ -9,9 +9,9 @@ import { LeaseLost } from './errors.ts';
 const LEASE = "interval '10 seconds'";
 
 /**
- * Renewal commits synchronously, which also makes all earlier commits durable. A database crash
- * therefore cannot lose rows that were read before the renewal and submitted after it, whichever
- * `synchronous_commit` setting the applications use.
+ * Renewal commits synchronously, which also makes all earlier commits durable. Outbox rows that
+ * were read before a renewal are therefore durable when they are submitted after it, even if
+ * applications turn off `synchronous_commit`.
  */
 const renew = `
 WITH durable AS (

@@ -31,7 +31,8 @@ export class OutboxCursor {
   /** Every transaction whose position is at most this value has ended. */
   #settled = 0;
   /**
-   * The pending sample. It is settled once all transactions that were open at its time have ended.
+   * The sample that is waiting for the database transactions that were open when it was taken. Once
+   * they have all ended, no new row can appear at or below the sample's position.
    */
   #awaited: Horizon | null = null;
 

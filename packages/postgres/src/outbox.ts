@@ -3,8 +3,9 @@
  *
  * Rows reach the ledger in `position` order, because every request starts with the oldest row that
  * has no receipt, and only one request is open at a time. An orderer admits or rejects each
- * transaction separately, but once it has no room for one, it rejects the later new ones in that
- * request too. A row that is rejected permanently does not hold back the rows after it.
+ * transaction separately, but once it rejects a transaction for lack of capacity, it also rejects
+ * all later new transactions in that request. A row that is rejected permanently does not hold back
+ * the rows after it.
  *
  * A row is deleted when its block is copied. Until then, the row may be submitted again, which is
  * safe because its id does not change.
@@ -48,7 +49,8 @@ const ROW_OVERHEAD_BYTES = 200;
 /** A leader verifies and admits signed transactions in independent groups of this size. */
 const SIGNED_ROWS_MAX = 64;
 /**
- * The most ordered rows that may wait for their blocks to be copied, as during the initial copy.
+ * The maximum number of rows that have a receipt but are still in the outbox because their blocks
+ * have not been copied. Such rows accumulate during the initial copy.
  */
 const ORDERED_MAX = 100_000;
 
@@ -70,7 +72,10 @@ const readHorizon = `
 SELECT last, pg_current_xact_id() AS own, pg_snapshot_xmin(pg_current_snapshot()) AS oldest
 FROM (SELECT coalesce(pg_sequence_last_value('"SCHEMA".outbox_position'), 0) AS last OFFSET 0) AS assigned`;
 
-/** Numbers the rows that were committed while the trigger was disabled or blocked by a policy. */
+/**
+ * Assigns positions to rows that were committed without one, because the trigger was disabled or
+ * blocked by a row-level security policy.
+ */
 const adoptUnnumbered = `
 UPDATE "SCHEMA".outbox SET position = next FROM (
   SELECT id, nextval('"SCHEMA".outbox_position') AS next FROM "SCHEMA".outbox WHERE position IS NULL ORDER BY seq

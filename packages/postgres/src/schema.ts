@@ -33,12 +33,14 @@ export function checkSchemaName(name: string): string {
 }
 
 /**
- * An AFTER INSERT trigger. The unique id makes the insert wait for a row that is concurrently
- * moving from `outbox` to `transactions`, and a BEFORE trigger would miss that row. The function
- * runs with the owner's privileges, because applications have only INSERT.
+ * The trigger that rejects invalid outbox rows. It runs AFTER INSERT because of a race: if a row
+ * with the same id is moving from `outbox` to `transactions`, the unique index makes the insert
+ * wait for that move, and a BEFORE trigger would run too early to see the moved row. The function
+ * runs with the owner's privileges, because applications have only the INSERT privilege.
  *
- * PostgreSQL silently converts a `bytea` value to its hexadecimal form when it is assigned to a text
- * column. The ledger would keep that text forever instead of the application's bytes.
+ * PostgreSQL silently converts a `bytea` value to its hexadecimal form when it is assigned to a
+ * text column. The trigger rejects such a payload, because the ledger would keep that text forever
+ * instead of the application's bytes.
  */
 const refuseInsert = `
 DECLARE most integer := (SELECT bytes_max FROM "SCHEMA".ledger);

@@ -228,7 +228,10 @@ class Audit {
     }
   }
 
-  /** The header has one hash for all transactions, so only the channel can tell which one changed. */
+  /**
+   * Reports which transactions were changed. The block header has only one hash for all its
+   * transactions, so finding them requires the original block from the channel.
+   */
   #reportChanged(number: number, fault: string, rows: readonly Row[]): void {
     const ids = rows.map(({ id }) => id);
     const candidates =

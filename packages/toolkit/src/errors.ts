@@ -67,7 +67,10 @@ export interface Failure {
   readonly message: string;
 }
 
-/** Every other `StoreError` exits as a refusal. */
+/**
+ * The exit codes of `StoreError` codes. Any other `StoreError` gets the exit code for a rejected
+ * request.
+ */
 const storeExitCodes: Readonly<Record<string, number>> = {
   DATA_DIRECTORY_IN_USE: exitCodes.unavailable,
   DATA_FILE_UNUSABLE: exitCodes.notFound,

@@ -62,8 +62,8 @@ export function listFileStems(folder: string, ending: string): string[] {
 
 /**
  * Overwrites the file without replacing its inode, because a container that mounts only this file
- * would keep seeing the old one. Readers see either the old text or the new, because a single write
- * makes the change and pads shorter text with spaces.
+ * would keep seeing the old one. Readers see either the old or the new text, because the change is
+ * a single write, in which shorter text is padded with spaces.
  *
  * The new text is first saved next to the file. After a power failure, `readInPlaceFile` reads that
  * copy and `finishInPlaceWrite` completes the write.
@@ -86,9 +86,10 @@ export function writeInPlace(path: string, text: string): void {
 }
 
 /**
- * Writes a list that has lost an entry. If `write` fails, overwrites the file instead, which is not
- * atomic but needs no free space. That counts as a success only on a full disk: after any other
- * error, the change takes effect but may not be durable, so the error is thrown.
+ * Writes a list from which an entry was removed. If `write` fails, overwrites the file in place,
+ * which is not atomic but needs no free space. The original error is then suppressed only if the
+ * disk was full. Any other error is rethrown, because the change has taken effect but may not be
+ * durable.
  */
 export function writeShorterList(path: string, text: string, write: Writer): void {
   try {
@@ -117,14 +118,18 @@ const nextOf = (path: string): string => `${path}.next`;
 export const isBlankFile = (path: string): boolean =>
   readFileOrFail(path).every((byte) => byte === 0 || byte === 0x0a || byte === 0x20);
 
-/** A blank copy is ignored, because the file is overwritten only after its copy was synced. */
+/**
+ * Returns whether an interrupted write left a copy of the new text. A blank copy is ignored: the
+ * file is overwritten only after the copy is synced, so the file is still intact.
+ */
 const hasPendingCopy = (path: string): boolean =>
   existsSync(nextOf(path)) && !isBlankFile(nextOf(path));
 
 /** Completes a `writeInPlace` call whose process was killed. */
 export function finishInPlaceWrite(path: string): void {
   if (hasPendingCopy(path)) {
-    // The copy is not written again, because the disk may be full.
+    // Avoid `writeInPlace`, which would write the temporary copy again, because the disk may be
+    // full.
     const write = isAccessible(path, constants.W_OK) ? overwriteFile : writeFile;
     write(path, readFileOrFail(nextOf(path)));
   }

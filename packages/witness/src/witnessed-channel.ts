@@ -110,7 +110,7 @@ export class WitnessedChannel {
     const opened = new WitnessedChannel(options, await openLight(state.light), files);
     opened.#stateText = text;
     const verifier = nodeCrypto.createVerifier(key.signer.publicKey);
-    // The result is null if the key was lost and regenerated.
+    // There is no valid signature by this key if the witness's key was lost and regenerated.
     const own = cosignatureOf({ name: key.name, verifier }, checkpoint);
     if (own !== null) opened.#signed = { checkpoint, own };
     return opened;
@@ -164,7 +164,8 @@ export class WitnessedChannel {
     // If the clock was set back, the new signature must still not be older than the last one.
     const timeS = Math.max(Math.floor(now() / 1000), before?.own.timeS ?? 0);
     const own = cosign(key.signer, key.name, checkpoint, timeS);
-    // During a membership change, some clients know the old voters and others know the new ones.
+    // Keep the signatures of both the old and the new voters, because during a membership change
+    // clients may know either set.
     const { certifiedTrust, trust } = this.#light;
     const cosigners = [...certifiedTrust.cosigners, ...trust.cosigners];
     const note = formatCheckpoint(checkpoint, [
@@ -180,7 +181,8 @@ export class WitnessedChannel {
   }
 
   /**
-   * Detects a second process with the same key, which could sign a different size at the same time.
+   * Detects a second process with the same key, which could concurrently sign a checkpoint of a
+   * different size.
    */
   #requireSoleWriter(): void {
     const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;

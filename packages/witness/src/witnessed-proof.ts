@@ -1,5 +1,5 @@
 /**
- * Waits until a witness has cosigned a block, and returns a proof that ends in the witness's
+ * Waits until a witness has cosigned a block, and returns a proof that is based on the witness's
  * checkpoint.
  */
 import { addWitness, type LightFetch } from '@cairn/client/verification';
@@ -29,7 +29,8 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
   const address = `${url.replace(/\/+$/, '')}${checkpointPath(origin)}`;
   const finish = async (): Promise<string> => {
     const checkpoint = await readCheckpoint(address);
-    // Fetch the proof after the checkpoint, so that the proof includes every voter that signed it.
+    // Fetch the proof after the checkpoint, so that the proof includes every voter change up to
+    // that checkpoint.
     return await addWitness(await prove(), checkpoint, fetch, nodeCrypto);
   };
   return await retryOnCode('NOT_CERTIFIED', timeoutMs, finish, { everyMs: PAUSE_MS });

@@ -45,7 +45,8 @@ function nextPolicy(
   input: Input,
 ): AdminPolicy | undefined {
   const { action, channel, required = before?.required ?? 1 } = input;
-  // The first policy includes its author, who would otherwise be locked out.
+  // When the first policy is created, include the administrator who runs this command, who would
+  // otherwise be locked out.
   const present = before?.keys ?? (action === 'add' ? own : []);
   const unknownKey = keys.find((key) => action === 'remove' && !present.includes(key));
   if (unknownKey !== undefined) {

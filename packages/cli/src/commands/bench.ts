@@ -58,8 +58,8 @@ function reportView(report: Report): string {
 }
 
 /**
- * Returns the exit code for a run that ordered nothing: the code with which a single submission
- * would exit after the first error.
+ * Returns the exit code for a run in which no transaction was ordered. It is the code that
+ * `cairn submit` would return for the run's first error.
  */
 function exitCodeOfRefused({ refused }: Report): number {
   const [code = ''] = Object.keys(refused);

@@ -137,7 +137,10 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
   );
 }
 
-/** Announces the newest derivation rule in the settings of the Cairn channel. */
+/**
+ * Records in the Cairn channel's settings that adapters must use the newest rule for deriving
+ * Fabric blocks.
+ */
 async function upgrade(input: Input, session: Session): Promise<Result> {
   const { channel, yes, out } = input;
   if (channel === undefined) throw usageError('upgrade requires --channel.');
@@ -161,7 +164,7 @@ async function upgrade(input: Input, session: Session): Promise<Result> {
     isUpgraded(before) ? before : { ...before, fabricAdapters: newestRule };
   const change = { ...input, channel, action: 'add', json: false } as const;
   return withPolicies(change, session, next, done).catch((error: unknown) => {
-    // A leader from an older release reports only that it cannot parse the setting.
+    // A leader from an older release does not know this setting, and reports only a parse error.
     if (error instanceof CairnError && error.message.includes('unknown field "fabricAdapters"')) {
       error.message = `The orderers of ${channel} are too old for this change. Upgrade them to Cairn ${newestRule.release} or later first.`;
     }
@@ -193,8 +196,8 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
     const cairn: Cairn = {
       async info(name) {
         if (cluster === null || input.action !== 'serve') return client.info(name);
-        // A channel is listed locally before its orderers have it, so another adapter may still be
-        // creating it.
+        // A channel appears in the cluster directory before the orderers serve it, so another
+        // adapter may still be creating the channel.
         const isKnown = knownChannels(clusterDirectoryAt(input.dir)).includes(name);
         const found = isKnown ? await client.info(name).catch(() => null) : null;
         if (found !== null) return found;
@@ -237,8 +240,9 @@ const blocksIn = ({ blocksDir, dir, port }: Input): string =>
 async function lockBlocks(input: Input): Promise<FolderLock> {
   const { lockFolder } = await import('@cairn/platform/lock');
   const directory = blocksIn(input);
-  // A copy locks only its own channel, so it can run next to an adapter that serves others. Channel
-  // names never start with a dot.
+  // `cairn fabric copy` locks only the channel that it copies, so it can run next to an adapter
+  // that serves other channels. `.lock` cannot collide with a channel name, which never starts with
+  // a dot.
   const folder = input.action === 'copy' ? join('.lock', `${input.channel}`) : '.lock';
   const lock = await lockFolder(join(directory, folder), 0);
   if (!('pid' in lock)) return lock;
@@ -287,7 +291,8 @@ async function serve(
     import('@cairn/daemon/log'),
     import('@cairn/daemon/engine'),
   ]);
-  // Like an orderer, the adapter is long-running and handles large buffers.
+  // Use an orderer's V8 settings, because the adapter is also long-running and handles large
+  // buffers.
   tuneEngine();
   keepFreedMemory();
   const processLog = createLog({ name: 'fabric', log: { level: input.logLevel } });

@@ -117,7 +117,8 @@ function nextMembers(
       );
     }
   }
-  // The user is repeating the command with --force because the membership change is stuck.
+  // Accept members that are already removed from the settings: the user is repeating the command
+  // with --force because the membership change is stuck.
   if (action === 'remove' && force && isGone) return members;
   const missing = leaving.find((name) => !isMember(name));
   if (missing !== undefined) {
@@ -194,7 +195,8 @@ async function deleteOn(name: string, channel: string, connection: Connection): 
 }
 
 /**
- * Confirms the removal with the members, because one orderer can wrongly believe it was removed.
+ * Confirms with the channel's members that the orderer was removed, because an orderer can wrongly
+ * believe that it was.
  */
 async function leave(
   input: Input,
@@ -310,7 +312,8 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
       return { ...result, text: [result.text ?? [], keys].flat() };
     });
   const { clusterDir } = session;
-  // Take the cluster lock. Stopping one orderer while another leaves could cost the quorum.
+  // Removing a voter takes the cluster lock. Otherwise, another command could stop a second orderer
+  // at the same time, and the channel could lose its quorum.
   const takesVotes = ['remove', 'replace'].includes(action) && !dryRun && out === undefined;
   if (!takesVotes || readClusterFile(clusterDir) === null) return await act();
   return await withProcessLock(clusterDir, act, { patienceMs: LOCK_TIMEOUT_MS });

@@ -40,7 +40,10 @@ import { tick } from '../present.ts';
 import type { Terminal } from '../terminal.ts';
 import { quotedCommand, typedCommand } from '../typed-commands.ts';
 
-/** Exits without running any more code, which could acknowledge data that is not on disk. */
+/**
+ * Exits without running any more code, because that code could acknowledge data that is not on
+ * disk.
+ */
 function exitImmediately(terminal: Terminal, error: unknown): never {
   const { code, message, exitCode } = describeFailure(error);
   terminal.note(`cairn: ${message}`);
@@ -49,7 +52,10 @@ function exitImmediately(terminal: Terminal, error: unknown): never {
   process.exit(exitCode);
 }
 
-/** Most of these actions are separate commands, but a misspelled one ends up here. */
+/**
+ * Most of these actions are separate commands. They are listed here because a misspelled action is
+ * parsed as an argument of `cairn orderer`.
+ */
 const ACTIONS =
   'start, stop, restart, kill, drain, undrain, backup, restore, downgrade, add, remove or rotate-key';
 

@@ -92,8 +92,8 @@ async function prove(
     timeoutMs: timeoutMs + WITNESS_INTERVAL_MS,
   });
   if (state === undefined) return proof;
-  // The witness's checkpoint is newer than the trusted state, so add the handovers that lead from
-  // the state to that checkpoint.
+  // The witness's checkpoint is newer than the trusted state, so add the proofs of the voter
+  // changes (handovers) between that state and the checkpoint.
   const { bytes: genesis } = await reader.block(0);
   return await addHandovers(proof, { genesis, state, fetch, crypto: nodeCrypto });
 }

@@ -122,7 +122,8 @@ async function planRecoveries(
     const { leader, up, quorum } = channelStatus(asked);
     try {
       if (!input.all) {
-        // The orderer itself checks all other cases.
+        // Reject only the obvious case here. The orderer that performs the recovery checks the
+        // other preconditions.
         if (leader !== null && up >= quorum) {
           const message = `${leader} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
           throw cairnError('MAJORITY_ANSWERS', { message });

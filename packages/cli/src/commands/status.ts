@@ -86,7 +86,8 @@ function channelView(status: ChannelStatus, catchingUp: CatchingUp): string {
     ...(status.frozen ? [paint('yellow', 'frozen: not accepting transactions')] : []),
   ];
   const standing = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
-  // Lag is shown as a progress bar. A member that has stopped is reported as a separate problem.
+  // Omit MEMBER_LAGS, because lag is shown as a progress bar. A member that has stopped is reported
+  // as a separate problem.
   const others = status.problems.filter(
     (problem) => !isFork(problem) && problem.code !== 'MEMBER_LAGS',
   );
@@ -132,7 +133,10 @@ async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: C
   return (await unreportedArchiveFindings(configs, channels)).map(({ message }) => message);
 }
 
-/** Asks local orderers that do not answer over NATS for the reason, such as a data file check. */
+/**
+ * Asks each local orderer that does not respond over NATS why it is not ready. For example, it may
+ * be checking its data file.
+ */
 async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterStatus) {
   const isSilent = (name: string) => status.orderers.some((each) => each.name === name && !each.up);
   const silent = readClusterFile(clusterDir)?.orderers.filter(({ name }) => isSilent(name)) ?? [];

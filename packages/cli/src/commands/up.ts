@@ -59,14 +59,15 @@ export async function runUntilInterrupted(
   await untilInterrupted(AbortSignal.any([signal, gone.signal]));
   clearInterval(pollTimer);
   terminal.note(gone.signal.aborted ? '\nThe cluster was stopped.' : '\nStopping.');
-  // If the cluster was already stopped, any process running now belongs to another command.
+  // If `cairn down` has already stopped the cluster, any process that is running now was started by
+  // another command and must keep running.
   if (!gone.signal.aborted) await stopCluster(clusterDir);
   await releaseGuard?.();
 }
 
 /**
- * Warns when a cluster is being created in a subdirectory of an existing cluster's location,
- * because commands run here have been using the existing cluster.
+ * Warns before a new cluster is created if a parent directory already has one. Until now, commands
+ * run in the working directory have used the parent's cluster.
  */
 function noteClusterAbove({ terminal }: Session, clusterDir: ClusterDirectory): void {
   const above = resolve(localClusterDirectory({}));

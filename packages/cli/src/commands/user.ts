@@ -84,8 +84,8 @@ async function addNatsUser(
 }
 
 /**
- * The first token makes authentication mandatory for everyone, so ask for confirmation. Scripts
- * have no terminal and proceed without a prompt.
+ * Creating the first REST API token makes authentication mandatory for all callers, so ask for
+ * confirmation. Scripts have no terminal and proceed without a prompt.
  */
 async function confirmFirstToken(yes: boolean, session: CommandSession): Promise<void> {
   const isOpen = !readHttpUsers(session.clusterDir).tokensRequired;

@@ -50,7 +50,10 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Rejects options that would be ignored, because the user would assume that they were verified. */
+/**
+ * Rejects options that the selected mode would ignore, because the user would assume that the
+ * checks they request were performed.
+ */
 function rejectUnusedOptions(input: Input): void {
   const { channel, data, receipt, proof, evidence, archive, postgres } = input;
   const { state, signatures, witnesses } = input;

@@ -101,8 +101,8 @@ type OpenLight = (genesis: GivenGenesis, anchor: TrustAnchor) => LightClient | P
 function overHttp({ from = [], tokenFile, timeoutMs }: Input): OpenLight {
   let token = tokenFile && withoutSpaces(readTextOrFail(tokenFile));
   const get = (url: string): Promise<Response> => {
-    // Reread the token, because a witness outlives most tokens. The file can be briefly missing
-    // while it is replaced.
+    // Reread the token file, because a witness usually runs for longer than a token is valid. The
+    // file can be briefly missing while it is replaced.
     if (tokenFile && existsSync(tokenFile)) token = withoutSpaces(readTextOrFail(tokenFile));
     return boundedGet(url, timeoutMs, { ...(token && { Authorization: `Bearer ${token}` }) });
   };
@@ -166,8 +166,8 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
       key,
       now: Date.now,
       beginsAtGenesis: given === undefined,
-      // A saved state takes precedence, because the witness must stay consistent with what it
-      // signed.
+      // Opens the light client. A saved state takes precedence over the command-line trust anchor,
+      // because the witness must stay consistent with the checkpoints that it has signed.
       openLight: (state) =>
         openLight(genesis, (state === null && given) || { state, checkpoint: null }),
     });

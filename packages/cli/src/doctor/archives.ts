@@ -18,7 +18,10 @@ export interface OrdererArchives {
   readonly findings: readonly Finding[];
 }
 
-/** Below this height, the channel may not fill a file yet or the archiver may have just started. */
+/**
+ * A missing archive is not reported below this channel height, because the blocks may not fill an
+ * archive file yet, or the archiver may have just started.
+ */
 const BLOCKS_WITHOUT_ARCHIVE_MAX = 1_000;
 
 const START = 'Start its web server, or fix "archive" in the configuration.';
@@ -68,9 +71,9 @@ async function checkCertificateExpiry(subject: string): Promise<Finding[]> {
 }
 
 /**
- * Returns the archive findings that `cairn status` adds to the orderers' own reports. Orderers that
- * prune already report unreadable archives, and orderers without an archive report that they need
- * one.
+ * Returns the archive findings that `cairn status` adds to the orderers' own reports. Two cases are
+ * left out because the orderers report them: an orderer that prunes cannot read its archive, or an
+ * orderer needs an archive and has none.
  */
 export async function unreportedArchiveFindings(
   configs: readonly Parameters<typeof probeArchives>[0][],

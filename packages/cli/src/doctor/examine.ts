@@ -49,7 +49,8 @@ export async function* examine(
     ];
     return;
   }
-  // Orderers in a local cluster do not inherit environment variables.
+  // Apply environment variables only with --config, because the orderers of a local cluster do not
+  // inherit them.
   const { config } = input;
   const environment =
     config === undefined ? {} : ordererEnvironment(config, session.terminal.environment);
@@ -188,8 +189,8 @@ async function* examineLogins(
   known: readonly string[],
 ): AsyncGenerator<readonly Finding[]> {
   for (const config of configs) yield await examineLogin(config, known, session.signal);
-  // Use the orderer's own key, which is allowed to send client requests. An operator who checks a
-  // single orderer may have no other key.
+  // With --config, log in with the orderer's own key, which is allowed to send client requests. An
+  // operator who checks a single orderer may have no other key.
   const asked = input.config === undefined ? input : asOrderer(input, configs[0]!);
   const orderers = configs.map(({ name }) => name);
   const archives = await Promise.all(configs.map(probeArchives));

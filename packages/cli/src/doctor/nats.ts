@@ -272,8 +272,9 @@ const ROUND_TRIP_MS = 2_000;
 const ERROR_DELAY_MS = 25;
 
 /**
- * Sends a message to this connection's own inbox. Permission errors for earlier messages arrive
- * before it, but the NATS library reports them slightly later, hence the extra delay.
+ * Sends a message to this connection's own inbox and waits for it. The server sends any permission
+ * errors for earlier messages first, but the NATS library reports those errors slightly later, so
+ * this function waits a little longer.
  */
 async function roundTrip(bus: Bus): Promise<boolean> {
   const inbox = bus.createInbox();

@@ -1,7 +1,7 @@
 /**
  * Reads the environment that systemd sets for an orderer (`deploy/systemd/cairn@.service`). These
- * variables override the directories, ports and keys in its configuration file. Credentials are
- * read from the source paths that the unit copies them from.
+ * variables override the directories, ports and keys in its configuration file. systemd gives the
+ * service a copy of each credential file; this module reads the original files.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

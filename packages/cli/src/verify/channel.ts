@@ -108,13 +108,15 @@ export async function verifyMembers(
     auditMembers(unverified, members, progress, newest),
   );
   const findings = [...stoppedOn(answers), ...others, ...audit.findings];
-  // Reusing the light client detects a different history that was presented during the audit.
+  // Reuse the light client from before the audit, so that it detects if the orderers switched to a
+  // different history during the audit.
   return membersResult(channel, { ...audit, findings }, answers, await certificateOf(light));
 }
 
 /**
- * Updates the light client. An orderer could serve an outdated configuration, so `problem` is null
- * only if a majority signed recently.
+ * Updates the light client and returns the certified height. `problem` is null only if a majority
+ * of the voters signed a checkpoint recently. Without that check, an orderer could serve an
+ * outdated configuration.
  */
 export async function certificateOf(light: LightClient | null): Promise<Certificate> {
   let problem: string | null = null;

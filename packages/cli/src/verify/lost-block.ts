@@ -6,9 +6,9 @@ import { decodeBlock, isRecovery, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 
 /**
- * Returns the latest recovery block at or below `number`. Blocks that were at that position or
- * later before the recovery may be lost. Returns null if there is none, in which case no block with
- * this number was ever lost.
+ * Returns the latest block at or below `number` that `cairn recover` wrote. The recovery may have
+ * discarded the blocks that previously had that block's number or a higher one. Returns null if
+ * there is no such recovery, in which case block `number` was never discarded.
  */
 export async function recoveryBelow(
   reader: Pick<ChannelClient, 'block'>,

@@ -227,9 +227,9 @@ export interface CertifiedBlock {
 }
 
 /**
- * `channel` must be opened with `verify: false`, because the audit needs to see invalid blocks. A
- * validly signed chain could still have been forged by a single orderer, unless it contains the
- * `certified` block.
+ * `channel` must be opened with `verify: false`, because the audit needs to see invalid blocks. The
+ * chain must also contain the `certified` block, which a majority has signed, because a single
+ * orderer could forge a chain whose block signatures are all valid.
  */
 export async function auditMembers(
   channel: ChannelClient,

@@ -47,8 +47,8 @@ function explained(
   if (!(error instanceof Error && error.cause instanceof LedgerError)) return error;
   const { message, cause } = error;
   switch (cause.code) {
-    // After a recovery, checkpoints belong to a new history whose voters cannot be derived from the
-    // genesis block alone.
+    // After `cairn recover`, checkpoints belong to a new history whose voters cannot be derived
+    // from the genesis block alone.
     case 'OTHER_HISTORY':
       return verificationFailed(
         `${message} If "cairn recover" was used on the channel, ask an administrator for the latest output of "cairn channel info --state" and pass it with --state.`,
@@ -57,8 +57,8 @@ function explained(
       const files = `--state ${shellWord(state ?? 'FILE')} --out ${shellWord(path)}`;
       return verificationFailed(message.replace('--state FILE --out FILE', files));
     }
-    // The number of signatures that a proof can establish is limited by the earliest set of voters
-    // of which a majority has signed.
+    // --signatures can be too high for two reasons: the file has fewer signatures, or some signers
+    // joined later and are counted only with a newer trusted state.
     case 'TOO_FEW_SIGNATURES': {
       if (signatures === undefined) return error;
       const signed = new Set(proof.match(/^\u2014 cairn\/[^/\s]+ /gm)).size;
@@ -151,7 +151,10 @@ function payloadText(payload: Uint8Array): string {
 /** The clock skew that is tolerated between honest orderers. */
 const TOLERANCE_MS = 10_000;
 
-/** A single orderer sets the block timestamp. The signatures prove only an upper bound. */
+/**
+ * Formats the transaction's time. The block timestamp comes from a single orderer, whereas the
+ * voters' signatures prove only that the block existed before a certain time.
+ */
 function timeText({ timestampMs, existedAtMs }: VerifiedProof): string {
   const dated = `${new Date(timestampMs).toISOString()}, according to a single orderer`;
   if (existedAtMs === null) return dated;

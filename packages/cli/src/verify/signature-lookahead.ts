@@ -89,7 +89,8 @@ export class SignatureLookahead {
         }
         queue.push({
           items,
-          // Items without a signature count too, which keeps the queue bounded.
+          // Count unsigned items too. Otherwise, they could make the lookahead queue grow without
+          // bound.
           signatureCount: Math.max(signed.length, items.length),
           bytes: blocks.reduce((sum, { length }) => sum + length, 0),
           valid: this.#verify(signed),

@@ -129,7 +129,8 @@ function planCompletion(genesis: Genesis, answers: JoinAnswers): BootstrapPlan {
   const lost = namesOf(members).filter(
     (name) => ![...active, ...prepared, ...silent].includes(name),
   );
-  // Count every orderer, because all the original members may have been replaced since.
+  // Count active orderers that the genesis block does not list too, because all the original
+  // members may have been replaced.
   if (active.length + waiting.length > 0) return { genesis, isNew: false, waiting, lost, silent };
   if (lost.length === 0) throw unanswered(channel, silent);
   throw cairnError('DATA_LOST', {

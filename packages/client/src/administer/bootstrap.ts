@@ -46,7 +46,10 @@ export const askOrderer = (
   ports: AdministrationPorts,
 ): Promise<JoinReply | null> => join(orderer, { step: 'ask', channel }, ports);
 
-/** Tells a future member to accept the leader's invitation. Returns null if it does not respond. */
+/**
+ * Tells an orderer that is about to be added to accept the leader's invitation to the channel.
+ * Returns null if the orderer does not respond.
+ */
 export const announceChannel = (
   orderer: string,
   { channel, channelId }: { readonly channel: string; readonly channelId: string },
@@ -122,7 +125,10 @@ async function join(
   return replyIn(orderer, await administer(orderer, 'join', step, ports));
 }
 
-/** Identifies a ledger that the other members removed without this orderer's knowledge. */
+/**
+ * Identifies a channel that its other members removed, but that this orderer still has because it
+ * missed the removal.
+ */
 export interface EndedLedger {
   readonly channelId: string;
   /** Approvals for removing the channel, based on the settings that this orderer has. */

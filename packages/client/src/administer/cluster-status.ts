@@ -162,7 +162,8 @@ function participationOf(
   const leader = leaderAmong(answers);
   const isSilent = leader?.info.members.some((member) => member.name === name && !member.active);
   if (leader === null || name === leader.orderer || !isSilent) return 'up';
-  // A newly elected leader has not heard from every member yet.
+  // The leader reports this member as inactive, but a newly elected leader has not heard from every
+  // member yet. Count the member as up if it follows that leader and has caught up.
   const follows = own.leader === leader.orderer && own.height >= leader.info.height;
   return follows ? 'up' : 'apart';
 }
@@ -327,7 +328,10 @@ function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
   }).slice(0, 1);
 }
 
-/** Orderers that are down are not counted as lost, because they may still have their data. */
+/**
+ * Returns the problems with the channel's quorum. An orderer that is down does not count as having
+ * lost its data, because its disk may be intact.
+ */
 function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
   const { channel, leader, voters, up, quorum } = summary;
   const lost = all.filter(({ part }) => part === 'lost').map(({ name }) => name);
@@ -396,7 +400,10 @@ function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[])
   ];
 }
 
-/** Uses the leader's view, because signatures reach some orderers later than others. */
+/**
+ * Returns certification problems as the leader sees them, because checkpoint signatures reach some
+ * orderers later than others.
+ */
 function certificationProblems(
   { channel, leader }: Summary,
   answers: readonly InfoAnswer[],

@@ -132,8 +132,8 @@ function channelsOf(
 }
 
 /**
- * Finds names used by several processes. Each process advertises exactly one service that belongs
- * to no channel.
+ * Finds orderer names that several processes use. Each process advertises exactly one service
+ * without a channel, so counting those services counts the processes.
  */
 function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
   const processes = found.filter((each) => !isOfChannel(each)).map(({ orderer }) => orderer);

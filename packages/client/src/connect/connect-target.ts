@@ -89,14 +89,17 @@ function rootCauseOf(error: Error): unknown {
   return typeof inner === 'object' && inner !== null ? rootCauseOf(inner as Error) : error;
 }
 
-/** A token that permissions treat as a channel name, but that no channel can have. */
+/**
+ * A subject token that NATS permissions match like a channel name, but that is not a valid channel
+ * name.
+ */
 const NO_CHANNEL = 'NONE';
 const TIMEOUT_MS = 2_000;
 
 /**
- * Returns `user` if the server permits that user's subjects, or null if it permits only subjects
- * without a user token. A login that is restricted to specific channels fails both probes, so
- * `user` is returned for that login too.
+ * Probes which form of request subject the server permits. Returns null if it permits only subjects
+ * without a user name, and `user` otherwise. That includes a login restricted to specific channels,
+ * for which both probes fail.
  */
 export async function permittedUser(
   bus: Bus,

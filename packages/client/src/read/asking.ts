@@ -1,7 +1,7 @@
 /**
  * Sends read requests (fetch, info, transaction) and retries them until the caller's deadline.
  *
- * A non-retryable error fails the request immediately. So does a subject without responders, unless
+ * A non-retryable error fails the request immediately. A "no responders" error also does, unless
  * the orderers are still starting. A reply that does not match the request is retried immediately,
  * possibly on another orderer, and the third such reply fails the request.
  */
@@ -257,8 +257,8 @@ function noAnswer(subject: string): Refusal {
 const flushing = new WeakSet<Bus>();
 
 /**
- * Flushes all requests of the current turn in one write. With one write per request, system calls
- * would dominate the cost of reading a long chain.
+ * Flushes all requests of the current event loop iteration in one write. With one write per
+ * request, system calls would dominate the cost of reading a long chain.
  */
 export function flushSoon(bus: Bus): void {
   if (flushing.has(bus)) return;

@@ -2,11 +2,12 @@
  * Checks blocks and receipts against the Merkle tree that a majority of the voters has certified,
  * and fetches proofs from that tree. `channel-verifier.ts` decides which blocks are checked.
  *
- * After `cairn recover`, the voters sign a new history, and no handover links it to the old one. A
- * reader that has verified the old history switches to the new one if the channel's administrators
- * approved the recovery (see `findState`). Without approval, a single key could have forged the
- * recovery. Newer blocks are then verified by their signatures alone, and a block that contradicts
- * the old certified tree is rejected with `PIN_NEEDED`.
+ * After `cairn recover`, the voters sign a new history, and no proof signed by the previous voters
+ * (a handover) links it to the old history. A reader that has verified the old history switches to
+ * the new one if the channel's administrators approved the recovery (see `findState`). Without
+ * approval, a single key could have forged the recovery. Newer blocks are then verified by their
+ * signatures alone, and a block that contradicts the old certified tree is rejected with
+ * `PIN_NEEDED`.
  */
 import {
   type Crypto,
@@ -106,7 +107,10 @@ export class CertifiedBlocks {
     this.height.head = { height, signedAtMs, configNumber: light.trust.number };
   }
 
-  /** The number of recoveries followed so far. An earlier receipt may refer to a lost block. */
+  /**
+   * The number of `cairn recover` operations that this reader has accepted. A receipt from before a
+   * recovery may refer to a discarded block.
+   */
   get recoveries(): number {
     return this.#recoveries;
   }
@@ -259,8 +263,8 @@ export class CertifiedBlocks {
     transaction: Transaction | undefined,
     options: ProveOptions,
   ): Promise<string> {
-    // Recipients of the proof start from the genesis block or the given state, and have not
-    // followed any later recovery.
+    // After a recovery, use a new light client. The proof's recipient starts from the genesis block
+    // or the given trusted state, and does not know about later recoveries.
     const light = this.#recoveries === 0 ? this.light() : this.openLight({});
     const proof = light.then((opened) => this.#prove(opened, place, transaction, options));
     return waitWithin(this.#options.clock, options, proof);
@@ -327,7 +331,8 @@ export class CertifiedBlocks {
   }
 
   /**
-   * Fetches the proof for a block that a receipt, a reader or the certified height shows to exist.
+   * Fetches the proof for a block that is known to exist, because of a receipt, an earlier read or
+   * the certified height.
    */
   async #proofOf(place: string, options: ReadOptions): Promise<string> {
     const { channel, read } = this.#options;

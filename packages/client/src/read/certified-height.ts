@@ -37,8 +37,8 @@ export class CertifiedHeight {
   #intervalMs = REFRESH_INTERVAL_MS;
   #asking: Promise<void> | null = null;
   /**
-   * The request for which a block's wait has already timed out. Later blocks do not wait for this
-   * request.
+   * The pending height request, if a block has already timed out waiting for it. Later blocks do
+   * not wait for this request.
    */
   #stalled: Promise<void> | null = null;
   /** An error that arrived after its caller stopped waiting. The next `heightFor` throws it. */
@@ -92,9 +92,9 @@ export class CertifiedHeight {
   }
 
   /**
-   * Waits for `work`, but for at most 200 ms. If `work` fails later because blocks differ, the next
-   * call of `heightFor` throws that error. Other late failures are ignored, because the next check
-   * also covers these blocks.
+   * Waits for `work`, but for at most 200 ms. If `work` fails later because a block differs from
+   * the certified block, the next call of `heightFor` throws that error. Other late failures are
+   * ignored, because the next check also covers these blocks.
    */
   waitBriefly(work: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {

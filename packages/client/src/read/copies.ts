@@ -86,7 +86,10 @@ export async function certifyCopy(
   }
 }
 
-/** Fetches the handovers from block `first` up to the voters of config block `last`. */
+/**
+ * Fetches the proofs of all voter changes (handovers) from block `first` through config block
+ * `last`.
+ */
 async function fetchHandovers(tree: TreeSource, first: number, last: number) {
   const handovers: Handover[] = [];
   for (let from = first; from <= last; ) {
@@ -154,8 +157,8 @@ export class CopyAudit {
   }
 
   /**
-   * Rejects with `VERIFICATION_FAILED` unless the certificate was signed by a majority of the
-   * voters that result from the handovers.
+   * Rejects with `VERIFICATION_FAILED` unless a majority of the voters signed the certificate. The
+   * voters are determined by applying the handovers (proofs of voter changes).
    */
   async certify(
     certificate: string,
@@ -183,7 +186,8 @@ export class CopyAudit {
    */
   judge(number: number, head: Uint8Array, transactions: readonly Transaction[]): string | null {
     try {
-      // Without this check, the end of a payload could be presented as a separate transaction.
+      // Reject extra bytes in `head`. They would shift the transaction boundaries, so that the end
+      // of a payload could be presented as a separate transaction.
       if (transactions.length > 0 && head.length !== HEADER_BYTES + SIGNATURE_BYTES) {
         throw invalidCopy('its header has the wrong length');
       }

@@ -1,9 +1,10 @@
 /**
  * Builds the trusted state that `cairn channel info --state` prints. Every reply is verified.
  *
- * Normally, handovers lead from the older state or the genesis block to the current voters. If they
- * do not, as after `cairn recover`, `readConfigHistory` finds the voters, and a majority of those
- * must have signed the checkpoint.
+ * Normally, a chain of handovers (proofs of voter changes) leads from the caller's older state, or
+ * from the genesis block, to the current voters. If there is no such chain, as after
+ * `cairn recover`, `readConfigHistory` finds the voters, and a majority of those must have signed
+ * the checkpoint.
  *
  * If the channel has no administrators, a recovery cannot be authenticated, and operators must
  * compare the keys manually.
@@ -47,14 +48,14 @@ export interface FoundState {
   readonly state: string;
   readonly voters: readonly Pick<Node, 'name' | 'key'>[];
   /**
-   * False if no handover leads to these voters, and administrators did not approve every change
-   * since the older state or the genesis block. In that case, compare the keys with those of the
-   * orderers.
+   * True if the voters are authenticated: either the previous voters signed each voter change, or
+   * administrators approved every change since the older state or the genesis block. If false,
+   * compare the keys in the state with the orderers' keys manually.
    */
   readonly isProved: boolean;
   /**
-   * The first and last block of the older state that a recovery discarded, or null if it discarded
-   * none.
+   * The first and last of the blocks that the older state covered and `cairn recover` discarded, or
+   * null if no such block was discarded.
    */
   readonly lost: readonly [first: number, last: number] | null;
 }

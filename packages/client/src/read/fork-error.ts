@@ -37,8 +37,8 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
   error instanceof CairnError && codes.includes(error.code);
 
 /**
- * Returns true for errors that the application must see even if it did not request a certified
- * block.
+ * Returns true for errors that must be reported even to an application that did not ask for
+ * certified blocks.
  */
 export const isAlarm = (error: unknown): boolean => hasCode(error, 'FORKED', 'CHANNEL_MISMATCH');
 

@@ -9,8 +9,8 @@ export interface FromSeveralOptions {
   /** Returns true if another orderer might reply correctly. Other errors are thrown immediately. */
   readonly isBadAnswer: (error: unknown) => boolean;
   /**
-   * Returns true for an uninformative error. The last error is thrown, unless it is uninformative
-   * and there was an earlier one.
+   * Returns true for an uninformative error. When all attempts fail, the last informative error is
+   * thrown, if there was one.
    */
   readonly saysLittle?: (error: unknown) => boolean;
 }

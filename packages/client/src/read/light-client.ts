@@ -175,7 +175,7 @@ export class LightClient {
 
   /**
    * Returns true if the latest verified checkpoint contains this block. No new signatures are
-   * needed, so any one orderer that has the blocks can serve the request.
+   * needed, so a single orderer that has the blocks can serve the request.
    */
   async covers(number: number, hash: Hash): Promise<boolean> {
     const { checkpoint } = this.#state;
@@ -244,8 +244,8 @@ export class LightClient {
   }
 
   /**
-   * Rejects a checkpoint that is smaller than the known one: with `FORKED` if its blocks differ,
-   * otherwise with `STALE`.
+   * Rejects a checkpoint that covers fewer blocks than the latest verified checkpoint: with
+   * `FORKED` if the two contradict each other, and otherwise with `STALE`.
    */
   async #rejectSmaller(checkpoint: SignedCheckpoint, known: SignedCheckpoint): Promise<never> {
     const { trust } = this.#state;
@@ -294,8 +294,8 @@ export class LightClient {
       this.#certified = { ...found, note, before };
       return found;
     }
-    // If there are too few signatures, one orderer might simply have signed alone. Only signatures
-    // from unknown keys indicate that the voters changed.
+    // Too few signatures do not prove that the voters changed, because one orderer might have
+    // signed alone. Only signatures from unknown keys indicate a change.
     const isByOthers =
       found.code === 'TOO_FEW_SIGNATURES' && isSignedByOthers(this.#crypto, last, checkpoint);
     if (found.code === 'OTHER_HISTORY' || isByOthers) throw this.#pinNeeded(found.message);

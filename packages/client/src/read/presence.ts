@@ -17,8 +17,8 @@ import { type DiscoveryPorts, discover } from './discovery.ts';
 const ANY_ORDERER = `$SRV.PING.${serviceName}`;
 
 /**
- * `isSure` is true if the result is conclusive: other orderers are running, or the channel itself
- * is unavailable.
+ * Receives the error to report. `isSure` is false if the check was inconclusive, so that the
+ * channel may exist after all.
  */
 type Answered = (answer: Refusal, isSure: boolean) => void;
 
@@ -67,9 +67,9 @@ function noLeader(channel: string, isGone: boolean): Refusal {
 }
 
 /**
- * Determines why a channel has no responders. The channel is missing, unless no orderer is running
- * or an orderer advertises it without serving it yet. The result is inconclusive if the user is not
- * permitted to use discovery or the request times out.
+ * Determines why a channel has no responders. The channel is reported as missing, except in two
+ * cases: no orderer is running, or an orderer advertises the channel but does not serve it yet. The
+ * result is inconclusive if the user is not permitted to use discovery or the request times out.
  */
 export function explainAbsence(
   { bus, clock }: DiscoveryPorts,
@@ -92,7 +92,10 @@ export function explainAbsence(
   return request;
 }
 
-/** Returns the error for no responders on a subject that every orderer of the channel serves. */
+/**
+ * Returns the error to report when a subject that all of the channel's orderers subscribe to has no
+ * responders.
+ */
 export const notServed = ({ channel, served }: ChannelPin): Refusal =>
   served ? noAnswer(channel) : noSuchChannel(channel);
 

@@ -36,8 +36,8 @@ function parseTransactionProof(crypto: Crypto, text: string): TransactionProof {
 }
 
 /**
- * Moves a proof to the tree of another checkpoint. Returns null if that tree has a different block
- * at this position.
+ * Rebuilds a proof against the Merkle tree of another checkpoint. Returns null if that tree has a
+ * different block at this position.
  */
 async function moveProof(
   checkpoint: SignedCheckpoint,
@@ -71,7 +71,8 @@ export async function addWitness(
       const message = `The witness has signed ${size} blocks, and block ${number} is not among them yet.`;
       throw cairnError('NOT_CERTIFIED', { message });
     }
-    // Drop later handovers, because their voters did not sign this checkpoint.
+    // Drop the voter changes (handovers) that happened after this checkpoint, because the voters
+    // that they introduce did not sign it.
     const handovers = content.handovers.filter(
       (handover) => orThrow(parseProof(crypto, handover)).number < size,
     );
@@ -89,8 +90,8 @@ export async function addWitness(
 }
 
 /**
- * Adds the handovers that lead from the state to the proof's signers. Rejects with `PIN_NEEDED` if
- * there is no such path.
+ * Adds the proofs of the voter changes (handovers) between the trusted state and the proof's
+ * signers. Rejects with `PIN_NEEDED` if no chain of handovers connects them.
  */
 async function withHandoversSince(
   root: Root,
@@ -133,8 +134,8 @@ export interface AddHandoversOptions {
 }
 
 /**
- * Adds the handovers that a recipient with this state needs, for example after `addWitness`.
- * Rejects with `PIN_NEEDED` if the state is too old.
+ * Adds the proofs of voter changes (handovers) that a recipient with this trusted state needs, for
+ * example after `addWitness`. Rejects with `PIN_NEEDED` if the state is too old.
  */
 export async function addHandovers(
   proof: string,

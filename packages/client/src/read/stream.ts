@@ -239,7 +239,10 @@ export type Arrival =
       readonly blocks: readonly Uint8Array[];
       readonly message: BusMessage;
     }
-  /** The sender fell silent while the application was busy, as it does when its window is full. */
+  /**
+   * The sender stopped sending while the application was busy. This is expected when the sender's
+   * flow control window is full.
+   */
   | { readonly kind: 'paused' }
   /** The first message was a heartbeat: the stream is open, but has no block to send yet. */
   | { readonly kind: 'heartbeat' }

@@ -44,7 +44,8 @@ export async function findFirstSince(
   while (unreadable.has(first - 1)) {
     const error = unreadable.get(first - 1);
     if (!hasCode(error, 'ARCHIVE_DAMAGED')) throw error;
-    // The range might also start before a lost archive file, and end before it reaches that file.
+    // An archive file is lost. The range may still lie entirely before that file, so search the
+    // older blocks before failing.
     const isLost = (back: number) =>
       isInRange(first - back).then(() => unreadable.has(first - back));
     const older = first - 1 - (await findLast(first - from, isLost));

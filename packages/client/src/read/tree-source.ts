@@ -235,7 +235,8 @@ export async function readConfigHistory(
   const blockAt = async (number: number): Promise<WalkedBlock> => {
     const block = blockIn(crypto, await tree.proof(number));
     const isComplete = 'body' in block;
-    // A header is authenticated by the config block that follows it, unless it is the last block.
+    // The header of a data block needs no inclusion proof, because the config block that follows it
+    // contains its hash. The checkpoint's last block has no such successor.
     const isLinked = !isComplete && number < checkpoint.size - 1;
     if (
       block.header.number !== number ||

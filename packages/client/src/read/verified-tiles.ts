@@ -111,8 +111,8 @@ export class VerifiedTiles {
   /** Fetches a tile without verifying it. Returns null if it is missing or has the wrong length. */
   async #load(tile: HashTile, fetch: LightFetch): Promise<Uint8Array | null> {
     if (tile.level === 0) {
-      // An orderer can serve block hashes as they are stored, whereas it must compute a tile of
-      // leaves.
+      // Request the block hashes first. An orderer stores those, whereas it would have to compute
+      // the leaf hashes.
       const entries = await fetch(tilePath({ ...tile, level: 'entries' })).catch(nullIfMissing);
       if (entries !== null) {
         const hashes = hashesInEntryTile(entries, tile.width);

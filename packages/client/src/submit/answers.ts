@@ -3,10 +3,11 @@
  * and accept arbitrary bytes.
  *
  * A reply has one of three forms: ranges of transactions with the same outcome, one JSON line per
- * transaction, or a single rejection of the entire frame, marked as a service error. A range or
- * line is accepted only if it identifies its (first) transaction and the pinned channel. A
- * rejection of the entire frame identifies no transaction, and another client could have redirected
- * it to this inbox, so it never proves that a transaction was not ordered.
+ * transaction, or a single rejection of the entire frame, marked as a service error. A line is
+ * accepted only if it identifies its transaction and the pinned channel. A range must likewise
+ * identify its first transaction. A rejection of the entire frame identifies no transaction, and
+ * another client could have redirected it to this inbox, so it never proves that a transaction was
+ * not ordered.
  */
 import { utf8Decode } from '@cairn/ledger';
 import {
@@ -54,7 +55,8 @@ function answerToBatch(
     return isWhole ? first : invalidReply(channel, 'it acknowledges only part of an atomic batch');
   }
   const { id, error } = first.refusal;
-  // Followers of older releases also send this rejection, so it says nothing about the leader.
+  // A follower that runs an older release also sends this rejection, so the rejection does not
+  // prove that the leader rejected the batch.
   if (error.code === 'MALFORMED_REQUEST') {
     const message = `An orderer of ${channel} runs a release without atomic batches. Upgrade all members of the channel to 0.7 or later.`;
     return { kind: 'silence', refusal: refusal('ORDERER_TOO_OLD', { channel, message }) };

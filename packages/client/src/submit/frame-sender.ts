@@ -97,7 +97,7 @@ interface Attempt extends Waiting {
   readonly timeoutMs: number;
   /** The orderer addressed by name, or null if the request went to the current leader. */
   readonly orderer: string | null;
-  /** The window's `shrunk` count when the attempt started. */
+  /** The number of times the congestion window had shrunk when the attempt started. */
   readonly shrunk: number;
   /**
    * Set when a newer attempt has started. From then on, only the receipts in a late reply are used.
@@ -264,7 +264,10 @@ export class FrameSender {
     }
   }
 
-  /** Updates the route, which no other method changes, and returns the pause before the retry. */
+  /**
+   * Chooses the target and size limit of the next attempt, and returns the pause before that
+   * attempt. No other method changes the route.
+   */
   #plan(frame: Frame, event: FrameEvent): PauseKind {
     const { route, timeouts, pause } = nextAttempt(event, this.#route, frame.timeouts);
     this.#route = route;
@@ -273,8 +276,9 @@ export class FrameSender {
   }
 
   /**
-   * Handles a channel that no orderer serves. The channel's orderers may just be down. If the
-   * application chose the id, their disks may hold an earlier submission with the same id.
+   * Returns the answers for a frame whose channel no orderer serves. The orderers may only be down,
+   * so an id that the application chose has an unknown outcome: an earlier submission with that id
+   * may be on their disks.
    */
   #absenceFor(open: readonly Pending[], answer: Refusal, isSure: boolean): readonly Answer[] {
     if (answer.error.code !== 'CHANNEL_NOT_FOUND') {
@@ -299,7 +303,10 @@ export class FrameSender {
     this.#conclude(frame, open, answers, pause);
   }
 
-  /** Splits a frame. This is needed if `max_payload` was raised after the orderers connected. */
+  /**
+   * Splits a frame that an orderer rejected as too large. This happens if the NATS `max_payload`
+   * was raised after the orderers connected, so that they still use the lower limit.
+   */
   #sendSmaller(frame: Frame, open: readonly Pending[]): void {
     // A rejection of an entire frame contains no transaction id, so the rejection may have been
     // meant for another frame. These transactions may therefore still be ordered.

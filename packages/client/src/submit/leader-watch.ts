@@ -9,7 +9,7 @@
  * No query is sent while replies are arriving in request order. In that case the leader is only
  * busy, and queries from all its clients would add to the load.
  *
- * Invariant: The reported leader is never older than one reported earlier, even though an orderer
+ * Invariant: This class never reports an earlier leader after a later one, even though an orderer
  * that was paused may return stale information.
  */
 
@@ -134,7 +134,8 @@ export class LeaderWatch {
   }
 
   /**
-   * Returns when a request last made progress. Replies to later requests do not count as progress.
+   * Returns when a request last made progress: when it was sent, or when an earlier request got its
+   * reply. Replies to later requests do not count.
    */
   #quietSinceMs({ startMs }: Waiting): number {
     const isInOrder = this.#answered.startMs <= startMs;
@@ -191,7 +192,8 @@ export class LeaderWatch {
       if ((this.#newest?.sinceMs ?? sinceMs) <= sinceMs) this.#newest = { name, sinceMs };
       return this.#newest;
     } catch {
-      // The leader is only a hint here. Other requests will report an invalid reply.
+      // Ignore an invalid reply, because the leader is only a hint here. Other requests will report
+      // the problem.
       return null;
     }
   }

@@ -12,6 +12,8 @@
  *   disconnected  the connection was lost            the same orderer             jitter
  *   noResponders  the subject has no subscriber      the current leader           leader
  *
+ * The values in the last column are described at `PauseKind`.
+ *
  * A leader is addressed by name because the previous leader may only be paused, and may still be in
  * the queue group.
  */
@@ -30,7 +32,8 @@ export interface Route {
   /** The orderer to address by name, or null to address the current leader. */
   readonly orderer: string | null;
   /**
-   * Lowered when a frame is rejected as too large. Reset when the leader or the connection is lost.
+   * The maximum number of transactions per frame. It is lowered when a frame is rejected as too
+   * large, and reset when the leader or the connection is lost.
    */
   readonly transactionsMax: number;
   /** The highest recent reply latency, with exponential decay. */

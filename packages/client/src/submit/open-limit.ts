@@ -2,11 +2,12 @@
  * Adapts the default concurrency of `submitMany`, so that it covers the round trip to the orderers
  * without building up a queue.
  *
- * In each trial the limit doubles, as long as latency stays about the same, which means that the
- * time is spent in transit. Once latency rises, additional submissions are only queuing. The limit
- * then settles at the number of transactions that the orderers complete in one round trip. Trials
- * are repeated periodically, starting from the minimum, because a new leader may be closer or
- * farther away.
+ * The limit is found in trials, each of which measures latency at one limit. The limit doubles
+ * after each trial as long as latency stays about the same, because that shows that the time is
+ * spent in transit. Once latency rises, additional submissions are only queuing. The limit then
+ * settles at the number of transactions that the orderers complete in one round trip. Trials are
+ * repeated periodically, starting from the minimum, because a new leader may be closer or farther
+ * away.
  *
  * A proportional byte limit also applies, because large transactions fill the same number of frames
  * sooner.
@@ -20,16 +21,22 @@ export const OPEN_TRANSACTIONS_MIN = 4 * BATCH_TRANSACTIONS_MAX;
 export const OPEN_TRANSACTIONS_MAX = 32 * BATCH_TRANSACTIONS_MAX;
 /** The byte allowance per transaction. The minimum limit corresponds to 16 full frames. */
 const BYTES_PER_TRANSACTION = (16 * BATCH_BYTES_MAX) / OPEN_TRANSACTIONS_MIN;
-/** Samples per trial. The fastest one is used, because a pause can inflate the others. */
+/**
+ * The number of latency samples per trial. The lowest latency is used, because a pause can inflate
+ * the other samples.
+ */
 const TRIAL_OUTCOMES = 3;
 /**
  * The number of samples to discard after a change, because the queue from the previous limit still
  * affects them.
  */
 const EARLIER_OUTCOMES = 1;
-/** The number of samples between rounds of trials. */
+/** The number of latency samples between two searches for the best limit. */
 const REST_OUTCOMES = 100;
-/** The second round comes sooner, because a newly started process speeds up as it warms up. */
+/**
+ * The second search for the best limit starts sooner, because a new process speeds up as it warms
+ * up.
+ */
 const FIRST_REST_OUTCOMES = 16;
 /** A latency this many times the minimum indicates queuing. */
 const QUEUING_RATIO = 1.4;
@@ -42,7 +49,7 @@ export class OpenLimit {
   #isMeasuring = false;
   #outcomes = -EARLIER_OUTCOMES;
   #quickestMs = Number.POSITIVE_INFINITY;
-  /** The lowest latency in the current round of trials. */
+  /** The lowest latency seen during the current search for the best limit. */
   #roundTripMs = Number.POSITIVE_INFINITY;
   #isResting = false;
   #restOutcomes = FIRST_REST_OUTCOMES;

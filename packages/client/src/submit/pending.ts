@@ -152,7 +152,8 @@ export function lastKnownOutcome(channel: string, pending: Pending, otherwise: R
 }
 
 export function outcomeUnknown(channel: string, pending: Pending): Refusal {
-  // A timeout error applies to only one attempt, and would contradict the rest of the message.
+  // Omit a timeout error from the message. It describes only one attempt, and would contradict the
+  // rest of the message.
   const isLate = pending.lastRefusal?.status === 504;
   const last = isLate ? undefined : pending.lastRefusal?.error.message;
   const { id, batch } = pending;

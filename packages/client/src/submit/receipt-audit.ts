@@ -20,8 +20,8 @@ const PROVE_AFTER_MS = 1_000;
 /** The interval between two samples, and between two checks of an uncertified block. */
 const PAUSE_MS = 5_000;
 /**
- * How long checkpoints are allowed to omit the block, counted from the first checkpoint that omits
- * it.
+ * How long a receipt's block may remain uncertified, counted from the first checkpoint that does
+ * not include the block.
  */
 const REACHED_WITHIN_MS = 30_000;
 

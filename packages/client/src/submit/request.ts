@@ -61,9 +61,10 @@ export interface RequestLimits {
   /** The time until the earliest deadline among the submissions. */
   readonly timeoutMs: number;
   /**
-   * An upper bound on the time between first sending these submissions and the arrival of this
-   * request, or null if no earlier attempt can have been ordered. The leader uses it to distinguish
-   * a duplicate from the submission's own first attempt.
+   * An upper bound on the time from the first attempt of these submissions until this request
+   * reaches the leader, or null if no earlier attempt can have been ordered. If the leader finds an
+   * id already ordered, this bound helps it tell whether the first attempt or an earlier submission
+   * ordered the id.
    */
   readonly sentWithinMs: number | null;
 }

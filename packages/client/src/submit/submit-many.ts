@@ -126,8 +126,8 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   }
 
   /**
-   * Reads input first and then serves waiting calls, because the input can produce an immediate
-   * rejection.
+   * Reads from the input, and then resolves pending `next` calls. Reading comes first because a
+   * submission can be rejected immediately, which gives those calls an outcome.
    */
   #read(): void {
     if (this.#reading) return;
@@ -183,7 +183,10 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     return this.#roomFor(open, this.#openBytes);
   }
 
-  /** Resolves waiting calls. That frees capacity, so reading resumes without another call. */
+  /**
+   * Resolves pending `next` calls. Each consumed outcome frees capacity, so reading then resumes
+   * without waiting for another call.
+   */
   #serve(): void {
     let served = false;
     while (this.#takers.length > 0) {

@@ -24,7 +24,10 @@ import { WaitingQueue } from './waiting-queue.ts';
 
 /** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** Delays that rejection, so that a tight retry loop cannot starve the processing of receipts. */
+/**
+ * The delay before an `OVERLOADED` rejection, so that an application that retries in a tight loop
+ * cannot starve the processing of receipts.
+ */
 const OVERLOADED_AFTER_MS = 10;
 
 export interface SubmitterOptions {
@@ -106,8 +109,8 @@ export class Submitter {
   }
 
   /**
-   * Sends a full frame immediately, because the current turn might go on to sign thousands more
-   * transactions.
+   * Sends a full frame immediately, because the application might sign thousands more transactions
+   * before it yields to the event loop.
    */
   #sendFrame(): void {
     this.#launchNext();
@@ -120,7 +123,10 @@ export class Submitter {
     if (members.length > 0) this.#sender.launch(members);
   }
 
-  /** Schedules one flush per event loop turn, so that the turn's submissions share frames. */
+  /**
+   * Schedules one flush per event loop iteration, so that submissions from the same iteration share
+   * frames.
+   */
   #flushSoon(): void {
     if (this.#flushIsDue || this.#waiting.isEmpty) return;
     this.#flushIsDue = true;

@@ -86,8 +86,8 @@ function rejectConditionalItem(submission: Submission): void {
   for (const name in submission) {
     if (harmlessFields.has(name)) continue;
     rejectCondition('A submission', name, submission, ['id', 'payload']);
-    // Cache the name only if it was accepted with a truthy value. Only then is it known to be
-    // harmless with any value.
+    // A condition with a falsy value may have been accepted because it has no effect. Cache the
+    // name as harmless only if it was accepted with a truthy value.
     const hasValue = Boolean(Reflect.get(submission, name));
     if (hasValue && harmlessFields.size < HARMLESS_FIELDS_MAX) harmlessFields.add(name);
   }

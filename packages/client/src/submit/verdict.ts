@@ -13,6 +13,9 @@
  *   obstacle                                 any        like a rejection of this attempt only
  *   timeout, lost connection, invalid reply  any        retry; in doubt from now on
  *
+ * An "obstacle" means that this attempt was not ordered, for example because there is no leader,
+ * and says nothing about earlier submissions of the id.
+ *
  * A submission is "in doubt" if one of its earlier attempts may be in a block. `pending.ts` decides
  * the outcome of a submission whose deadline has passed.
  */
@@ -66,7 +69,10 @@ export function answerOfRefusal(refusal: Refusal): Answer {
  */
 const isConclusive: Readonly<Record<LastingCode, boolean>> = {
   ID_CONFLICT: true,
-  /** An id of the batch is committed in another way, so no attempt can commit the whole batch. */
+  /**
+   * One of the batch's ids was committed outside this batch, so no attempt can commit the whole
+   * batch.
+   */
   BATCH_CONFLICT: true,
   /** The missing version may be created before a delayed attempt arrives. */
   VERSION_CONFLICT: false,

@@ -39,7 +39,10 @@ export class Window {
     this.#framesMax = Math.min(FRAMES_IN_FLIGHT_MAX, this.#framesMax + 1 / this.#framesMax);
   }
 
-  /** Halves the window once per overload, by ignoring attempts that predate the last shrink. */
+  /**
+   * Halves the window after a timeout. Attempts that started before the window last shrank are
+   * ignored, so that one overload halves the window only once.
+   */
   timedOut(shrunkAtBeginning: number): void {
     if (shrunkAtBeginning !== this.#shrunk) return;
     this.#framesMax = Math.max(1, this.#framesMax / 2);

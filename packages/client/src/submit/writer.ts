@@ -162,7 +162,8 @@ export class ChannelWriter {
     const receipts = receiptsOf(first, checked);
     if (options.certified !== true) return receipts;
     for (const [at, receipt] of receipts.entries()) {
-      // After one failure, further requests would only overrun the timeout.
+      // If the previous proof could not be fetched, skip the remaining proofs, because those
+      // requests would only exceed the timeout.
       const unproved = receipts[at - 1]?.unproved;
       if (unproved !== undefined) Object.assign(receipt, { unproved });
       else await withProof(this.#reader.certified, receipt, transactions[at]!, limits);

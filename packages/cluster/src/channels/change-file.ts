@@ -1,7 +1,7 @@
 /**
  * A settings change stored as a file. Users edit it, administrators sign it in turn, and one of
- * them applies it. The file identifies its channel and the block that finalized the current
- * settings, so it can be signed offline.
+ * them applies it. The file contains the channel id and identifies the block that set the current
+ * settings, so signing it needs no connection.
  */
 import type { Configuration } from '@cairn/client';
 import {

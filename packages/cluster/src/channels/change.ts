@@ -65,7 +65,8 @@ export async function configureIfChanged(
 ): Promise<Pick<SentChange, 'receipt' | 'isUnchanged'>> {
   try {
     const receipt = await channel.configure(settings, options);
-    // A removal ends the channel, so the caller confirms it with each member instead.
+    // A removed channel may no longer serve the block, so the caller confirms a removal with each
+    // member instead.
     if (receipt !== null && settings.removed !== true) {
       await verifyChangeReceipt(channel, settings, receipt);
     }
@@ -111,8 +112,8 @@ async function verifyChangeReceipt(
 }
 
 /**
- * Each round of attempts applies one of the concurrent changes, so this limit is also the number of
- * commands that can run at the same time.
+ * The maximum number of attempts. When commands conflict, only one change succeeds per attempt, so
+ * this is also the number of commands that can run at the same time.
  */
 const ATTEMPTS_MAX = 100;
 
@@ -208,8 +209,8 @@ const POLL_MS = 250;
 const SLOW_NOTICE_MS = 20_000;
 
 /**
- * Waits until every member has its node and role, and removed members have left. `names` limits the
- * wait to those orderers.
+ * Waits until the Raft configuration matches the settings: every member has joined with its role,
+ * and removed members have left. `names` limits the wait to those orderers.
  */
 export async function waitForMembership(
   channel: ChannelClient,

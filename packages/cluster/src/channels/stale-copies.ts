@@ -44,9 +44,9 @@ export async function findChannelCopies(
 }
 
 /**
- * A leaderless copy is stale if the channel was removed from this cluster directory, if all other
- * responding members have left it or hold a different ledger, or if the channel is still running
- * but no longer lists the orderer.
+ * A copy without a leader is stale in three cases: the cluster directory marks the channel as
+ * removed; all other responding members have left the channel or hold a different ledger; or the
+ * channel is still running but no longer lists this orderer.
  */
 async function isStale(
   holder: JoinReply,

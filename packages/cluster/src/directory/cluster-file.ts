@@ -88,7 +88,8 @@ export async function changeClusterFile(
     const changed = cluster === null ? null : change(cluster);
     return isDeepStrictEqual(cluster, changed) ? null : changed;
   };
-  // Check before locking, because most commands change nothing and may not have write access.
+  // Check for a change before taking the lock, because most commands change nothing and may not
+  // have write access.
   if (next() === null) return;
   await withFileLock(clusterDir, () => {
     const changed = next();

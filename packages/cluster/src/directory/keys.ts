@@ -131,7 +131,8 @@ export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | un
   const lines = existsSync(listed) ? readTextOrFail(listed).split('\n') : [];
   const keys = lines.map(withoutSpaces).filter((key) => key !== '');
   if (keys.length > 0 || spareKeys.length > 0) return policyOf(keys.length > 0 ? keys : spareKeys);
-  // The list is empty in a directory that was created without a spare, but that directory has a seed.
+  // An empty list is normal if the administrator's seed is here: the directory was created without
+  // a spare key. Without the seed, an empty list means that the file is damaged.
   if (existsSync(own) || !existsSync(listed)) return undefined;
   throw clusterMismatch(
     `${listed} is empty. ${RESTORE} To create channels without administrators, delete it.`,

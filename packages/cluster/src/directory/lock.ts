@@ -16,7 +16,8 @@ const LOCK_TIMEOUT_MS = 60_000;
 
 /**
  * Runs `change` while holding the file lock, which is not reentrant. First completes any write that
- * a killed command left unfinished, because orderers and NATS do not read the pending copies.
+ * a killed command left unfinished. Until then, the new content exists only in a temporary copy,
+ * which orderers and NATS do not read.
  */
 export const withFileLock = <Result>(
   clusterDir: ClusterDirectory,

@@ -140,8 +140,9 @@ export const runningNames = (clusterDir: ClusterDirectory): string[] =>
   );
 
 /**
- * Finds the running processes that have no record. `isLaunched` is false for a process that was
- * started manually, which Linux reveals by where its output goes.
+ * Finds the cluster's running processes that have no file in `run/`. `isLaunched` is false for a
+ * process that was started manually. On Linux, such a process is recognized because its output does
+ * not go to the cluster's log file.
  */
 export function unrecordedProcesses(clusterDir: ClusterDirectory) {
   const orderers = listFileStems(join(clusterDir.directory, 'orderers'), '.yaml');
@@ -225,7 +226,8 @@ export async function stopProcess(
   { isKilled = false, identity = runningProcess(clusterDir, name) } = {},
 ): Promise<StopResult> {
   if (identity === null) return 'notRunning';
-  // Another user could list any pid, and root would stop that process.
+  // If another user owned the directory, that user could record any pid in it and make root stop
+  // that process.
   requireOwnDirectory(clusterDir);
   const hasEnded = async () => (isRunning(identity) ? null : true);
   signal(identity, isKilled ? 'SIGKILL' : 'SIGTERM');

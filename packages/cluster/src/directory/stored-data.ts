@@ -12,8 +12,8 @@ export async function readStore<Result>(
 ): Promise<Result | null> {
   if (!hasDataFile(directory)) return null;
   const { Store } = await import('@cairn/store');
-  // Only a few records are read, so skip the full check. The file gets the same check as when an
-  // orderer starts.
+  // Only a few records are read, so skip the full integrity check. The data file is still checked
+  // as it is when an orderer starts.
   const options = { fullCheck: false };
   return await readDisk(directory, (disk) => read(Store.open(disk, { directory: null })), options);
 }

@@ -64,7 +64,10 @@ function readList<Schema extends z.ZodType>(
   );
 }
 
-/** Decides whether and how a list is written with its usual writer. */
+/**
+ * Saves a user list. `write` is the function that normally writes the file, and an implementation
+ * can add error handling or a fallback.
+ */
 export type Save = (path: string, text: string, write: Writer) => void;
 
 const jsonOf = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
@@ -97,8 +100,9 @@ export function writeHttpUsers(
 }
 
 /**
- * Creates the list of REST API users. Without the file, orderers reject every caller. A lost list
- * may have required tokens, so its replacement does. Returns a warning in that case.
+ * Creates the list of REST API users if it is missing, because orderers reject every caller without
+ * the file. If the cluster had a list before, that list may have required tokens, so the new list
+ * requires tokens and a warning is returned.
  */
 export function ensureHttpUsers(clusterDir: ClusterDirectory, isExpected: boolean): string[] {
   const path = clusterDir.httpUsers;
@@ -165,8 +169,8 @@ export function generateRoutePassword({ natsRoutePassword: path }: ClusterDirect
 }
 
 /**
- * Deletes a user's entry from the NATS configuration, for when it cannot be generated again because
- * other files are damaged. Returns false if there is no such entry.
+ * Deletes a user's entry directly from the NATS configuration. Use this when damage to other files
+ * prevents regenerating the configuration. Returns false if there is no such entry.
  */
 export function deleteNatsEntry(clusterDir: ClusterDirectory, name: string, save: Save): boolean {
   const deleteFrom = (path: string, write: Writer): boolean => {

@@ -172,8 +172,9 @@ const predatesRoutePassword = ({ natsConfiguration: path }: ClusterDirectory): b
   existsSync(path) && readFileOrFail(path).indexOf('# Written by ') === 0;
 
 /**
- * Generates the missing keys, except for an administrator's seed that channels may list. That seed
- * is either lost or kept offline, and a new one could not change those channels.
+ * Generates the missing keys. The exception is a missing administrator signing seed whose key may
+ * be in a channel's admins policy: that seed is either lost or kept offline, and a new key would
+ * not be authorized to change the channel.
  */
 function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
   const { administrators, spareAdministrator, controlsKey } = clusterDir;

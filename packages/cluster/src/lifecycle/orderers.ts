@@ -38,7 +38,8 @@ export async function addOrderer(
     const before = requireClusterFile(clusterDir);
     requireOrdererName(clusterDir, name);
     const present = before.orderers.find((each) => each.name === name);
-    // A key that an existing orderer has lost is reported instead of being replaced.
+    // Generate keys only for a new orderer. If an existing orderer has lost its key, report that
+    // instead of replacing the key.
     if (present === undefined) generateMissingKeys(clusterDir, [name]);
     else if (signingKeyOf(clusterDir, name) === null) publicKeyOf(clusterDir.signingSeed(name));
     const entry = present ?? entryOf(clusterDir, name, await chooseNextPorts(before));

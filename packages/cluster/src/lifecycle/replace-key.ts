@@ -26,7 +26,8 @@ export async function replaceSeed(directory: string, { seed, next, old }: SeedFi
   // Reject a damaged seed before anything changes.
   publicKeyOf(next);
   await renumberData(directory, drawDirectory(randomBytes(8)));
-  // Release 0.6 generated the next seed without the owner of the current one.
+  // Give the new seed the same owner as the current seed, which release 0.6 did not do when it
+  // generated the new seed.
   if (statSync(next).uid !== statSync(seed).uid) writeSecret(next, readTextOrFail(next), seed);
   // An interrupted attempt may have left this link behind.
   removeFile(old);

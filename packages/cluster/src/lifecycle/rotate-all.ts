@@ -34,8 +34,9 @@ const pathOf = (clusterDir: ClusterDirectory): string =>
   join(clusterDir.keysDirectory, 'rotations.json');
 
 /**
- * Returns the saved round, or null if it is finished or unreadable. Ignoring the file is safe,
- * because a new round never rotates fewer keys.
+ * Returns the saved progress of rotating all keys, or null if that rotation is finished or the file
+ * is unreadable. Ignoring the file is safe, because starting over rotates at least the keys that
+ * were left.
  */
 function readSavedRound(clusterDir: ClusterDirectory, names: readonly string[]): Round | null {
   if (!existsSync(pathOf(clusterDir))) return null;
@@ -59,8 +60,8 @@ export function unfinishedRotations(clusterDir: ClusterDirectory) {
   if (round === null)
     return halfDone.map((name) => ({ names: [name], command: `${command} ${name}` }));
   const { first, left } = round;
-  // If the orderer named `first` has since been removed, suggest a new round that starts with
-  // another orderer.
+  // If the orderer named `first` has been removed in the meantime, suggest a command that starts
+  // over with another orderer.
   const named = first === null || names.includes(first) ? first : left[0]!;
   return [
     {
@@ -78,7 +79,10 @@ export interface RoundSteps {
   note(sentence: string): void;
 }
 
-/** Runs or resumes a round. `first` is the orderer whose key was stolen, or null if unknown. */
+/**
+ * Rotates the keys of all orderers, or resumes doing so. `first` is the orderer whose key was
+ * stolen, or null if unknown.
+ */
 export async function rotateAll(
   clusterDir: ClusterDirectory,
   first: string | null,
@@ -101,12 +105,13 @@ export async function rotateAll(
           : 'The unfinished rotation is more than a day old or began with a different orderer. Starting a new rotation of all keys.',
       );
     }
-    // Skip the up-front check if a rotation is half done, because the channels cannot spare a
-    // second orderer. Each orderer is checked again before its turn.
+    // Skip the up-front check if an interrupted rotation has left one orderer outside its channels,
+    // because the check would fail for the other orderers. Each orderer is still checked just
+    // before its key is rotated.
     if (halfDone.length === 0) for (const name of names) await ask(name);
     const others = names.filter((name) => name !== first);
-    // The next key of a half-done rotation may predate the theft, so finish that rotation and then
-    // rotate the key again with the others.
+    // An interrupted rotation may have generated its new key before the theft. Finish that rotation
+    // first, and then rotate that orderer's key again along with the other keys.
     left = [...halfDone, ...(first === null ? [...names, ...names] : [first, ...others])];
   }
   for (const [at, name] of left.entries()) {

@@ -82,8 +82,8 @@ export async function rotateKey(context: RotationContext) {
   if (key === oldKey) return { name, key: null, channels: names };
   observer.onProgress(`${name} is joining ${names.join(', ') || 'no channel'} with its new key`);
   throwFirst(await forEachConcurrently(channels, (place) => join(context, key, place)));
-  // Without this record, `cairn init` would generate a seed for an orderer that already has one on
-  // its own machine.
+  // Record the public key of an orderer on another machine. Otherwise, `cairn init` would generate
+  // a second seed for that orderer here.
   if (!isHere) writeFile(clusterDir.signingKey(name), `${key}\n`);
   const why = await destroyOldKey(oldKey, connection);
   const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
@@ -160,7 +160,8 @@ async function keyOf({ name, connection }: RotationContext): Promise<string> {
 
 interface ActiveRotation extends Rotation {
   /**
-   * Channels that have since been removed. Their members cannot inform an orderer that was down.
+   * Channels that were removed after the rotation started. If the orderer was down at that time, no
+   * member is left to tell it about the removal.
    */
   readonly ended: readonly Membership[];
 }

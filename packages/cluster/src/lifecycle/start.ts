@@ -123,7 +123,8 @@ export async function startNatsServer(
   clusterDir: ClusterDirectory,
   program: string,
 ): Promise<void> {
-  // With an empty configuration, the server would accept everyone on every interface.
+  // Throw if the configuration is empty, because nats-server would then accept every client on
+  // every interface.
   readKeyFile(
     clusterDir.natsConfiguration,
     'Run "cairn down" and "cairn up" to generate it again.',
@@ -151,8 +152,8 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
 }
 
 export function ordererVariables(clusterDir: ClusterDirectory): Readonly<Record<string, string>> {
-  // The path is passed as a variable rather than set in the orderer's configuration file, because
-  // the user list would not exist on another machine.
+  // Pass the path of the user list in a variable. The orderer's configuration file can be copied to
+  // another machine, where that path would not exist.
   return { CAIRN_HTTP_USERS_FILE: clusterDir.httpUsers };
 }
 
@@ -277,7 +278,10 @@ export const waitForCatchUp = (
     return await waitFor(clusterDir, { name, started, timeoutMs, look });
   });
 
-/** Describes the channel if it has stopped on the orderer. Only a leader can replace lost data. */
+/**
+ * Returns the problem if the channel has stopped on the orderer. An orderer that has lost data
+ * rejoins by itself only if the channel has a leader that lists it as a member.
+ */
 function stoppedIn({ channel, answers }: ChannelAnswers, name: string) {
   const own = answers.find(({ orderer }) => orderer === name)?.info;
   if (own?.state !== 'stopped') return [];

@@ -1,4 +1,7 @@
-/** Starts a local cluster. In the foreground, the guard process starts before anything else. */
+/**
+ * Starts a local cluster. In the foreground, the first process to start is `cairn guard`, which
+ * stops the cluster when the command exits.
+ */
 
 import { channelStatus } from '@cairn/client';
 import { version } from '@cairn/platform/version';
@@ -88,7 +91,8 @@ async function startOrderers(
 
 /**
  * Waits until every running orderer knows the leaders and can therefore answer any request. An
- * orderer that never does is only reported, because the channels work without it.
+ * orderer that does not find the leaders causes only a warning, because the channels work without
+ * it.
  */
 async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly string[]) {
   const { orderers } = requireClusterFile(clusterDir);
@@ -207,7 +211,7 @@ export const bringUp = (
 ) =>
   withProcessLock(clusterDir, async () => {
     const running = await runningCluster(clusterDir);
-    // A cluster file without a console identifies a directory of release 0.1.
+    // Release 0.1 had no console, so a cluster file without one was written by that release.
     if (running === null && readClusterFile(clusterDir)?.console === null) {
       progress(
         'upgrading the data, NATS users and orderer files of this cluster from an earlier release; blocks, keys and your settings are preserved',
@@ -217,7 +221,7 @@ export const bringUp = (
       running === null
         ? await prepareCluster(clusterDir, spec, { mustBeFree: true })
         : { cluster: running.cluster, channelsEdited: [], warnings: [] };
-    // Report these now, because the start can fail and the next one would not repeat them.
+    // Report the warnings now. If startup fails, the next `cairn up` would not produce them again.
     for (const warning of warnings) progress(`! ${warning}`);
     // A cluster started by another command must outlive this process.
     const releaseGuard = foreground && running === null ? guardCluster(clusterDir) : null;

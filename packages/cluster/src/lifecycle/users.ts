@@ -127,8 +127,8 @@ export function addHttpUser(
  * Removes a user. The signing seed is kept under another name, because it may be a channel's only
  * writer. The user list is updated last, so that an interrupted removal can be rerun.
  *
- * No file may keep a user's access open. A damaged file is therefore reported in `warnings`, and a
- * failed write is thrown only after all other steps have been tried.
+ * A problem with one file must not leave the user with access. A damaged file is therefore only
+ * reported in `warnings`, and a failed write is thrown only after all other steps have been tried.
  */
 export async function removeUser(
   clusterDir: ClusterDirectory,
@@ -174,7 +174,10 @@ interface Faults {
   readonly failures: unknown[];
 }
 
-/** Also rewrites an unchanged list, because an earlier attempt may have failed to sync it. */
+/**
+ * Returns a `Save` that collects errors in `failures` instead of throwing them. It rewrites a list
+ * even if the list is unchanged, because an earlier attempt may have failed to sync it.
+ */
 const saveDespite =
   (failures: unknown[]): Save =>
   (path, text, write) =>
@@ -217,7 +220,8 @@ function removeNatsUser(
     }
     throw damage[0] ?? noSuchUser(clusterDir, name);
   }
-  // A server that reloads an empty configuration would accept everyone.
+  // Throw if the configuration is empty, because a server that reloaded it would accept every
+  // client.
   if (natsServerOf(clusterDir) !== null) {
     readKeyFile(clusterDir.natsConfiguration, 'Run "cairn down", and remove the user again.');
   }
@@ -277,7 +281,10 @@ function requireUser(
   );
 }
 
-/** A server whose record is missing must still reload, or a removed user would keep access. */
+/**
+ * Finds the NATS server even if its pid file is missing. The server must reload its configuration,
+ * or a removed user would keep access.
+ */
 const natsServerOf = (clusterDir: ClusterDirectory) =>
   runningProcess(clusterDir, natsServerName) ?? findProcess(clusterDir, natsServerName);
 

@@ -85,7 +85,7 @@ export class Adapter {
       }
       store.close();
       const reason = hasBase ? `${this.#markerPath(name)} is damaged.` : store.lossOf(store.height);
-      // Without the marker, the channel can be copied and joined again.
+      // Remove the marker file, so that the operator can copy and join the channel again.
       removeFile(this.#markerPath(name));
       this.#options.logOf(name).error({ reason }, 'Cannot resume: join the channel again');
     }
@@ -130,7 +130,8 @@ export class Adapter {
   async copy(name: string, { source, tls }: Pick<CopyOptions, 'source' | 'tls'>): Promise<number> {
     if (existsSync(this.#markerPath(name))) throw new ChannelExists(name);
     const { cairn, signer } = this.#options;
-    // If a start record exists, the blocks after it are derived instead of copied.
+    // If the Cairn channel already has a start record, which marks where the Fabric chain migrated,
+    // copy only the blocks before that point. Later blocks are derived from Cairn.
     const { height } = await cairn.info(name).catch(() => ({ height: 0 }));
     const first = height > 1 ? await cairn.channel(name).block(1) : null;
     const payload = first?.transactions[0]?.payload;
@@ -150,7 +151,7 @@ export class Adapter {
     channel.close();
     this.channels.delete(name);
     const directory = join(this.#options.directory, name);
-    // The marker goes first, so that an interrupted removal is not mistaken for damage.
+    // Delete the marker file first, so that an interrupted removal is not mistaken for damage.
     for (const file of [MARKER_FILE, ...readdirSync(directory)]) removeFile(join(directory, file));
     removeFile(directory);
     return true;

@@ -7,8 +7,8 @@
  */
 
 /**
- * Each other pending transaction adds this much batching delay. A client that waits for each
- * response is therefore never delayed.
+ * The batching delay grows by this much for each transaction that is awaiting a response, not
+ * counting the new one. A lone client that waits for each response is therefore never delayed.
  */
 const DELAY_PER_PENDING_MS = 10;
 const DELAY_MS_MAX = 100;
@@ -29,7 +29,10 @@ export class Batcher {
   #bytes = 0;
   #timer: NodeJS.Timeout | undefined;
   #releasedAtMs = Number.NEGATIVE_INFINITY;
-  /** The recent peak in the number of other pending transactions. */
+  /**
+   * The recent peak in the number of transactions that were already awaiting a response when a new
+   * transaction arrived.
+   */
   #others = 0;
 
   /** Adds a transaction. `others` is the number of other transactions that await a response. */

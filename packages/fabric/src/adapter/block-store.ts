@@ -7,8 +7,9 @@
  *
  * I1  Every block that is read from disk is checked against its checksum.
  * I2  Opening a store changes none of its blocks. Damaged entries are dropped by the next append.
- * I3  Bytes are cut from the file of blocks only after an intact derived block, because only
- *     derived blocks can follow it. Otherwise they stay in the file, without an index entry.
+ * I3  The block file is truncated only after an intact derived block, because everything that
+ *     follows such a block can be derived again. In all other cases, the dropped bytes stay in the
+ *     file without an index entry.
  */
 
 import { existsSync, readSync } from 'node:fs';
@@ -49,7 +50,10 @@ export class DamagedBlock extends Error {
 const BASE_FILE = 'base-height';
 
 export class BlockStore {
-  /** Called when a damaged derived block has lowered the height, so that it is derived again. */
+  /**
+   * Called when the store has lowered its height because a derived block is damaged. The listener
+   * must derive the blocks again from the new height.
+   */
   onRewind = (): void => {};
   readonly #directory: string;
   readonly #data: AppendOnlyFile;
@@ -71,7 +75,10 @@ export class BlockStore {
     this.#end = last?.place ? last.offset + last.length : this.#data.size;
   }
 
-  /** Skips the damaged blocks below `height`, and notes the base blocks among them. */
+  /**
+   * Returns `height`, lowered past any damaged blocks directly below it. If the number of base
+   * blocks (the genesis block and copied blocks) is unknown, infers it from the damaged entries.
+   */
   #intactHeight(height: number): number {
     let baseHeight = 0;
     let intact = height;
@@ -88,12 +95,18 @@ export class BlockStore {
     return this.#height;
   }
 
-  /** The number of base blocks that the store is known to have had. The genesis block is one. */
+  /**
+   * The number of base blocks (the genesis block and copied blocks) that the store is known to have
+   * had.
+   */
   get baseHeight(): number {
     return Math.max(1, this.#baseHeight);
   }
 
-  /** Describes the loss of a base block. */
+  /**
+   * Returns the error message for a lost genesis block or copied block, which cannot be derived
+   * again.
+   */
   lossOf(number: number): string {
     return `Block ${number} in ${this.#directory} is damaged or missing, and cannot be derived again. Restore the directory from a backup, or move it aside and join the channel again. If the channel was migrated, run "cairn fabric copy" before you join.`;
   }
@@ -114,7 +127,7 @@ export class BlockStore {
       this.#index.truncate(this.#height * ENTRY_BYTES);
       this.#data.truncate(this.#end);
     }
-    // A full disk may accept a part of either write.
+    // On a full disk, either of the two writes may be partial.
     this.#needsTruncation = true;
     this.#data.append(bytes);
     this.#index.append(entry);
@@ -125,7 +138,10 @@ export class BlockStore {
     this.#end += bytes.length;
   }
 
-  /** Returns a block. Throws `DamagedBlock` if it is damaged, after rewinding to a derived one. */
+  /**
+   * Returns a block, or throws `DamagedBlock` if it is damaged. If the damaged block can be derived
+   * again, the store first lowers its height so that this happens.
+   */
   read(number: number): StoredBlock {
     const block = this.#cache.get(number) ?? this.#readIntact(number);
     if (block !== null) return block;
@@ -133,7 +149,8 @@ export class BlockStore {
     if (intact < this.baseHeight) throw new DamagedBlock(this.lossOf(intact));
     if (intact < this.#height) {
       this.#height = intact;
-      // The later blocks may be intact, and Cairn may have lost them in a recovery.
+      // Keep the bytes of the later blocks in the file. They may be intact, and they may be the
+      // only copy if `cairn recover` has discarded their transactions.
       this.#end = this.#data.size;
       this.#needsTruncation = true;
       this.#cache.clear();
@@ -147,7 +164,10 @@ export class BlockStore {
     return entry.length > 0 ? entry.place : this.read(number).place;
   }
 
-  /** Makes the blocks durable. Call this after appending base blocks. */
+  /**
+   * Makes the blocks durable. Call this after appending the genesis block or copied blocks, which
+   * cannot be derived again.
+   */
   sync(): void {
     this.#data.sync();
     this.#index.sync();
@@ -163,9 +183,11 @@ export class BlockStore {
 
   #readIntact(number: number): StoredBlock | null {
     const { offset, length, checksum, lastConfig, place } = this.#entry(number);
-    // A zero-filled entry describes an empty block, whose checksum is also zero.
+    // Reject a zero-filled index entry. It would pass the checksum test, because it describes an
+    // empty block, whose checksum is also zero.
     if (length === 0 || offset + length > this.#data.size) return null;
-    // The checksum does not cover the position, so reject one that is zero-filled.
+    // The checksum does not cover the entry's Cairn position, so check separately that the position
+    // is not zero-filled.
     const followsDerived = number > 0 && this.#entry(number - 1).place !== null;
     if (place === null ? followsDerived : /0{16}$/.test(place.previousHash)) return null;
     const bytes = Buffer.alloc(length);

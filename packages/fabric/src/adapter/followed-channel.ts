@@ -89,7 +89,7 @@ interface Order {
 export class FollowedChannel {
   readonly #options: FollowedChannelOptions;
   readonly #stop = new AbortController();
-  /** Aborted to follow Cairn again from the store's last block. */
+  /** Aborting this controller restarts the Cairn block stream from the store's last block. */
   #round = new AbortController();
   readonly #orders = new Map<string, Order>();
   readonly #batcher = new Batcher();
@@ -267,8 +267,9 @@ export class FollowedChannel {
   }
 
   /**
-   * Submits the start record. If another adapter submitted the same bytes with its own signature,
-   * Cairn reports a conflict, so the bytes are compared later instead.
+   * Submits the start record, which is the first transaction of the Cairn channel. If another
+   * adapter has submitted the same record under its own signature, Cairn reports an id conflict.
+   * The conflict is not an error here, because the record's bytes are compared later.
    */
   async #submitStartRecord(first: Buffer): Promise<void> {
     const { orders } = this.#options;

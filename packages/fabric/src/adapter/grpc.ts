@@ -41,8 +41,9 @@ const MESSAGE_BYTES_MAX = 2 ** 20;
 const KEEP_ALIVE_MS = 60_000;
 
 /**
- * Node.js destroys a connection and its open streams once the client has canceled 1,000 streams. A
- * peer handles at most 500 application requests concurrently, so it may cancel 500 more at once.
+ * Node.js destroys a connection and its open streams once the client has canceled 1,000 streams.
+ * This limit leaves room for 500 more cancellations, because a peer handles at most 500 application
+ * requests concurrently and can cancel all of them together.
  */
 const ENDED_STREAMS_MAX = 500;
 
@@ -134,9 +135,10 @@ async function serveStream(stream: ServerHttp2Stream, method: Method | undefined
 }
 
 /**
- * A peer opens a stream for each transaction and cancels it after the response, so it would hit the
- * Node.js limit. This function sends GOAWAY first, which moves the peer to a new connection. Open
- * streams finish normally. Streams that arrive later are refused, and gRPC retries them.
+ * A peer opens a stream for each transaction and cancels it after the response, so it would reach
+ * the Node.js limit on canceled streams per connection. This function sends GOAWAY before that,
+ * which moves the peer to a new connection. Open streams finish normally. Streams that arrive later
+ * are refused, and gRPC retries them.
  */
 function endBeforeLimit(session: ServerHttp2Session): void {
   let ended = 0;

@@ -107,8 +107,8 @@ function rebuild(
     const placed = elements.get(keyOf(kind, at, key));
     require(placed !== undefined, `The update omits ${keyOf(kind, at, key)}.`);
     const { element } = placed;
-    // Fabric 1.0 channels have elements without a modification policy, which could otherwise never
-    // be changed.
+    // Default to `Admins`, because Fabric 1.0 channels have elements without a modification policy,
+    // and those elements could otherwise never be changed.
     return { ...element, modPolicy: element.modPolicy || 'Admins' } as E;
   };
   const group = find<ConfigGroup>('group', path, name);

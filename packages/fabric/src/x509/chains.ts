@@ -16,8 +16,8 @@ export interface Authorities {
 export type Chain = readonly [Certificate, ...Certificate[]];
 
 /**
- * Go gives up after this many signature checks for one certificate, and tries candidates in its own
- * order.
+ * Go gives up after this many signature checks for one certificate. Beyond this limit, its result
+ * depends on the order in which it tries CAs, so such a certificate is rejected as unsupported.
  */
 const SIGNATURES_MAX = 100;
 

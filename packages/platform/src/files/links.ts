@@ -54,16 +54,18 @@ function mayFollow(directory: string, link: Stats, target: Stats | undefined): b
   const controller = uid || ((mode & WRITABLE_BY_OTHERS) === 0 ? 0 : link.uid);
   // In a user namespace, /proc appears to belong to another user.
   if ((controller === 0 && !isShared(directory)) || directory === '/proc') return true;
-  // A data directory may be a link to another disk. Such a link gives the user nothing new if it
-  // leads to that user's directory, or if root created it.
+  // Allow only links to directories, because a data directory can be a link to another disk.
+  // Following such a link is safe if root created it, or if the target belongs to the user who
+  // controls the link and could therefore already modify the target.
   if (target?.isDirectory() !== true) return false;
   return controller === 0 || target.uid === controller || (link.uid === 0 && target.uid !== 0);
 }
 
 /**
- * Returns the absolute path without symbolic links. The path does not have to exist. For root,
- * throws at a link that another user controls. An input may also be a link that root created, as in
- * a Kubernetes volume, or a user's link to a file of that user.
+ * Returns the absolute path with all symbolic links resolved. The path does not have to exist. When
+ * running as root, throws if the path contains a link that another user controls. With `isInput`,
+ * two more kinds of link are allowed: a link that root created, as in a Kubernetes volume, and a
+ * user's link to that user's own file.
  */
 export function resolveLinks(path: string, { isInput = false } = {}): string {
   if (dirname(path) === path) return resolve(path);
@@ -89,12 +91,15 @@ export function resolveLinks(path: string, { isInput = false } = {}): string {
 }
 
 export interface PinnedEntry {
-  /** A path to the entry whose directories no other user can swap. */
+  /** A path to the entry in which no other user can replace a directory with a link. */
   readonly path: string;
   release(): void;
 }
 
-/** Pins the directory that contains `path`. The entry itself is not resolved. */
+/**
+ * Opens the directory that contains `path` if necessary, so that another user cannot replace it
+ * with a link. If the last component of `path` is a link, it is not resolved.
+ */
 export function pinEntry(path: string): PinnedEntry {
   const directory = resolveLinks(dirname(path));
   if (!needsPinning(directory)) return { path: join(directory, basename(path)), release: () => {} };

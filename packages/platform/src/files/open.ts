@@ -57,13 +57,19 @@ export function copyAttributes(descriptor: number, { uid, gid, mode }: Stats): v
   }
 }
 
-/** Gives an entry that root created to the owner of its directory, who will need to use it. */
+/**
+ * If root created the entry, changes its owner to the owner of the parent directory, who will need
+ * to use the entry.
+ */
 export function inheritOwner(descriptor: number, path: string): void {
   const { uid, gid } = statSync(dirname(path));
   if (isRoot() && uid !== 0) trySet(() => fchownSync(descriptor, uid, gid));
 }
 
-/** Creates a file at a pinned path. If `model` is given, the file gets its owner and mode. */
+/**
+ * Creates a file at a path that `pinEntry` returned. If `model` is given, the new file gets the
+ * owner and mode of `model`.
+ */
 export function createEntry(path: string, mode: number, model?: Stats, flags = FLAGS.wx): number {
   const descriptor = openSync(path, flags | O_EXCL, model === undefined ? mode : 0o600);
   try {
@@ -87,7 +93,7 @@ export function openInput(path: string): number {
   try {
     return openWithFlags(isRoot() ? resolveLinks(path, { isInput: true }) : path, O_RDONLY, 0);
   } catch (error) {
-    // Name the caller's path instead of the pinned one.
+    // Report the path that the caller passed instead of the internal `/proc/self/fd` path.
     const { path: pinned = path, message } = error as NodeJS.ErrnoException;
     throw Object.assign(error as Error, { path, message: message.replace(pinned, () => path) });
   }
@@ -127,7 +133,8 @@ export function withSafeFiles<Result>(
       try {
         closeSync(openFile(path, 'wx', mode));
       } catch (error) {
-        // On read-only media, a missing lock file is created in the stand-in directory instead.
+        // On read-only media, skip a missing lock file. The library then creates it in the
+        // temporary directory.
         if (errnoOf(error) === 'EROFS') continue;
         if (errnoOf(error) !== 'EEXIST') throw error;
       }

@@ -125,7 +125,8 @@ export function writeFile(path: string, content: Content, options: WriteOptions 
       withEntry(target, replace);
     } catch (error) {
       if (isRenameUnsupported(error)) fill(openFile(path, 'w', mode), content, isSynced);
-      // A process in another container cannot see this pid, and may have deleted the file as stale.
+      // A process in another container cannot see this process's pid, and may have deleted the
+      // temporary file as stale. Write the file again.
       else if (errnoOf(error) === 'ENOENT') withEntry(target, replace);
       else throw error;
     }

@@ -54,7 +54,8 @@ export interface CreateInput extends ConnectionInput {
 
 interface ChannelPlan extends ChannelWish {
   /**
-   * True if the definition lists no members, so the current members never count as a difference.
+   * True if the channel definition lists no members. Any members of an existing channel then match
+   * the definition.
    */
   readonly acceptsAnyMembers: boolean;
 }
@@ -156,7 +157,8 @@ function resultOf(report: FoundingReport): Result {
   const { genesis, outcome, silent } = report;
   const { channel, members } = genesis.config;
   const channelId = toHex(genesis.block.hash);
-  // An existing channel may have different members now. `cairn status` reports any that are down.
+  // Do not list unresponsive members for a channel that already existed, because its members may
+  // have changed since its creation. `cairn status` reports members that are down.
   const notes = (outcome === 'existed' ? [] : silent).map(
     (name) =>
       `${name} did not respond. If it was prepared for the channel, it will start when another member contacts it.`,

@@ -1,8 +1,8 @@
 /**
  * `cairn channel remove`: commits a final config block, then has every orderer delete its data.
- * Deletion waits until all members know about the removal, because a member that was down can only
- * learn of it from the others. The orderers' replies show which steps remain, so the command is
- * safe to repeat.
+ * Deletion waits until all members know about the removal, because a member that was down can learn
+ * of the removal only from members that still have the channel. The orderers' replies show which
+ * steps remain, so the command is safe to repeat.
  */
 import { askOrderer, leaveChannel } from '@cairn/client';
 import {
@@ -113,7 +113,8 @@ async function waitUntilKnown(
 }
 
 /**
- * A stale copy can no longer learn of the removal, so it is sent administrator signatures instead.
+ * Asks the orderers to delete the channel. An orderer that missed the removal (`stale`) can no
+ * longer learn of it from the other members, so its request carries administrator signatures.
  */
 async function deleteAll(
   removal: Removal,

@@ -1,7 +1,7 @@
 /**
  * `cairn channel info --state`: prints the trusted state that verifiers, light clients and
- * witnesses start from. Each new state extends the one saved next to the genesis block, and
- * replaces that file only if the new state is proved.
+ * witnesses start from. Each new state must extend the state that is saved next to the genesis
+ * block. The saved file is replaced only if the voters of the new state could be authenticated.
  */
 
 import { existsSync } from 'node:fs';
@@ -40,8 +40,8 @@ export async function showState(input: ChannelInput, session: Session): Promise<
 }
 
 /**
- * Returns the saved state, or null if a shell redirect has just truncated the file or it belongs to
- * an earlier ledger with the same name.
+ * Returns the saved trusted state. Returns null if a shell redirect has just truncated the state
+ * file, or if the file belongs to an earlier ledger with the same name.
  */
 function stateBefore(clusterDir: ClusterDirectory, name: string, channelId: string): string | null {
   const file = clusterDir.state(name);
