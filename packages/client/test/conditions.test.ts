@@ -70,7 +70,7 @@ test.each<[keyof typeof calls, string[]]>([
   expect((await ledger.channel.info()).height).toBe(1);
 });
 
-test('a condition on submit points to append, even if a class defines it', async () => {
+test('submit rejects a condition and suggests append, even if the condition is a getter of a class', async () => {
   class Reservation {
     get after(): number {
       return 0;
@@ -79,12 +79,12 @@ test('a condition on submit points to append, even if a class defines it', async
   await expect(calls.submit(new Reservation())).rejects.toThrow('.append(payload, { after })');
 });
 
-test('a channel that does not verify cannot return a certified block', async () => {
+test('requesting a certified block is an error if verification is turned off', async () => {
   const channel = ledger.client.channel('mychannel', { verify: false });
   await expect(channel.block(0, { certified: true })).rejects.toThrow('verify: false');
 });
 
-test('other unknown options, and conditions that have no effect, keep working', async () => {
+test('unknown options that are not conditions, and conditions without effect, are still accepted', async () => {
   const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warning.mockRestore());
   const data = { comment: 'a', userId: 7, batch: 1, status: 'new', amount: 5, retries: 3 };

@@ -52,7 +52,7 @@ describe('append', () => {
     expect(await ledger.channel.lookup('account-7@3')).toBeNull();
   });
 
-  test('reports a conflict with the same eventId as such', async () => {
+  test('warns against appending again if the conflicting version has the same eventId', async () => {
     await account.append('{"eventId":"topup-9","cents":500}', { after: 0 });
     await expect(account.append('{"cents":500,"eventId":"topup-9"}', { after: 0 })).rejects.toThrow(
       /same eventId "topup-9".*Do not append this event again/,
@@ -62,7 +62,7 @@ describe('append', () => {
     );
   });
 
-  test('does not call a conflict a lost race if the existing version cannot be read', async () => {
+  test('advises checking for its eventId before a retry if the conflicting version cannot be read', async () => {
     await account.append(event('a'), { after: 0 });
     vi.spyOn(ChannelReader.prototype, 'knownBlock').mockRejectedValue(new Error('unreadable'));
     await expect(account.append(event('b'), { after: 0 })).rejects.toMatchObject({
@@ -71,24 +71,27 @@ describe('append', () => {
     });
   });
 
-  test.each(['one client', 'several clients'])('has one winner in a race of %s', async (who) => {
-    const client = () => (who === 'one client' ? ledger.client : ledger.connect());
-    const appends = ['a', 'b', 'c', 'd'].map((id) =>
-      client().channel('mychannel').key('account-7').append(event(id), { after: 0 }),
-    );
-    const results = await Promise.all(
-      appends.map((each) =>
-        each.then(
-          () => 'won',
-          ({ code }) => code,
+  test.each(['one client', 'several clients'])(
+    'succeeds for exactly one caller in a race of %s',
+    async (who) => {
+      const client = () => (who === 'one client' ? ledger.client : ledger.connect());
+      const appends = ['a', 'b', 'c', 'd'].map((id) =>
+        client().channel('mychannel').key('account-7').append(event(id), { after: 0 }),
+      );
+      const results = await Promise.all(
+        appends.map((each) =>
+          each.then(
+            () => 'won',
+            ({ code }) => code,
+          ),
         ),
-      ),
-    );
-    expect(results.toSorted()).toEqual([...Array(3).fill('VERSION_CONFLICT'), 'won']);
-    expect(jsonOf((await account.newest())!)).toMatchObject({
-      eventId: 'abcd'[results.indexOf('won')],
-    });
-  });
+      );
+      expect(results.toSorted()).toEqual([...Array(3).fill('VERSION_CONFLICT'), 'won']);
+      expect(jsonOf((await account.newest())!)).toMatchObject({
+        eventId: 'abcd'[results.indexOf('won')],
+      });
+    },
+  );
 
   test.each([true, false])('can be repeated after an unknown outcome (%s)', async (committed) => {
     ledger.injectUnknownOutcome({ committed });
@@ -153,7 +156,7 @@ test.each(['', 'a@1', '-a', 'a b', 'a/b', 'a\n', 'k'.repeat(53), 'config-1', 7])
   },
 );
 
-test('history and newest are correct for 0 to 70 versions', async () => {
+test('history() and newest() are correct for a key with 0 to 70 versions', async () => {
   expect([await account.newest(), await versionsOf(account)]).toEqual([null, []]);
   const all: number[] = [];
   for (let version = 1; version <= 70; version++) {
@@ -168,7 +171,7 @@ test('history and newest are correct for 0 to 70 versions', async () => {
   expect(await versionsOf(account, 70)).toEqual([]);
 });
 
-test('newest never returns less than a version that already has a receipt', async () => {
+test('newest() never returns a version older than one that already has a receipt', async () => {
   let acknowledged = 0;
   const writing = (async () => {
     for (let after = 0; after < 40; after++) {
@@ -250,7 +253,7 @@ test.each([
   expect(() => account.history(options as never)).toThrow(/must/);
 });
 
-test('a history ends at its signal, even if later versions were read ahead', async () => {
+test('history() stops when its signal is aborted, even if later versions were prefetched', async () => {
   for (const after of [0, 1, 2]) await account.append(event(`event-${after}`), { after });
   const stop = new AbortController();
   const history = account.history({ signal: stop.signal });

@@ -285,7 +285,7 @@ describe('an intermediate cache', () => {
     expect(await ask(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
   });
 
-  test('is allowed to reuse a response for later ranges of the same read', async () => {
+  test('is allowed to serve later ranges of a read from the response that it cached for that read', async () => {
     stored({ 'x-cache': 'MISS' });
     await ask('a2');
     stored({ 'x-cache': 'HIT', age: '1' });
@@ -297,7 +297,8 @@ describe('an intermediate cache', () => {
     stored({ 'x-cairn-question': 'b1' });
     expect(await ask('b1')).toEqual(FILE.subarray(0, 10));
     expect(await ask('b2')).toMatchObject({ cause: 'cached' });
-    // This response was cached before the server echoed nonces.
+    // This cached response has no nonce, as if it were stored before the server began to echo
+    // nonces.
     stored({});
     expect(await ask('b3')).toMatchObject({ cause: 'cached' });
     expect(await ask(null)).toEqual(FILE.subarray(0, 10));

@@ -24,7 +24,7 @@ const event = (eventId: string) => JSON.stringify({ eventId });
 const rejected = (status: number, code: string) => ({ status, json: { error: { code } } });
 
 describe('a key', () => {
-  test('accepts one append per version, and the same append again', async () => {
+  test('accepts one append per version, and treats a repeat of that append as a duplicate', async () => {
     const first = await post('/keys/account:1?after=0', event('a'));
     expect(keyReceiptSchema.parse(first.json)).toMatchObject({ id: 'account:1@1', version: 1 });
     expect((await post('/keys/account:1?after=0', event('a'))).json).toMatchObject({
@@ -43,7 +43,7 @@ describe('a key', () => {
     expect((await post('/keys/twice?after=0&after=0', event('b'))).status).toBe(200);
   });
 
-  test('has a history in pages, and a newest version', async () => {
+  test('returns its history in pages, and its newest version on request', async () => {
     const read = async (query: string) => {
       const { entries, next } = historySchema.parse((await get(`/keys/account-2${query}`)).json);
       return [entries.map(({ version }) => version), next];
@@ -178,7 +178,7 @@ describe('a page of blocks', () => {
   });
 
   test.each(['/blocks?from=9000', '/blocks?since=0&from=9000', '/blocks/9000'])(
-    'beyond the end is retryable: %s',
+    'beyond the latest block gets a retryable error: %s',
     async (path) => {
       const error = { code: 'BLOCK_NOT_FOUND', retryable: true, retryAfterMs: 1_000 };
       expect(await get(path, { 'Cairn-Wait-Ms': '0' })).toMatchObject({
@@ -189,7 +189,7 @@ describe('a page of blocks', () => {
   );
 });
 
-test('an invalid id gets advice that fits HTTP, alone and in a batch', async () => {
+test('an invalid id gets advice written for HTTP clients, whether it is submitted alone or in a batch', async () => {
   const batch = JSON.stringify({ transactions: [{ id: 'payment 18', text: 'x' }] });
   const [outcome] = (await post('/batches', batch)).json.outcomes;
   const { json } = await post('/transactions', 'x', { 'Idempotency-Key': 'payment 18' });
@@ -199,7 +199,7 @@ test('an invalid id gets advice that fits HTTP, alone and in a batch', async () 
   expect(page).toContain(JSON.stringify(outcome.error));
 });
 
-test('a write with a signature or condition that its route would drop is rejected', async () => {
+test('a write is rejected if it has a signature or condition that the route would otherwise ignore', async () => {
   const batch = JSON.stringify({ transactions: [{ id: 'dropped-1', text: 'x' }] });
   for (const name of ['Cairn-Author', 'Cairn-Signature']) {
     const reply = await post('/batches', batch, { [name]: '00' });
@@ -248,7 +248,7 @@ test('a read evaluates If-Match before If-None-Match', async () => {
   expect(Object.keys(responses)).toEqual(expect.arrayContaining(['304', '412']));
 });
 
-test('an event stream resumes at the query parameter of an EventSource polyfill', async () => {
+test('an event stream resumes from the last event id that an EventSource polyfill sends in the query', async () => {
   await post('/transactions', 'pay 5');
   const { height } = (await get('')).json;
   const events = await (await fetch(url(`/live?once=true&lastEventId=${height - 2}`))).text();

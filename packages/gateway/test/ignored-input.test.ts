@@ -28,14 +28,14 @@ function check(route: Route, search: string, headers: Record<string, string> = {
   return checkIgnoredInput(route, request as RouteRequest);
 }
 
-test('only released routes accept unknown query parameters', () => {
+test('only the routes of earlier releases accept unknown query parameters', () => {
   const lenient = routes.filter(({ isStrict }) => !isStrict).map(({ operationId }) => operationId);
   expect(lenient.sort()).toEqual(releasedRoutes.trim().split(/\s+/).sort());
   expect(() => check({ ...routeOf('getBlock'), isStrict: true }, 't=1')).toThrow('"t"');
 });
 
 describe.each(routes.map((route) => [route.operationId, route] as const))('%s', (_, route) => {
-  test('rejects the conditions and filters of all other routes', () => {
+  test('rejects the condition and filter parameters that belong to other routes', () => {
     // These two select the format of the response.
     const own = [...queryNamesOf(route), 'payload', 'once'];
     const others = routes.flatMap(queryNamesOf).filter((name) => !own.includes(name));

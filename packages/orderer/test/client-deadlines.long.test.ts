@@ -1,6 +1,7 @@
 /**
- * Every public call of the library ends at its signal and at its timeout, whichever of its requests
- * the orderers stop answering. Each attempt uses a new client, which has nothing cached.
+ * Every public call of the library must end when its signal is aborted or its timeout expires, no
+ * matter at which request the orderers stop answering. Each attempt uses a new client, which has
+ * nothing cached.
  */
 import { setImmediate } from 'node:timers/promises';
 import { ChannelClient, ChannelKey, type Client, type ReadOptions } from '@cairn/client';
@@ -13,7 +14,10 @@ import { advanceUntil, settle, simulatedClient } from './support/simulated-clien
 /** Shorter than the library's own timeouts, but long enough for every request to be reached. */
 const TIMEOUT_MS = 1_500;
 const LATENESS_MS_MAX = 110;
-/** Replies are slow, so that a call whose requests each get the full timeout ends too late. */
+/**
+ * Replies are slow, so a call that wrongly gives each of its requests the full timeout will end too
+ * late.
+ */
 const REPLY_DELAY_MS = 60;
 
 const author = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
@@ -162,7 +166,7 @@ async function forEachRequest(
 describe('a signal', () => {
   const calls = Object.entries({ ...singleCalls, ...steppedCalls, ...callsWithoutTimeout });
 
-  test.each(calls)('ends %s at each of its requests', async (name, call) => {
+  test.each(calls)('ends %s, whichever of its requests is pending', async (name, call) => {
     let stop = new AbortController();
     const createOptions = () => {
       stop = new AbortController();
@@ -193,7 +197,7 @@ describe('a signal', () => {
 describe('a timeout', () => {
   const calls = Object.entries({ ...singleCalls, ...steppedCalls, ...callsWithoutSignal });
 
-  test.each(calls)('ends %s at each of its requests', async (name, call) => {
+  test.each(calls)('ends %s, whichever of its requests is pending', async (name, call) => {
     const createOptions = () => ({ timeoutMs: TIMEOUT_MS });
     await forEachRequest(call, createOptions, async ({ hasEnded, state }, request) => {
       await advanceUntil(cluster, hasEnded);
