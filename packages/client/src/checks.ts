@@ -133,7 +133,10 @@ const kind = must((value) => value === 'data' || value === 'config', 'data or co
 /** Also recognizes a `Date` from another realm, such as Jest's, unlike `instanceof`. */
 const isDate = (value: unknown) => Object.prototype.toString.call(value) === '[object Date]';
 
-/** Applications use these numbers to mean "no end". The first is the latest valid `Date`. */
+/**
+ * Applications pass these numbers to mean "no end". The first number is the time of the latest
+ * valid `Date`.
+ */
 const endsOfTime: readonly unknown[] = [8.64e15, Number.MAX_SAFE_INTEGER, Number.MAX_VALUE];
 
 export const time = must(
@@ -185,9 +188,9 @@ const strictCalls: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Calls that reject every unknown option. Ignoring a filter of `history` would return versions that
- * the caller then counts twice. Calls that are not listed only warn, because released applications
- * may pass them unknown options.
+ * Calls that reject every unknown option. For example, if `history` ignored a filter, it would
+ * return versions that the caller has already processed. Calls that are not listed only warn,
+ * because released applications may pass them unknown options.
  */
 const closedCalls: ReadonlySet<string> = new Set(['history', 'submitAtomic', 'An item']);
 

@@ -189,7 +189,10 @@ export class ChannelKey {
     return versionId(this.name, version);
   }
 
-  /** A caller that mistakes its own earlier attempt for a lost race would append the event twice. */
+  /**
+   * Handles an append whose version already exists. A caller that mistook its own earlier attempt
+   * for another writer's append would append the event twice.
+   */
   #versionTaken(after: number, eventId: string, existing: CommittedTransaction | null): CairnError {
     const taken = `already has version ${after + 1}`;
     const event = `eventId ${JSON.stringify(eventId.slice(0, 100))}`;

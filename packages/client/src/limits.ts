@@ -15,8 +15,10 @@ export const ATTEMPT_TIMEOUT_MS = 1_000;
 export const READ_WAIT_MS = 1_000;
 /** The timeout of one read attempt. It must be longer than `READ_WAIT_MS`. */
 export const READ_ATTEMPT_TIMEOUT_MS = 2_000;
-/** The initial timeout for reading data that an orderer already has. It doubles on each retry. */
+/**
+ * The initial timeout for a read that an orderer can answer immediately. It doubles on each retry.
+ */
 export const READ_PROMPT_MS = 500;
 
-/** The number of mismatched replies after which a request fails. */
+/** A request fails after this many replies that do not match it. */
 export const STRANGE_REPLIES_MAX = 3;

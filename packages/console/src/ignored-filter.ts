@@ -2,7 +2,10 @@
 import { isConditionName, isListOptionName } from '@cairn/transport';
 import { type Place, placeOf } from './places.ts';
 
-/** A page applies only the first of its parameters that the URL contains. */
+/**
+ * The query parameters that each page supports, in order of precedence. If a URL has several of
+ * them, the page applies only the first in this list.
+ */
 const parameters: Partial<Record<Place['page'], readonly string[]>> = {
   channel: ['until', 'after', 'from'],
   key: ['until', 'from'],

@@ -97,7 +97,8 @@ function Console({ place }: { readonly place: Place }) {
   if (channels.state === 'failed' && channels.code === 'NOT_AUTHENTICATED') {
     return <Login message={channels.message} />;
   }
-  // Transactions do not wait for the list of channels, which needs replies from all orderers.
+  // Render the transactions page without waiting for the list of channels, which needs replies from
+  // all orderers.
   const isEarly = channels.state === 'loading' && place.page === 'channel';
   if (channels.state !== 'loaded' && !isEarly) return <Layout>{waitingFor(channels)}</Layout>;
   const found = channels.state === 'loaded' ? channels.value : [];

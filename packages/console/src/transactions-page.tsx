@@ -17,7 +17,10 @@ const END = Number.POSITIVE_INFINITY;
 
 interface Page {
   readonly rows: readonly Row[];
-  /** Set if the page ends at a time that no block has passed yet. */
+  /**
+   * True if the page ends at a time that is later than the newest block, so that more transactions
+   * can still appear on it.
+   */
   readonly canGrow?: boolean;
 }
 

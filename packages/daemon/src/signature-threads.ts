@@ -44,7 +44,8 @@ interface Thread {
 }
 
 /**
- * About two milliseconds of work: more than a message to a thread costs, with little added latency.
+ * The number of signatures per batch, which is about two milliseconds of work. That outweighs the
+ * cost of messaging a thread, and adds little latency.
  */
 const BATCH = 32;
 /**

@@ -12,7 +12,7 @@ import { paint } from '../terminal.ts';
 
 function entryLine({ version, timestamp, block, payload }: KeyEntry): string {
   const place = paint('dim', `${timestamp}  block ${block}`);
-  // Hexadecimal takes two characters per byte, so this width never cuts a payload short.
+  // Hexadecimal takes two characters per byte, so this width is enough for the entire payload.
   const text = payloadPreview(payload, 2 * payload.length);
   return `${paint('bold', String(version).padStart(6))}  ${place}  ${text}`;
 }

@@ -66,8 +66,8 @@ export class ChannelVerifier {
       genesis: async () => options.genesis ?? (await options.fetch(0)).bytes,
       recovered: (height) => options.pin.recovered(height),
     });
-    // Config blocks define the voters, so those on the path to the genesis block are also checked
-    // against the tree.
+    // Config blocks define the voters, so each config block that is fetched to verify a signature
+    // is also checked against the certified tree.
     const fetch = async (number: BlockNumber): Promise<Uint8Array> => {
       const block = await options.fetch(number);
       await this.#isCertified(block, {});
@@ -158,13 +158,16 @@ export class ChannelVerifier {
   }
 }
 
-/** The limit on hashes that wait for a checkpoint: several minutes of blocks. */
+/**
+ * The maximum number of block hashes that are kept until a checkpoint covers them. This is enough
+ * for several minutes of blocks.
+ */
 const PENDING_HASHES_MAX = 10_000;
 
 /**
  * Checks the blocks of one stream against the certified tree. Certified blocks are checked before
- * they are delivered, with one request per tile. Newer blocks are delivered immediately, and are
- * checked within about a second of the next block.
+ * they are delivered, with one request per tile. Blocks that are not yet certified are delivered
+ * immediately, and are checked within about a second after the next block arrives.
  */
 class CertifiedStream {
   readonly #crypto: Crypto;
@@ -197,7 +200,8 @@ class CertifiedStream {
     if (!this.isInCurrentRange(block)) {
       this.#range = await this.#blocks.requireHash(number, block.hash);
     }
-    // The hash chain links all earlier blocks to this one.
+    // This certified block is hash-linked to all earlier blocks, so the pending blocks need no
+    // separate check.
     this.#pending = { first: number + 1, hashes: [] };
     return true;
   }

@@ -68,8 +68,8 @@ import { nullIfMissing } from './tree-source.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
 /**
- * A partitioned orderer knows no leader even if one exists. After this many leaderless replies, the
- * channel is assumed to have none.
+ * A partitioned orderer reports no leader even if the channel has one. The channel is assumed to
+ * have no leader only after this many such replies.
  */
 const LEADERLESS_MAX = 2;
 
@@ -103,8 +103,8 @@ interface Source {
 const NOTHING = new Uint8Array(0);
 
 /**
- * The reader checks for a recovery after this many replies from orderers that do not have a block
- * that is known to exist.
+ * An orderer can reply that it does not have a block that is known to exist. After this many such
+ * replies, the reader checks whether `cairn recover` discarded the block.
  */
 const BEHIND_MAX = 3;
 
@@ -216,8 +216,8 @@ export class ChannelReader {
   }
 
   /**
-   * Wraps a reply parser. Lagging orderers catch up quickly, so repeated lagging replies trigger a
-   * check for blocks lost to `cairn recover`.
+   * Wraps a reply parser. An orderer that lags catches up quickly, so if replies keep reporting a
+   * missing block, this checks whether `cairn recover` discarded the block.
    */
   #withRecoveryCheck<T>(read: (message: BusMessage) => T): (message: BusMessage) => T {
     let behind = 0;
@@ -341,8 +341,8 @@ export class ChannelReader {
   }
 
   /**
-   * Returns the first block that is not pruned, and the leader's height, because the orderer that
-   * replies first may still be catching up.
+   * Returns the first block that is not pruned, and the channel's height. The height comes from the
+   * leader, because another orderer may still be catching up.
    */
   async extent(options: ReadOptions): Promise<{ readonly kept: number; readonly height: number }> {
     const { signal } = options;
@@ -407,11 +407,12 @@ export class ChannelReader {
   /**
    * Rejects with `CHANNEL_MISMATCH` if `cairn recover` discarded a block that the stream already
    * delivered. The application must be told, because a new block has taken that number. If there
-   * was no recovery, the next block is the invalid one.
+   * was no recovery, this resolves, and the caller rejects the next block for breaking the hash
+   * chain.
    */
   async #requireNotLost(number: number, hash: string): Promise<void> {
     try {
-      // Verifying the latest configuration walks through every recovery.
+      // Verify the latest config block, which makes the verifier discover every recovery before it.
       await this.knownBlock((await this.info({})).configNumber, {});
       if (this.#verifier.signatures.recoveryUpTo(number) === null) return;
       const present = await this.knownBlock(number, {}).catch(nullIfMissing);
@@ -477,8 +478,8 @@ export class ChannelReader {
       channelId: asHash(fromHex(this.#options.pin.channelId!)),
     };
     const { channel, channelId } = this.#identity;
-    // Names come from the configuration after the block. If a config block removes its own
-    // proposer, the proposer therefore has no name.
+    // Proposer names come from the configuration that is in effect after the block. The proposer of
+    // a config block therefore has no name if that block removes it from the channel.
     const nameOf = (nodeId: number) => after && nodeNameOf(after.config.config, nodeId);
     return createVerifiedBlock(block, { channel, channelId, nameOf }, certified, checkSignature);
   }

@@ -250,8 +250,8 @@ export class BlockVerifier {
   }
 
   /**
-   * Looks for a new recovery, and drops the cached states that it replaced. Returns true if there
-   * was one.
+   * Looks for a `cairn recover` that is not known yet, and drops the cached chain states that it
+   * invalidated. Returns true if a recovery was found.
    */
   async #applyNewRecovery(block: Block | BlockHead): Promise<boolean> {
     const { number, kind, configNumber } = block.header;

@@ -1,8 +1,8 @@
 /**
  * Converts the items of `submitAtomic` to transactions, and one receipt back to a receipt per item.
  *
- * The submitter handles a batch as a single submission under the id of its first item, so none of
- * the code that splits frames or retries their members can separate the items.
+ * The submitter handles a batch as a single submission under the id of its first item. The code
+ * that splits frames and retries individual submissions therefore cannot separate the items.
  */
 import { AUTHORSHIP_BYTES, type Authorship, type Transaction, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, type Receipt, refusal, requiredIdsBytes } from '@cairn/transport';
@@ -71,8 +71,8 @@ export function checkItems(
   return Array.from(items, (item: AtomicItem, at) => {
     try {
       const checked = checkItem(channel, item, isSigned);
-      // Without a unique id or eventId, two writers could send identical batches, and both would
-      // get the receipts of a single one.
+      // Without a unique id or eventId, two writers could send identical batches. Only one batch
+      // would be ordered, but both writers would get receipts.
       if (!hasOwnId) requireEventId(item.payload);
       const { id } = checked.transaction;
       if (ids.has(id)) {
@@ -134,7 +134,10 @@ export function checkFrameSize(
   throw cairnError('BATCH_TOO_LARGE', { message });
 }
 
-/** The items follow the first one in its block. */
+/**
+ * Derives a receipt for each item from the first item's receipt. The items are consecutive in one
+ * block.
+ */
 export function receiptsOf(first: Receipt, items: readonly CheckedItem[]): AtomicReceipt[] {
   const { timestampMs } = first;
   return items.map(({ transaction: { id }, version }, at) => {
