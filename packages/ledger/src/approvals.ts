@@ -1,9 +1,9 @@
 /**
  * The approvals that a config block requires:
- * - A change of settings or a recovery requires as many administrators as the current policy
- *   specifies, or none if there is no policy.
- * - A new policy must also be satisfied by its own administrators, because keys that cannot sign
- *   would lock the channel permanently.
+ * - A change of settings or a recovery requires approvals from as many administrators as the
+ *   current policy specifies, or none if there is no policy.
+ * - A change that introduces a new policy must also satisfy that policy. Otherwise, a policy with
+ *   keys that nobody holds would lock the channel permanently.
  * - A new node requires the approval of its own orderer, so that no other orderer can substitute a
  *   data directory.
  * - Any other change follows from the previous configuration and requires no approval.
@@ -108,7 +108,10 @@ export function checkRecoveryApprovals(
   return checkSigned(crypto, policies, approvals, recoverySigningBytes(place));
 }
 
-/** Returns null if the administrators have approved these settings, even if they are unchanged. */
+/**
+ * Returns null if enough administrators have approved these settings, and an error otherwise.
+ * Approvals are required even if the settings equal the current ones.
+ */
 export function checkSettingsApprovals(
   crypto: Crypto,
   channelId: Hash,

@@ -1,6 +1,6 @@
 /**
- * Verifies authors' signatures on transactions. A block by itself proves only that the orderers
- * ordered a transaction. Verifiers are cached by key, because creating one takes about a
+ * Verifies authors' signatures on transactions. A block by itself proves only that a transaction
+ * was ordered, not who wrote it. Verifiers are cached by key, because creating one takes about a
  * millisecond.
  */
 import { toHex } from './bytes.ts';

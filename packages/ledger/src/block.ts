@@ -75,8 +75,8 @@ export function buildBlock({ crypto, signer, header: fields, parts }: BuildOptio
 }
 
 /**
- * Decodes just enough to verify the signature. An invalid body is evidence against a member only if
- * the signature is valid.
+ * Decodes just enough of a block to verify its signature. The signature is checked before the body,
+ * because an invalid body can be blamed on a member only if that member signed the block.
  */
 export function decodeBlockHead(crypto: Crypto, bytes: Uint8Array): BlockHead | LedgerError {
   if (bytes.length > BLOCK_BYTES_MAX) return tooLarge(bytes.length);

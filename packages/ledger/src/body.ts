@@ -92,7 +92,10 @@ function checkCount(count: number, bodyBytes: number): LedgerError | null {
   return bodyBytes < bytesMin ? truncated() : null;
 }
 
-/** Counts transactions by their length fields, up to `countMax` + 1. Checks nothing else. */
+/**
+ * Counts transactions by their length fields, and stops at `countMax` + 1. Does not validate the
+ * transactions.
+ */
 export function countTransactions(
   bytes: Uint8Array,
   offset: number,

@@ -1,7 +1,7 @@
 /**
  * Audits a stored copy of a channel, block by block. A block that directly follows a valid block is
- * always checked with the rules that followers apply (`advanceChain`). Copies differ only in which
- * blocks they may lack, and in what vouches for the first block after such a gap:
+ * always checked with the rules that followers apply (`advanceChain`). The methods differ only in
+ * which blocks the copy is allowed to lack, and in how they verify the first block after a gap:
  *
  *   method            used for           after a gap, a block must       if the gap may hide a
  *                                        link to                         config block
@@ -77,9 +77,9 @@ export class ChainAuditor {
   }
 
   /**
-   * Verifies the next block, and relies on its certified hash only if its configuration may have
-   * been skipped. In all other cases, comparing that hash is up to the caller. Throws a
-   * `LedgerError` if the block is the expected one, but its configuration is invalid.
+   * Verifies the next block. The certified hash is used only after a gap that might contain a
+   * config block. In all other cases, the caller must compare the block with that hash. Throws a
+   * `LedgerError` if the block is the expected one, but holds an invalid configuration.
    */
   appendCertified(crypto: Crypto, block: Block, expected: ExpectedBlock): string | null {
     if (expected.number === 0) {

@@ -55,7 +55,8 @@ export function expectationsOf(
 ): BlockExpectations {
   const { config } = state.config;
   const proposerOf: VerifierOf = (proposer, kind) => {
-    // A non-voting node may propose only a recovery, which `verifyBlockRules` checks.
+    // A non-voting node is allowed to propose only a recovery block. `verifyBlockRules` checks
+    // that.
     const nodes = kind === 'config' ? config.nodes : proposersOf(config);
     const node = nodes.find(({ id }) => id === proposer);
     return node && verifierOf(crypto, node.key);
@@ -111,13 +112,13 @@ export function verifyNext(
  * Verifies the sequence of configurations for readers that do not have every block.
  *
  * A config block contains the hash of its predecessor, and the predecessor identifies the previous
- * configuration. Either it is a config block itself, or it is a data block whose `configNumber`
- * points to an earlier config block.
+ * configuration. The predecessor is either a config block itself or a data block whose
+ * `configNumber` points to an earlier config block.
  *
  * The walk follows these links backward to a known configuration or to the genesis block. It then
  * verifies forward with all the rules that followers apply, including administrator approvals. Only
- * the header of a data block is needed, because the signer of the config block vouches for its
- * hash.
+ * the header of a data block is needed, because the signed config block that follows it contains
+ * the hash of that header.
  */
 
 /** A complete config block, or the header of a data block. */
@@ -136,10 +137,16 @@ type Failure = Extract<ChainVerdict, { readonly ok: false }>;
 /** The result of a walk: the chain state after each config block visited, oldest first. */
 type WalkResult = { readonly ok: true; readonly states: readonly ChainState[] } | Failure;
 
-/** Yields the numbers of the blocks that it needs. The caller may supply unverified blocks. */
+/**
+ * A verification in progress, which yields the number of each block that it needs. It verifies the
+ * blocks itself, so the caller does not have to.
+ */
 export type ConfigWalk = Generator<BlockNumber, WalkResult, WalkedBlock>;
 
-/** Verifies the config block `number`, or the configuration that is active at block `given`. */
+/**
+ * Verifies config block `number`. If the caller passes block `number` as `given`, that block can
+ * also be a data block, and the configuration in effect at that block is verified.
+ */
 export function* walkConfigs(
   { crypto, begin, known }: ConfigWalkOptions,
   number: BlockNumber,

@@ -55,14 +55,19 @@ export interface Member {
   readonly role: MemberRole;
 }
 
-/** The Raft participant that serves a member. It has an id and one data directory. */
+/**
+ * The Raft participant that represents a member. Each node has an id and is tied to one data
+ * directory, so a member that loses its data gets a new node.
+ */
 export interface Node {
   /** The Raft id, also used as a block's `proposer`. Starts at 1; never reused in a channel. */
   readonly id: number;
   /** The member's name. A removed member's node continues to vote until it is replaced. */
   readonly name: OrdererName;
   readonly key: string;
-  /** A random number that was assigned to the data directory when it was created. */
+  /**
+   * Identifies the node's data directory: a random number assigned when the directory was created.
+   */
   readonly directory: number;
   readonly votes: boolean;
 }
@@ -81,8 +86,9 @@ export interface WriterPolicy {
 }
 
 /**
- * Announces the derivation rule of a Fabric channel. Orderers only store it. An adapter that does
- * not implement the rule stops at this block.
+ * Specifies which version of the rule for deriving Hyperledger Fabric blocks applies to this
+ * channel. Orderers only store this policy. A Fabric adapter that does not implement that version
+ * stops at this config block.
  */
 export interface FabricAdapterPolicy {
   readonly rule: number;
@@ -99,7 +105,10 @@ export interface Policies {
   readonly fabricAdapters?: FabricAdapterPolicy;
 }
 
-/** The part of the configuration that administrators control, and sign if a policy requires it. */
+/**
+ * The part of the configuration that administrators control. They must sign changes to it if the
+ * channel has an `admins` policy.
+ */
 export interface ChannelSettings {
   readonly version: 2;
   readonly channel: ChannelName;
@@ -385,7 +394,10 @@ const readDocument = object<Omit<ConfigDocument, 'isFirstVersion'>>({
 
 const firstConfigIn = configWith(isFirstName);
 
-/** Outgoing voters that are not members have no node in the result. See `withOutgoingNodes`. */
+/**
+ * Reads a version 1 document. The result has no nodes for outgoing voters that are no longer
+ * members; `withOutgoingNodes` adds them.
+ */
 function readFirstDocument(value: Fields): ConfigDocument {
   const fields = withCurrentFields(value);
   const config = firstConfigIn({ ...fields, outgoing: [] }, 'configuration');
@@ -414,9 +426,9 @@ function checkMembers(members: readonly Member[]): void {
 }
 
 /**
- * Two nodes can have the same name if the second replaces the first, whose data directory was lost.
- * The second node starts voting once it has caught up. Both must have the same key, so that a name
- * always identifies one orderer.
+ * Two nodes can have the same name while a new node replaces one whose data directory was lost. The
+ * new node starts voting once it has caught up. Both must have the same key, so that a name always
+ * identifies one orderer.
  */
 function checkNodes({ members, nodes, outgoing, nextNodeId }: ChannelConfig): void {
   const ids = nodes.map((node) => node.id);

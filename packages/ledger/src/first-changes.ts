@@ -23,8 +23,8 @@ export function withOutgoingNodes(before: ChannelConfig, config: ChannelConfig):
 }
 
 /**
- * If the orderer has rejoined, its new node has the same directory number, so the leaving node gets
- * a different number.
+ * Converts an outgoing voter to a non-voting node. If its orderer has already rejoined, the new
+ * node has the same data directory number, so the outgoing node is given a different one.
  */
 function leavingNode({ nodes }: ChannelConfig, node: Node): Node {
   const isTaken = nodes.some(({ directory }) => directory === node.directory);

@@ -41,7 +41,7 @@ const documentIn = object({
   outgoing: anyValue,
 });
 
-/** Reserved names that were valid in version 1. */
+/** Names that are reserved now, but were valid in version 1. */
 const RESERVED_LATER = ['state', 'watch', 'configure', 'any'];
 
 export const isFirstName = (text: string): boolean => isName(text) || RESERVED_LATER.includes(text);

@@ -67,7 +67,10 @@ export function initialSettings(definition: ChannelDefinition): ChannelSettings 
   return orThrow(readSettings(settings));
 }
 
-/** `directoryOf` returns each member's data directory number. Throws if the result is invalid. */
+/**
+ * Returns the configuration of a new channel, and throws if it is invalid. `directoryOf` returns
+ * the number that identifies a member's data directory.
+ */
 export function initialConfig(
   definition: ChannelDefinition,
   directoryOf: (name: OrdererName) => number,

@@ -2,19 +2,19 @@
  * The rules for changing from one configuration to the next, and the leader's choice of the next
  * step.
  *
- * Administrators change the settings, and the nodes then follow the members automatically:
+ * Administrators change the settings, and the leader then adjusts the nodes to match the members:
  * - Changing the settings takes one config block and leaves the nodes unchanged.
  * - Adding a node takes one block. The node starts without a vote.
  * - Changing the voters takes two blocks. The first lists the previous voters in `outgoing`. Voters
  *   of either set may propose blocks until the second block clears `outgoing`.
- * - Dropping a node that has neither a vote nor a member takes one block.
+ * - Dropping a non-voting node whose member was removed takes one block.
  * - Recovering from quorum loss takes two blocks. The first is marked `recovered` and gives the
  *   only vote to a new node of a surviving voter or learner. The second clears `outgoing`.
  * - Removing the channel takes one block. After that, members can only leave.
  *
  * Invariants: An id permanently identifies one orderer and data directory. A node must join without
  * a vote before it can get one. During a membership change, the number of voters never drops below
- * the smaller of the previous and the requested number.
+ * the previous number or the requested number, whichever is smaller.
  */
 import {
   type ChannelConfig,
@@ -74,7 +74,10 @@ export function nodeOf({ nodes }: ChannelConfig, name: string): Node | undefined
   return nodes.findLast((node) => node.name === name);
 }
 
-/** Returns false if the node must leave because its member was removed or it is being replaced. */
+/**
+ * Returns whether a node should stay in the channel. A node must leave if its member was removed,
+ * or if a newer node of the same member replaces it.
+ */
 function isWanted(config: ChannelConfig, node: Node): boolean {
   return (
     nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name)
@@ -114,7 +117,7 @@ export function addNode(
   const member = config.members.find((each) => each.name === name);
   if (member === undefined) throw invalidChange(`${name} is not a member`);
   const node: Node = { id: config.nextNodeId, name, key: member.key, directory, votes: false };
-  // An earlier node of this member is replaced immediately if it has no vote yet.
+  // If this member already has a non-voting node, the new node replaces it immediately.
   const kept = config.nodes.filter((each) => each.votes || each.name !== name);
   return checked(config, { ...config, nodes: [...kept, node], nextNodeId: node.id + 1 });
 }
@@ -143,8 +146,8 @@ export function nextNodes(
 /**
  * Returns the configuration in which one surviving orderer continues alone after the quorum is
  * permanently lost. The orderer gets a new node, which voids the votes and acknowledgements of its
- * old node. If it is a learner, it keeps the vote until the configured voters are back. Throws
- * `CONFIG_CHANGE`.
+ * old node. If the orderer is configured as a learner, its new node still votes until the
+ * configured voters are back. Throws `CONFIG_CHANGE`.
  */
 export function recoveredConfig(
   config: ChannelConfig,
@@ -171,7 +174,10 @@ export function recoveredConfig(
   };
 }
 
-/** Returns null if `next` is the result of `recoveredConfig` for its only voter. */
+/**
+ * Returns null if `next` equals the configuration that `recoveredConfig` produces for the only
+ * voter in `next`.
+ */
 export function checkRecovery(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   const [voter] = votersOf(next);
   if (voter === undefined) return invalidChange('a recovery must leave one voter');
@@ -195,8 +201,8 @@ function nextVoters(config: ChannelConfig, isReady: (node: Node) => boolean): No
     .flatMap((name) => nodeOf(config, name) ?? [])
     .filter((node) => node.votes || isReady(node));
   const leaving = votersOf(config).filter((node) => !ready.some(({ name }) => name === node.name));
-  // Prefer nodes that are not being replaced by a newer node of the same name, because a replaced
-  // node has lost its data directory.
+  // When departing nodes must keep their votes for now, prefer those that no newer node of the same
+  // name is replacing. A node that is being replaced has lost its data directory.
   const ordered = [
     ...leaving.filter((node) => nodeOf(config, node.name) === node),
     ...leaving.filter((node) => nodeOf(config, node.name) !== node),
@@ -275,9 +281,9 @@ function checkIds(previous: ChannelConfig, next: ChannelConfig): LedgerError | n
 }
 
 /**
- * Checks a change of votes. If the votes are unchanged, `outgoing` must be empty. If they change,
- * `outgoing` must list the previous voters, no node may be added or removed, and enough voters must
- * remain.
+ * Checks a change to the set of voters. If the set is unchanged, `outgoing` must be empty. If it
+ * changes, `outgoing` must list the previous voters, no node may be added or removed, and enough
+ * voters must remain.
  */
 function checkVotes(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   const [before, after] = [idsOf(votersOf(previous)), idsOf(votersOf(next))];

@@ -159,8 +159,9 @@ export function verifyInclusion(crypto: Crypto, claim: InclusionClaim): boolean 
 }
 
 /**
- * Computes the root of the tree that ends with the leaf, from its inclusion proof in any larger
- * tree. The left siblings in the proof are exactly the complete subtrees that precede the leaf.
+ * Given a leaf's inclusion proof in any larger tree, computes the root of the smaller tree in which
+ * that leaf is the last. The left siblings in the proof are exactly the complete subtrees that
+ * precede the leaf.
  */
 export function rootEndingWith(crypto: Crypto, claim: Omit<InclusionClaim, 'root'>): Uint8Array {
   const { leaf, index, treeSize, proof } = claim;
@@ -168,8 +169,8 @@ export function rootEndingWith(crypto: Crypto, claim: Omit<InclusionClaim, 'root
 }
 
 /**
- * Hashes a subtree's root with its siblings up to the top. Returns two roots: that of the tree
- * ending with the subtree, and that of the entire tree.
+ * Hashes a subtree's root with its siblings, up to the top of the tree. Returns two roots: the root
+ * of the smaller tree that ends with this subtree, and the root of the entire tree.
  */
 function climb(
   crypto: Crypto,
@@ -225,7 +226,8 @@ function rootsIn(
   if (!isSize(oldSize) || !isSize(newSize) || oldSize > newSize) return null;
   if (oldSize === 0 && newSize > 0) return null;
   const { siblingRanges, rest } = descendTo(oldSize - 1, newSize, ({ end }) => end === oldSize);
-  // A complete old tree is itself the first node of the path and is not repeated in the proof.
+  // If the old tree is a complete subtree, its root is the first node of the path, and the proof
+  // omits it.
   const path = rest.start > 0 ? proof : oldRoot && [oldRoot, ...proof];
   const [from, ...siblings] = path ?? [];
   const isComplete =

@@ -22,7 +22,10 @@ export interface RaftConfig {
 export interface NumericSetting {
   readonly min: number;
   readonly max: number;
-  /** Omitted for an optional setting. New settings are optional, because stored blocks lack them. */
+  /**
+   * The default value, omitted for an optional setting. Settings added in later releases must be
+   * optional, because existing config blocks do not contain them.
+   */
   readonly byDefault?: number;
   readonly description: string;
 }
@@ -44,8 +47,8 @@ const TICK_MS_MAX = 5_000;
 /** With a shorter timeout, one slow write triggers an election and elections never settle. */
 const ELECTION_MS_MIN = 100;
 /**
- * A hung leader blocks the channel for this long. During that time, the timeout itself cannot be
- * changed either.
+ * The maximum election timeout. A hung leader blocks the channel for one election timeout, and
+ * administrators cannot lower the timeout until a new leader is elected.
  */
 const ELECTION_MS_MAX = 60_000;
 const TICKS_MAX = ELECTION_MS_MAX / TICK_MS_MIN;

@@ -3,8 +3,8 @@
 const symbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '⇤' };
 
 /**
- * Puts text on one line by replacing separators with symbols. Spaces would not show which column of
- * a table is empty.
+ * Puts text on one line by replacing separators with visible symbols. If they were replaced with
+ * spaces, an empty column in a table would be invisible.
  */
 export const showSeparators = (text: string): string =>
   text.replaceAll(/[\t\n\r]/g, (separator) => symbols[separator]!);
@@ -12,7 +12,7 @@ export const showSeparators = (text: string): string =>
 /** Includes the sign, the exponent, and decimal and thousands separators. */
 const NUMBER = /[-+−]?\p{Nd}(?:[.,'’_]?\p{Nd}|\s\d{3}|[eE][-+]?\d)*/gu;
 
-/** The number of characters after a cut that are needed to tell whether a number continues. */
+/** How many characters past the truncation point are needed to tell whether it splits a number. */
 export const LOOKAHEAD_CHARACTERS = 4;
 
 /**

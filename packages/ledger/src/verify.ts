@@ -2,10 +2,10 @@
  * Verifies a block against its position in the chain.
  *
  * `verifyBlock` checks the signature first, so there are two classes of failure. `PROPOSER` and
- * `SIGNATURE` mean that no authorized member signed the block, which should be dropped and counted.
- * Any other reason means that a legitimate proposer broke a rule, or that another sender altered
- * the block's body or position. The orderer's `ChainLog` distinguishes these two cases. Limits come
- * from the latest config block that precedes the block.
+ * `SIGNATURE` mean that no authorized member signed the block, so the block should be dropped and
+ * counted. Any other reason means that a legitimate proposer broke a rule, or that another sender
+ * altered the block's body or position. The orderer's `ChainLog` distinguishes these two cases.
+ * Limits come from the latest config block that precedes the block.
  *
  * All releases must reach the same verdict on a block, or a channel with mixed releases would halt.
  * A new rule may therefore apply only when a new configuration field enables it.

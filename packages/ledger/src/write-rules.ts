@@ -28,7 +28,7 @@ export interface BrokenWriteRule {
     | 'NOT_SIGNED'
     | 'NOT_A_WRITER';
   readonly details?: { readonly message: string };
-  /** The reason with which followers reject a block that contains such a transaction. */
+  /** The error that followers report when they reject a block containing such a transaction. */
   readonly fault: 'REMOVED' | 'FROZEN' | 'LIMITS' | 'AUTHOR';
   readonly message: string;
 }

@@ -83,7 +83,7 @@ function rootOfRange(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash {
 
 /**
  * Returns the roots of the complete subtrees that cover a range, largest first. The range must
- * start on a subtree boundary, as all proof ranges do.
+ * start on a subtree boundary. Every range that a proof uses does.
  */
 function rootsOfComplete(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash[] {
   const roots: Hash[] = [];

@@ -64,7 +64,7 @@ export interface Fork {
   readonly consistency: readonly Hash[];
 }
 
-/** A reader has detected a fork in which a majority of the voters signed both histories. */
+/** Reports a fork: a majority of the voters signed each of two conflicting histories. */
 export class TwoHistoriesError extends LedgerError {
   readonly evidence: string;
 
@@ -80,7 +80,7 @@ export class TwoHistoriesError extends LedgerError {
 
 export interface Contradiction {
   readonly kind: 'fork' | 'blocks';
-  /** The origin of the checkpoints, or the channel id in hex. */
+  /** Identifies the channel: the origin line of the checkpoints, or the channel id in hex. */
   readonly of: string;
   /** The conflict is within the first `height` blocks. */
   readonly height: number;
@@ -122,7 +122,10 @@ function keyLine(crypto: Crypto, name: string, publicKey: Uint8Array): string {
 /** Maps public keys (`U...`) to member names. */
 export type KeyNames = ReadonlyMap<string, string>;
 
-/** Verifies evidence, or returns `BAD_EVIDENCE` and the reason. Without `names`, any key counts. */
+/**
+ * Verifies evidence, or returns `BAD_EVIDENCE` and the reason. If `names` is omitted, signatures by
+ * any key are accepted.
+ */
 export const judgeEvidence = (
   crypto: Crypto,
   text: string,

@@ -7,10 +7,10 @@
  *   config block  0x02 | check 4 | block
  *   header        0x03 | check 4 | header 142
  *
- * `check` detects corruption that verification would miss: a majority of valid signatures is
- * enough, so an additional corrupted signature line would pass as a signature by an unknown key.
- * `check` is a truncated hash of the rest of `extra` and of all signature lines whose names start
- * with `cairn/`. It excludes other signatures so that witnesses can add theirs later.
+ * `check` detects corruption that verification would miss: verification needs valid signatures from
+ * only a majority, and would ignore a corrupted extra signature line as belonging to an unknown
+ * key. `check` is a truncated hash of the rest of `extra` and of all signature lines whose names
+ * start with `cairn/`. It excludes other signatures so that witnesses can add theirs later.
  *
  * Parsing checks only the syntax. `verify-proof.ts` verifies a proof.
  */
@@ -34,7 +34,7 @@ import {
 } from './note.ts';
 
 const FIRST_LINE = 'c2sp.org/tlog-proof@v1';
-/** Allows for a 640 KiB transaction and a few hundred handovers. */
+/** Allows for a 640 KiB transaction and a few hundred handovers (proofs of membership changes). */
 const CHARACTERS_MAX = 16 * 1024 * 1024;
 const OWN_NAMES = 'cairn/';
 const CHECK_BYTES = 4;
@@ -75,7 +75,10 @@ export function formatProof(crypto: Crypto, proof: ProofFile): string {
   return `${FIRST_LINE}\nextra ${toBase64(extra)}\nindex ${number}\n${hashes}\n${formatNote(checkpoint)}`;
 }
 
-/** The cause may be innocent: email clients wrap long lines, and editors remove empty lines. */
+/**
+ * Creates the error for a proof whose text was altered. The change may be accidental: email clients
+ * wrap long lines, and editors remove empty lines.
+ */
 export const alteredProof = (code: LedgerErrorCode, why: string): LedgerError =>
   new LedgerError(
     code,
@@ -214,7 +217,10 @@ export function proveTransaction(
   });
 }
 
-/** Creates a proof containing an entire config block. It is a handover if the voters change. */
+/**
+ * Creates a proof that contains an entire config block. If the block changes the voters, this proof
+ * is called a handover.
+ */
 export function proveConfig(source: ProofSource, block: Block): string {
   return proofOf(source, block, { kind: 'config', block: block.bytes });
 }

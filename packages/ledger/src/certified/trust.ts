@@ -1,6 +1,7 @@
 /**
  * A `Trust` is the set of voters, from one verified configuration, whose cosignatures a reader
- * accepts. `walkHandovers` advances from those voters to their successors.
+ * accepts. `walkHandovers` advances from those voters to their successors by following handovers. A
+ * handover is the proof of a config block that changes the voters, signed by the previous voters.
  *
  * Invariant: The configuration of a `Trust` comes from the genesis block, from a block certified by
  * a majority of the voters of an earlier `Trust`, or from a block that the application trusts.
@@ -69,8 +70,8 @@ export const cosignersAmong = (crypto: Crypto, nodes: readonly Node[]): readonly
 
 /**
  * Returns the voters' cosignatures on a checkpoint. Fails with `OTHER_HISTORY` for a different
- * origin, `BAD_COSIGNATURE` for an invalid signature, or `TOO_FEW_SIGNATURES` for fewer than
- * `needed`.
+ * origin, `BAD_COSIGNATURE` for an invalid signature, or `TOO_FEW_SIGNATURES` if fewer than
+ * `needed` voters have signed.
  */
 export function certifiersOf(
   crypto: Crypto,
@@ -95,7 +96,10 @@ export function certifiersOf(
   );
 }
 
-/** Verifies the log signatures. Signatures by keys other than these voters' keys are ignored. */
+/**
+ * Verifies the signatures that orderers added in the role of the log (see `signAsLog`). Signatures
+ * by keys that do not belong to the trusted voters are ignored.
+ */
 function isLogSignatureValid(
   crypto: Crypto,
   { cosigners }: Trust,
@@ -125,15 +129,16 @@ export function isInTree(crypto: Crypto, proof: ParsedProof, blockHash: Hash): b
   });
 }
 
-/** Like `successorsOf`, for the text of a handover. */
+/** Like `successorsOf`, but takes the text of a proof file and parses it first. */
 export function handOver(crypto: Crypto, trust: Trust, text: string): Trust | LedgerError | null {
   const proof = parseProof(crypto, text);
   return proof instanceof LedgerError ? proof : successorsOf(crypto, trust, proof);
 }
 
 /**
- * Returns the `Trust` after a handover. Returns null if the handover is not for a later
- * configuration, or was not signed by a majority of the trusted voters.
+ * Returns the `Trust` for the new voters in a handover (the proof of a membership change). Returns
+ * null if the handover is not for a later configuration, or was not signed by a majority of the
+ * trusted voters.
  */
 function successorsOf(
   crypto: Crypto,
@@ -168,7 +173,8 @@ export function configBlockIn(crypto: Crypto, proof: ParsedProof): Block | Ledge
  * application vouches for it. Returns an error if the state's text, signatures and configuration
  * are inconsistent.
  *
- * Outgoing voters also count, because they sign the tree that ends with the membership change.
+ * A majority of the outgoing voters is also sufficient, because they sign the checkpoint whose last
+ * block is the membership change.
  */
 export function isSignedState(
   crypto: Crypto,
@@ -198,8 +204,9 @@ export function faultOfConfigBlock(crypto: Crypto, { block, config }: Trust): st
 }
 
 /**
- * Creates the error for an unsigned trusted state that conflicts with a tree signed by the voters.
- * Such a conflict is not evidence against the voters.
+ * Creates the error for a conflict between an unsigned trusted state and a checkpoint that the
+ * voters signed. The voters never signed the trusted state, so the conflict is not evidence against
+ * them.
  */
 export function unsignedStateConflict(trust: Trust, { size }: SignedCheckpoint): LedgerError {
   return new LedgerError(
@@ -232,23 +239,27 @@ export interface Certified {
   readonly trust: Trust;
   readonly cosignatures: readonly Cosignature[];
   /**
-   * The set of voters with the smallest majority along the handover path. Null if the checkpoint is
-   * that of the trusted state.
+   * Of all the voter sets that verification relied on, the one whose majority takes the fewest
+   * keys. Null if the checkpoint is the trusted state's own.
    */
   readonly weakest: Trust | null;
-  /** The handovers that lead to these voters, oldest first. */
+  /** The proofs of the membership changes (handovers) that lead to these voters, oldest first. */
   readonly handovers: readonly string[];
 }
 
-/** Returns the time at or after which a majority signed, or undefined if there is no majority. */
+/**
+ * Returns the latest time such that a majority of the voters signed at or after it, or undefined if
+ * no majority has signed.
+ */
 export function majoritySignedAtMs({ cosignatures, trust }: Certified): number | undefined {
   const times = cosignatures.map(({ timeS }) => timeS * 1000).sort((left, right) => right - left);
   return times[quorumOf(trust) - 1];
 }
 
 /**
- * When too few trusted voters have signed, yields a request for the first handover at or after
- * block `from`. The caller responds with the handover's text, or null if there is none.
+ * A checkpoint verification in progress. If too few trusted voters have signed, it yields a request
+ * for the first handover (proof of a membership change) at or after block `from`. The caller
+ * responds with the handover's text, or null if there is none.
  */
 export type Walk = Generator<
   { readonly trust: Trust; readonly from: number },
@@ -303,7 +314,10 @@ const quorumOf = ({ cosigners }: Trust): number => majorityOf(cosigners.length);
 const isSameTree = (known: Checkpoint | null, { origin, size, root }: Checkpoint): boolean =>
   known?.origin === origin && known.size === size && equalBytes(known.root, root);
 
-/** Runs a walk with the handovers from a proof file, oldest first. */
+/**
+ * Runs a `Walk` to completion, answering its requests from the handovers in a proof file, which are
+ * sorted oldest first.
+ */
 export function walkThrough(handovers: readonly string[], walk: Walk): Certified | LedgerError {
   const texts = handovers.values();
   let step = walk.next();

@@ -76,8 +76,8 @@ export interface VerifiedProof {
   readonly timestampMs: number;
   /**
    * A time by which the block existed. If a majority of voters is honest, at least one honest voter
-   * attests to this time. Null if there are too few signatures, as can happen for the tree of a
-   * trusted state.
+   * attests to this time. Null if there are too few signatures, which can happen if the proof uses
+   * the trusted state's own checkpoint.
    */
   readonly existedAtMs: number | null;
   readonly payload: Uint8Array;
@@ -88,8 +88,9 @@ export interface VerifiedProof {
   readonly voters: readonly ProofSignature[];
   readonly witnesses: readonly ProofSignature[];
   /**
-   * The keys that an attacker would need to forge this proof: `keys` of the `voters` in config
-   * block `block`. Null if the proof is in the tree of the trusted state, which no key can alter.
+   * What an attacker would need in order to forge this proof: the signing keys of `keys` voters,
+   * out of the `voters` in config block `block`. Null if the proof uses the trusted state's own
+   * checkpoint, in which case stolen keys cannot forge it.
    */
   readonly restsOn: {
     readonly keys: number;
@@ -211,7 +212,7 @@ function certify(
 function existedAtMs({ trust: { cosigners }, cosignatures }: Certified): number | null {
   const times = cosignatures.map(({ timeS }) => timeS).sort((left, right) => left - right);
   const timeS = times[majorityOf(cosigners.length) - 1];
-  // Round up, because the signature was created at some point within this second.
+  // Round up, because the signature's timestamp is truncated to whole seconds.
   return timeS === undefined ? null : (timeS + 1) * 1000;
 }
 
