@@ -1,11 +1,11 @@
 /**
  * Estimates how many bytes per day this orderer's data grows.
  *
- * Each committed block is counted in the hour of its timestamp, over the last seven days. This
- * averages out idle weekends, and an orderer that catches up on a year of blocks in one hour does
- * not appear to grow at that rate. The total is scaled to include index and file overhead. Pruned
- * blocks are subtracted in the hour in which they became eligible for pruning, so that pruning a
- * large backlog does not hide the rate of new blocks.
+ * Each committed block is counted in the hour of its timestamp, over the last seven days. The seven
+ * days average out idle weekends. Using block timestamps keeps the estimate from spiking when an
+ * orderer catches up on a year of blocks in one hour. The total is scaled to include index and file
+ * overhead. Pruned blocks are subtracted in the hour in which they became eligible for pruning, so
+ * that pruning a large backlog does not hide the rate of new blocks.
  *
  * The counters are saved every ten minutes and at shutdown, so a crash loses at most ten minutes.
  */

@@ -7,8 +7,8 @@
  *   below the reserve  | notifies the other members, and transfers leadership to one with space
  *   below half of it   | ignores Raft messages as if it were partitioned, and only serves reads
  *
- * A leader accepts submissions only while a quorum of voters has its reserve. Each degraded state
- * ends automatically once free space exceeds its threshold by 25%.
+ * A leader accepts submissions only while a quorum of voters has at least the reserve free. Each
+ * degraded state ends automatically once free space exceeds its threshold by 25%.
  *
  * Free pages that pruning left in the data file count as free space, because new blocks reuse them.
  * However, a quarter of the reserve must be free on the file system itself, because pages cannot be

@@ -1,6 +1,6 @@
 /**
- * The orderer's errors. A violated invariant stops its channel, or the process if it belongs to no
- * channel. A startup error explains what to fix.
+ * The orderer's errors. A violated invariant stops the affected channel, or the whole process if
+ * the violation is not specific to a channel. A startup error explains what to fix.
  */
 import { utf8Decode } from '@cairn/ledger';
 import { exitCodes, parseJson } from '@cairn/transport';

@@ -1,8 +1,8 @@
 /**
  * Opens a stored channel and connects it to its orderer and its NATS endpoints.
  *
- * The host and the link exist before the channel does. While a channel is being opened, it must not
- * call any of their functions.
+ * The `ChannelHost` and the `ChannelLink` are created before the channel, so the channel must not
+ * call their functions while it is being opened.
  */
 import type { ChannelStore } from '@cairn/store';
 import type { Pruner } from './archive/pruning/pruner.ts';
@@ -62,7 +62,9 @@ export class HostedChannel {
     this.#hasEnded = true;
   }
 
-  /** Null once the channel has ended, so that a late event cannot serve its subjects again. */
+  /**
+   * Null once the channel has ended, so that a late event cannot reopen the channel's endpoints.
+   */
   get #openEndpoints(): ChannelEndpoints | null {
     return this.#hasEnded ? null : this.endpoints;
   }

@@ -1,4 +1,7 @@
-/** The orderer with injected ports, and what a process needs in order to run and monitor it. */
+/**
+ * Exports the orderer, whose I/O is injected through ports, and the helpers that a process needs to
+ * run and monitor it.
+ */
 
 export { damageIn } from './blocks/damage.ts';
 export { toCreate } from './channel/bootstrap.ts';

@@ -33,8 +33,8 @@ export class LeaderSpread {
   }
 
   /**
-   * Counts a channel that was just transferred to another orderer, until that orderer's next
-   * report.
+   * Adds one to the number of channels that another orderer leads, after a transfer to that
+   * orderer. Its next report replaces this estimate.
    */
   gave(orderer: string): void {
     const { leads, isDrained } = this.at(orderer);

@@ -29,8 +29,8 @@ export const STALLED_MS = 1_000;
 /**
  * Detects a disk write that has been pending for so long that another orderer should lead.
  *
- * A leader exposes nothing that is not on its own disk. While that disk is stalled, nothing is
- * acknowledged, even if a majority of disks is healthy.
+ * A leader acknowledges and serves only blocks that are on its own disk. While that disk is
+ * stalled, nothing is acknowledged, even if a majority of disks is healthy.
  *
  * Invariant: a process pause does not count as a disk stall. After a pause, the write's completion
  * may simply not have been processed yet, so a write must be late on two consecutive ticks.
@@ -94,7 +94,10 @@ export class LeaderTransfers {
     return this.#orderer.channels().filter(({ isLeader }) => isLeader);
   }
 
-  /** Transfers one channel if another orderer leads at least two fewer. */
+  /**
+   * Transfers leadership of one channel if another orderer leads at least two fewer channels than
+   * this one.
+   */
   #rebalance(): void {
     const { ports, spread } = this.#orderer;
     const leadsMax = this.leads - IMBALANCE_MIN;

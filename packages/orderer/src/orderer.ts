@@ -72,13 +72,13 @@ export interface OrdererOptions {
   readonly release?: Release;
   readonly crypto: Crypto;
   readonly signer: KeyPair;
-  /** Returns the number for a new data directory. Defaults to a random number. */
+  /** Returns the number that identifies a new data directory. Defaults to a random number. */
   readonly newDirectory?: () => number;
   /** Returns the secret hash key of a new id index. Defaults to random bytes. */
   readonly newIndexKey?: (length: number) => Uint8Array;
   /**
-   * When damaged data was last set aside, in Unix milliseconds. Null or omitted if that never
-   * happened.
+   * When a damaged data file was last moved aside and replaced, in Unix milliseconds. Null or
+   * omitted if that never happened.
    */
   readonly dataLostMs?: number | null;
   /**
@@ -86,7 +86,9 @@ export interface OrdererOptions {
    * backups are not supported.
    */
   readonly backUp?: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
-  /** Explains the data file's size limit if that, and not the disk, is what runs out. */
+  /**
+   * Explains the data file's size limit, if the file will reach that limit before the disk is full.
+   */
   readonly sizeLimitMessage?: () => string | null;
   /** If omitted, blocks are never pruned. */
   readonly archive?: ArchiveSettings;
@@ -183,7 +185,8 @@ export class Orderer {
         freeBytes: () => ports.disk.freeBytes(),
         reusableBytes: () => ports.disk.reusableBytes(),
         changed: (state, freeBytes) => {
-          // A disk that is closing, or whose failure was already logged, reports no free space.
+          // A disk that is closing or has failed reports no free space. That is not worth logging,
+          // because any failure was already logged.
           if (!ports.disk.isOpen) return;
           logDiskState(logOf(null), state, freeBytes, this.#options.sizeLimitMessage);
         },
@@ -375,7 +378,10 @@ export class Orderer {
     peers.outbound.flush();
   }
 
-  /** Damage starts a repair, during which lookups stay exact. Any other error stops the channel. */
+  /**
+   * Handles an error from the id index. Damaged data starts a repair, during which lookups still
+   * return correct results. Any other error stops the channel.
+   */
   readonly #reportIndexError = ({ name }: ChannelStore, error: unknown): void => {
     const channel = this.channel(name);
     if (channel?.damage.note(error) === null) channel.fail(problemOf(error));

@@ -1,12 +1,13 @@
 /**
  * Decides whether this orderer is ready. This module is pure.
  *
- * A channel is ready when it is open, has not failed, knows its leader and has caught up, and when
- * this orderer can vote if it is a voter. A rolling restart that waits for each member to be ready
- * therefore never breaks quorum. A channel that has never had a leader is reported but ignored,
- * because a rolling update would otherwise wait for it forever. A channel that has removed this
- * orderer counts as ready, because it does not depend on this orderer. An orderer without a NATS
- * connection is never ready, because neither clients nor other orderers can reach it.
+ * A channel is ready when it is open, has not failed, knows its leader and has caught up. If this
+ * orderer is configured as a voter, it must also be able to vote. A rolling restart that waits for
+ * each member to be ready therefore never breaks quorum. A channel that has never had a leader is
+ * reported but ignored, because a rolling update would otherwise wait for it forever. A channel
+ * that has removed this orderer counts as ready, because it does not depend on this orderer. An
+ * orderer without a NATS connection is never ready, because neither clients nor other orderers can
+ * reach it.
  */
 import { BEHIND_MAX } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
@@ -59,7 +60,7 @@ export interface ReadinessFacts {
   /** Set if the disk counts as full because the data file has reached its size limit. */
   readonly sizeLimitMessage?: string | null;
   channel(name: string): ChannelFacts | undefined;
-  /** Returns why a stored channel could not be opened, if that is the case. */
+  /** Returns why a stored channel could not be opened, if opening it failed. */
   whyUnopened(name: string): ChannelProblem | undefined;
 }
 

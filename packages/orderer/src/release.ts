@@ -69,7 +69,8 @@ export interface OtherReleases {
   /** Returns those of the given orderers whose frames this orderer cannot read. */
   unreadAmong(orderers: Iterable<{ readonly name: string }>): readonly UnreadOrderer[];
   /**
-   * Returns why `next` requires orderers to be upgraded first, or null if all members support it.
+   * Returns a message if some orderers must be upgraded before the settings `next` can apply, or
+   * null if all members support those settings.
    */
   whyTooOld(before: ChannelSettings, next: ChannelSettings): string | null;
 }
@@ -116,8 +117,8 @@ type OptionalField =
 
 /**
  * Every optional configuration field. An administrator can set a field once all members have
- * advertised support for it. Null marks a field that needs no advertising, because every release
- * that can run alongside this release or the previous one supports it.
+ * advertised support for it. Null marks a field that needs no advertising, because it is supported
+ * by every release that can share a cluster with this release or the previous one.
  */
 const optionalFields: Readonly<Record<OptionalField, ConfigField['isIn'] | null>> = {
   removed: null,

@@ -1,9 +1,10 @@
 /**
  * Generates ticks, Raft's only notion of time, for all channels.
  *
- * Deadlines are computed from a fixed origin and spread over ten phases, so that a thousand
- * channels do not all act at the same moment. Up to 250 channels share a phase, and all phases
- * share one timer, because waking an idle process costs more than the work that it then does.
+ * Deadlines are computed from a fixed origin and spread over ten time offsets (*phases*), so that a
+ * thousand channels do not all act at the same moment. Up to 250 channels share a phase, and all
+ * phases share one timer, because waking an idle process costs more than the work that it then
+ * does.
  *
  * After a stall, a channel gets at most one tick, and messages that arrived in the meantime are
  * handled first: a process that was paused must not start an election while the leader's messages
@@ -12,7 +13,8 @@
  *
  * An idle orderer sleeps through up to four consecutive ticks that no channel needs, and replays
  * them when it wakes. Time stands still for its channels meanwhile, which only delays them. Phases
- * that need a tick shortly afterwards get it in the same wake-up, up to one tick early.
+ * whose next tick is due shortly after a wake-up get that tick in the same wake-up, up to one tick
+ * early.
  */
 import type { Cancellable } from '@cairn/platform';
 import type { Channel } from './channel/channel.ts';
@@ -30,7 +32,10 @@ const TIME_MS = 100;
 const EARLY_MS = 1;
 /** An idle orderer wakes at least this often to run the orderer-wide tasks. */
 const SLEEP_MS = 400;
-/** Ticks due within this window share a wake-up. It spans all phases of a 100 ms tick. */
+/**
+ * Ticks that are due within this window are handled in one wake-up. The window is wide enough to
+ * cover all the phases of a 100 ms tick.
+ */
 const SOON_MS = 100;
 
 interface Beat {
@@ -134,7 +139,10 @@ export class Ticker {
     this.#buckets.clear();
   }
 
-  /** Adds a beat at the front, so that channel ticks run before the orderer-wide tasks. */
+  /**
+   * Adds a periodic task at the front of the list, so that channel ticks run before the
+   * orderer-wide tasks.
+   */
   #begin(beat: Beat): void {
     this.#beats.unshift(beat);
     if (this.#armed !== null && this.#armed.atMs <= beat.dueAtMs) return;
@@ -199,7 +207,7 @@ export class Ticker {
 const neededAtMs = ({ dueAtMs, everyMs, quietSteps }: Beat): number =>
   dueAtMs + quietSteps() * everyMs;
 
-/** Advances the beat to its first step after `nowMs`. */
+/** Advances a periodic task to its first step after `nowMs`. */
 function skipTo(beat: Beat, nowMs: number): void {
   const { dueAtMs, everyMs } = beat;
   if (dueAtMs > nowMs) return;

@@ -3,9 +3,9 @@
  *
  * In a channel with a writers policy, worker threads (`Signatures` in `ports.ts`) verify each
  * author's signature before the policy is applied. During catch-up they also verify proposers'
- * signatures. The results are only a cache, kept here and in the requests. The ledger package alone
- * defines the rules, and verifies a signature inline if no result exists, for example after a
- * configuration change.
+ * signatures. The results are only a cache, kept here and in the pending client requests. The
+ * ledger package alone defines the rules, and verifies a signature inline if no result exists, for
+ * example after a configuration change.
  */
 import {
   authorsOf,
@@ -25,7 +25,7 @@ export class AuthorSignatures {
   readonly #verifyLater: Signatures['verify'];
   /** The bytes of blocks in which all authors' signatures are valid. */
   readonly #authentic = new WeakSet<Uint8Array>();
-  /** The key that verified the proposer's signature, by the bytes of the block. */
+  /** Maps a block's bytes to the key with which its proposer's signature was verified. */
   readonly #proposerKeys = new WeakMap<Uint8Array, Uint8Array>();
 
   constructor(crypto: Crypto, channelId: Hash, verifyLater: Signatures['verify']) {

@@ -79,8 +79,8 @@ export type AppendVerdict =
    */
   | { readonly kind: 'conflict'; readonly conflict: Conflict }
   /**
-   * The append is invalid, but that does not prove that a proposer is at fault. Drop the append and
-   * count it.
+   * The append is invalid, but nothing proves that a block's proposer is at fault. Drop the append
+   * and count it.
    */
   | { readonly kind: 'drop'; readonly reason: VerifyReason }
   /** A proposer signed an invalid block. Stop the channel and keep the evidence. */
@@ -94,7 +94,9 @@ export type AppendVerdict =
 /** The sender of a frame, as the frame describes it. */
 export interface FrameSender {
   readonly name: string;
-  /** The node id, or 0 while the sender is not in its own applied configuration. */
+  /**
+   * The sender's node id, or 0 if the configuration that the sender has applied does not list it.
+   */
   readonly node: number;
   readonly directory: number;
 }
@@ -132,7 +134,7 @@ export class ChainLog {
     this.#known = { newest: base.state.config, applied: base.state.config };
   }
 
-  /** The latest committed and applied point. */
+  /** The position of the latest entry that is committed and applied. */
   get base(): LogPoint {
     return this.#base;
   }
@@ -189,11 +191,12 @@ export class ChainLog {
   }
 
   /**
-   * Returns the node id of a frame's sender, or null if this log contradicts the frame. The sender
-   * is matched by its data directory, which holds the node's votes and acknowledgements: a node
-   * that was removed and added again may not know its new id yet. An id that this log has not
-   * assigned belongs to a newer configuration. It is accepted, because a member that was down for a
-   * long time may not know any of the current voters.
+   * Returns the node id of a frame's sender, or null if the configurations in this log contradict
+   * the frame. The sender is matched by its data directory, which holds the node's votes and
+   * acknowledgements, because a node that was removed and added again might not know its new id
+   * yet. An id that this log has not assigned yet must come from a newer configuration. Such an id
+   * is accepted, because after a long downtime this orderer might not know any of the current
+   * voters.
    */
   senderOf(sender: FrameSender): MemberId | null {
     const { newest, applied } = this.#known;
@@ -265,8 +268,9 @@ export class ChainLog {
     for (const { index, term, data } of entries) {
       if (index > raft.commit) break;
       if (hasOtherTerm(raft, index, term)) return index;
-      // Two leaders in the same term would write different blocks with equal terms. Comparing the
-      // latest block is enough, because its hash covers all earlier blocks.
+      // If two nodes both acted as leader in one term, their entries would have equal terms but
+      // different blocks, so compare the blocks too. The latest block is enough, because its hash
+      // covers all earlier blocks.
       if (index === this.#base.index && !this.#endsWith(data)) return index;
     }
     return null;
@@ -322,7 +326,8 @@ export class ChainLog {
     const verdict = verifyBlockRules(block, expectations);
     if (!verdict.ok) {
       const { reason, message } = verdict;
-      // A learner's block must not stop the channel, because a learner may only propose a recovery.
+      // An invalid block from a learner must not stop the channel, because a learner is not allowed
+      // to propose anything except a recovery.
       const hasVote = expectations.verifierOf(head.header.proposer, 'data') !== undefined;
       if (isMisplaced(reason) || !hasVote) return { kind: 'drop', reason };
       const isBodySigned = equalBytes(block.header.transactionsRoot, rootOf(this.#crypto, block));
@@ -339,8 +344,8 @@ export class ChainLog {
 }
 
 /**
- * Anyone can replay a valid block at the wrong position in a chain, so these failures must not stop
- * the channel.
+ * Returns whether a failure only means that the block is at the wrong position in the chain. Anyone
+ * can replay a valid block at a wrong position, so these failures must not stop the channel.
  */
 const isMisplaced = (reason: string): boolean =>
   ['CHANNEL_ID', 'NUMBER', 'PREVIOUS_HASH', 'CONFIG_NUMBER', 'TERM'].includes(reason);

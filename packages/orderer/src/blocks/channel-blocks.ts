@@ -156,8 +156,8 @@ export class ChannelBlocks {
   }
 
   /**
-   * Returns the height of a member whose log matches up to the index `match`, or 0 if the local
-   * record of that entry is damaged.
+   * Returns the height of a member whose log matches this orderer's log up to index `match`.
+   * Returns 0 if the local record of that entry is damaged.
    */
   heightHeldBy(match: number): number {
     const { log, damage } = this.#chain;
@@ -169,10 +169,14 @@ export class ChannelBlocks {
     }
   }
 
-  /** Returns the number of blocks up to this log index, or up to the base if that is lower. */
+  /**
+   * Returns the number of blocks up to log index `index`, or up to `base` (the latest applied
+   * entry) if that is lower.
+   */
   heightAt(index: Index, base: LogPoint): number {
-    // This method runs on every turn. The commit index on disk is usually the index of the previous
-    // base, so the height at that index is cached. The height at a committed index never changes.
+    // This method runs very often, usually for the commit index on disk. That index tends to be the
+    // previous value of `base`, so the height there is cached. The height at a committed index
+    // never changes.
     if (base.index !== this.#heightAtBase.index) {
       this.#heightBelow = this.#heightAtBase;
       this.#heightAtBase = { index: base.index, height: base.state.number + 1 };

@@ -3,8 +3,8 @@
  * first.
  *
  * Index writes affect throughput, so they are made in large batches. Invariants:
- * - The mark (the latest indexed block) never exceeds the commit index written in the same
- *   transaction.
+ * - The latest indexed block (the *mark*) is always covered by the commit index that is written in
+ *   the same transaction.
  * - A block and its ids stay in memory until its batch is durable.
  *
  * Config blocks are not indexed. Their ids are reserved and contain their block numbers, so they
@@ -67,7 +67,7 @@ export class IndexBacklog {
   /**
    * Takes the next batch. It is made large enough to leave less than `batchBytes` in the backlog,
    * because while a member catches up, more than one batch of blocks arrives during each write. The
-   * batch must be written together with a commit index that covers its mark.
+   * batch must be written together with a commit index that covers its last block.
    */
   stage(crypto: Crypto): IndexBatch {
     assert(this.#stagedBlocks === 0, 'only one index batch may be in flight');
@@ -78,8 +78,8 @@ export class IndexBacklog {
     let bytesLeft = this.#bytes;
     for (const block of this.#blocks) {
       if (block.header.kind === 'data') {
-        // The index source refers to the block's bytes, so the block stays in the backlog until the
-        // batch is written.
+        // The batch refers to the block's bytes without copying them, so the block stays in the
+        // backlog until the batch is written.
         const leaves = leavesOf(crypto, block);
         sources.push({ block: block.header.number, ids: block.body, leaves });
         transactions += block.body.count;

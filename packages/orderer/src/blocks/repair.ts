@@ -4,11 +4,11 @@
  * A damaged block is fetched from another member. Invariants:
  * - The sender is not trusted. The block's hash must match the one recorded in the next block, and
  *   its transactions and signature must be valid.
- * - Nothing beyond the commit index is changed, because no other member can know which entries this
- *   orderer has acknowledged there.
+ * - Nothing beyond the commit index is changed, because no other member can know which uncommitted
+ *   entries this orderer has acknowledged.
  *
- * A log entry's record is derived from other local records. Fetched hashes are verified against the
- * root of their 256 blocks.
+ * A damaged log entry is rebuilt from other local records. Fetched block hashes are verified
+ * against the stored root of their 256-block subtree.
  */
 import {
   blockLeaves,
@@ -102,7 +102,10 @@ export class BlockRepair {
     return true;
   }
 
-  /** Returns null if the next block is also damaged. That block is repaired first. */
+  /**
+   * Returns the expected hash of a damaged block, or null if the next block, which records that
+   * hash, is damaged too. The next block is then repaired first.
+   */
   #hashOf(number: number): Hash | null {
     const { log, damage, blocks } = this.#chain;
     const { state } = log.base;

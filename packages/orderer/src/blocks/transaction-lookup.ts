@@ -38,7 +38,7 @@ export class TransactionLookup {
   readonly #chain: ChainRecord;
   readonly #blocks: ChannelBlocks;
   readonly #configNumbers = new Set<number>();
-  /** Blocks that recent duplicates referred to. */
+  /** A cache of the blocks that hold the originals of recently resubmitted transactions. */
   readonly #heads = new Map<number, Pick<TransactionLocation, 'blockHash' | 'timestampMs'>>();
 
   constructor(chain: ChainRecord, blocks: ChannelBlocks) {

@@ -13,12 +13,13 @@ import type { ChainLog } from './chain-log.ts';
 import type { ChannelBlocks } from './channel-blocks.ts';
 
 /**
- * A request waits for its block if the block number exceeds the height by less than this margin.
+ * A read of a future block waits only if that block is fewer than this many blocks beyond the
+ * current height.
  */
 export const NEAR_BLOCKS = 64;
 /**
- * The minimum wait for a block in the log. A client with a receipt might request the block before
- * this orderer learns that it is committed.
+ * The minimum time that a read waits for a block that is in the log but not visible yet. A client
+ * with a receipt might request the block before this orderer learns that it is committed.
  */
 const COMMIT_MS = 100;
 /**
@@ -62,8 +63,8 @@ export class Reads {
   }
 
   /**
-   * Returns true if a reader is waiting for a block below `height`, which justifies writing the
-   * commit index.
+   * Returns true if a reader is waiting for a block below `height`. The commit index should then be
+   * written to disk, which makes the block visible.
    */
   isWantedBelow(height: number): boolean {
     return (

@@ -186,7 +186,8 @@ export class Certification {
 
   /**
    * Returns whether a configuration may be proposed. A membership change starts only while a
-   * majority is signing, and completes only once its handover is ready.
+   * majority of the voters is signing checkpoints, and completes only once its signed proof (the
+   * handover) is stored.
    */
   mayPropose(next: ChannelConfig): boolean {
     if (this.handovers.isOpen) return this.handovers.mayEnd;
@@ -341,7 +342,8 @@ export class Certification {
   }
 
   /**
-   * Whether a reader or a membership change is waiting, which justifies writing the commit index.
+   * Whether a reader or a membership change is waiting for certification, in which case the commit
+   * index should be written to disk promptly.
    */
   get isWanted(): boolean {
     return this.#waiting.waiting > 0 || !this.handovers.isMade;

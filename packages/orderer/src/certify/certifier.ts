@@ -1,17 +1,18 @@
 /**
- * Drives certification for all channels of an orderer. It gives each channel its turn to sign,
- * completes the trees of data written by earlier releases, and sends three kinds of requests to
- * other orderers, at most one of each kind at a time:
+ * Drives certification for all channels of an orderer. It lets each channel sign in rotation,
+ * backfills the Merkle trees for data written by earlier releases, and sends three kinds of
+ * requests to other orderers, at most one of each kind at a time:
  *
  * - Contradictions: finds out why another voter signed a different tree (`contradictions.ts`).
- * - Missing handovers: fetches the handovers of membership changes that happened while this orderer
- *   was down or before it joined.
+ * - Missing handovers: fetches the signed proofs (handovers) of membership changes that happened
+ *   while this orderer was down or before it joined.
  * - Stored handovers: the leader checks that a node has all handovers before promoting it, and
  *   checks the new voters before completing a membership change.
  *
- * If no member has a handover, its membership change predates handovers, and it is not requested
- * again until the next configuration or restart. If some member gave no clear answer, the handover
- * is requested again later, after the next missing one.
+ * If every member answers that it lacks a handover, the membership change is assumed to predate
+ * handovers. That handover is not requested again until the next configuration change or restart.
+ * If any member gave no clear answer, the request is repeated later, after the next missing
+ * handover has been tried.
  */
 import type { ChannelConfig } from '@cairn/ledger';
 import { refusedWith } from '../errors.ts';
@@ -35,7 +36,7 @@ export interface CertifierNeeds<Channel extends CertifiedChannel> {
 
 type Answer = (bytes: Uint8Array | null) => void;
 
-/** Time spent completing trees in each 100 ms tick. */
+/** The time that each 100 ms tick spends on backfilling Merkle trees. */
 const COMPLETING_MS = 5;
 /**
  * The pause between requests, and the delay before an unanswered request is retried. Both are in
@@ -52,9 +53,14 @@ export class Certifier<Channel extends CertifiedChannel> {
   /** The handover that is currently being requested from each member in turn. */
   #search = { handover: '', asked: 0, isUnsure: false };
   #candidates = 0;
-  /** Round-robin position among the channels whose nodes are checked. */
+  /**
+   * Round-robin position among the channels in which the leader asks nodes about their handovers.
+   */
   #turn = 0;
-  /** Handovers that no responding member had. They are skipped for up to `POSTPONED_TICKS`. */
+  /**
+   * Handovers that none of the responding members had. They are skipped for up to
+   * `POSTPONED_TICKS`.
+   */
   readonly #postponed = new Set<string>();
   #ticks = 0;
 
@@ -144,14 +150,16 @@ export class Certifier<Channel extends CertifiedChannel> {
     const names = new Set([...nodes, ...members].map(({ name }) => name));
     const others = [...names].filter((name) => name !== this.#needs.ordererName);
     const handover = `${channel.name}/${number}`;
-    // Start a new search. This orderer may have created the previously missing handover itself.
+    // Start a new search if a different handover is missing now. This orderer might have created
+    // the previous one itself in the meantime.
     if (this.#search.handover !== handover) {
       this.#search = { handover, asked: 0, isUnsure: false };
     }
     const search = this.#search;
     const other = others[search.asked];
     if (other === undefined) {
-      // Postpone even a handover that can still be created, so that other channels get their turn.
+      // Postpone the handover even if it can still be created, so that it does not block the
+      // searches of other channels.
       this.#postponed.add(handover);
       if (search.isUnsure) handovers.notFound(number);
       else handovers.giveUp(number);

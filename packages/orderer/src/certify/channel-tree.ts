@@ -102,8 +102,8 @@ export class ChannelTree {
   }
 
   /**
-   * Returns the subtree roots for the index batch that ends at `mark`. Returns none until the
-   * hashes below them are on disk.
+   * Returns the subtree roots to write with the id index batch whose last block is `mark`. Returns
+   * no roots until the block hashes under them are on disk.
    */
   stage(mark: number): readonly SubtreeRoot[] {
     this.#staged = this.isStored ? this.#rootsUpTo(mark) : [];
@@ -164,9 +164,9 @@ export class ChannelTree {
   // Backfill for data written by a release without a tree.
 
   /**
-   * Adds missing blocks to the tree and writes the computed hashes. Stops when `isOver`, which
-   * receives the number of blocks read, returns true. After a restart, the backfill resumes from
-   * the last write. Throws `RECORD_DAMAGED` if a block is damaged.
+   * Adds missing blocks to the tree and writes the computed hashes. Calls `isOver` with the number
+   * of blocks read so far, and stops when it returns true. After a restart, the backfill resumes
+   * from the last write. Throws `RECORD_DAMAGED` if a block is damaged.
    */
   complete(isOver: (blocksRead: number) => boolean): void {
     this.#frontier ??= this.#storedFrontier();

@@ -161,8 +161,9 @@ export class CheckpointSignatures {
     const theirs = { ...own.checkpoint, root: head.root as Hash };
     const isSame = equalBytes(head.root, own.checkpoint.root);
     const isKnown = own.found.some((each) => each.name === name && each.isVerified);
-    // Verify now if a forged signature could replace a valid one, or if the orderer has two keys
-    // because it is rotating them.
+    // Verification is normally deferred. Verify now if the signature contradicts this orderer's
+    // root, if it would replace a verified signature (a forgery must not displace a valid one), or
+    // if the sender has two keys because of a key rotation.
     const isVerified = !isSame || isKnown || keys.length > 1;
     const cosigner = isVerified
       ? keys.find(({ verifier }) => verifyCosignature(verifier, theirs, { timeS, signature }))
@@ -204,7 +205,10 @@ export class CheckpointSignatures {
     return this.#droppedSinceMs ?? this.#collected.find(isLate)?.sinceMs ?? null;
   }
 
-  /** Returns whether `name` has a signature from `sinceS` or later that covers the block. */
+  /**
+   * Returns whether orderer `name` has signed a checkpoint that covers the block, at time `sinceS`
+   * or later.
+   */
   hasSigned(name: string, block: number, sinceS: number): boolean {
     return this.#collected.some(
       ({ checkpoint, found }) =>
@@ -239,7 +243,7 @@ export class CheckpointSignatures {
     }
   }
 
-  /** Returns the checkpoint with all cosignatures, plus this orderer's signature as the log. */
+  /** Returns the checkpoint with all cosignatures, plus the C2SP log signature of this orderer. */
   signedOf(collected: Collected): SignedCheckpoint {
     if (collected.signed !== null) return collected.signed;
     const { crypto, host } = this.#channel;

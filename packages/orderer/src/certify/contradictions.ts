@@ -110,9 +110,9 @@ export class Contradictions {
   }
 
   /**
-   * Saves the two checkpoints as evidence. The other orderer's latest checkpoint is preferred to
-   * its head, because the checkpoint has the signatures of all voters on that side and the head has
-   * only one signature.
+   * Saves the two checkpoints as evidence. For the other side of the fork, the latest checkpoint is
+   * preferred to the signed tree head that revealed the conflict. The checkpoint has the signatures
+   * of all voters on that side, whereas the head has only one.
    */
   #keepCheckpoints(bytes: Uint8Array | null): void {
     const { channel, cosignatures } = this.#needs;

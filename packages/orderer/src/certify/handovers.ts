@@ -1,7 +1,7 @@
 /**
- * Handovers. In a membership change, a majority of the outgoing voters certifies the config block
- * that lists their successors. A reader that knows only the genesis block follows this chain of
- * handovers to the current voters.
+ * Creates and stores handovers. A handover is the proof of a membership change: the config block
+ * that lists the new voters, certified by a majority of the outgoing voters. A reader that knows
+ * only the genesis block follows this chain of handovers to the current voters.
  *
  * Invariants:
  * - A membership change completes only once a majority of the new voters has its handover on disk.
@@ -16,7 +16,7 @@
  * and retry.
  *
  * The table shows the states of a membership change. No handover is needed after a recovery, or if
- * the same keys vote afterwards.
+ * the new voters have the same keys as the old ones.
  *
  *   state | entered when                                | in this state
  *   ----- | ------------------------------------------- | ----------------------------------------
@@ -71,8 +71,9 @@ export interface MembershipChange {
 }
 
 /**
- * The interval between attempts to create a missing handover. Attempts continue after a change
- * completes, because former voters that have become voters again can still sign.
+ * The interval between attempts to create a missing handover. Attempts continue after the
+ * membership change completes, because its outgoing voters can still sign the handover if they
+ * become voters again.
  */
 const LOOK_AGAIN_MS = 1_000;
 /** After this delay, the handover for the current change is requested from other members. */
@@ -101,17 +102,20 @@ export class Handovers {
   readonly #stored: Set<number>;
   #lookAgainAtMs = 0;
   /**
-   * The hash of the block that introduced the forced settings. Membership changes that follow from
-   * those settings may proceed without handovers.
+   * The hash of the block whose settings an administrator has forced. Membership changes that
+   * follow from those settings are allowed to proceed without handovers.
    */
   #forced: Hash | null = null;
-  /** The latest block that recovered the channel. No handover chain crosses it. */
+  /**
+   * The latest block that recovered the channel from quorum loss. A chain of handovers never
+   * extends across a recovery.
+   */
   #recoveredBy = 0;
   /** Membership changes whose handovers no member has. */
   readonly #lost = new Set<number>();
   /**
-   * Handovers that no responding member has. They are requested again because some member did not
-   * respond.
+   * Handovers that none of the responding members has. They are requested again, because at least
+   * one member did not respond.
    */
   readonly #notFound = new Set<number>();
   /** Other nodes that this leader knows to have all handovers. */
@@ -140,7 +144,8 @@ export class Handovers {
     if (before.length > 0) this.#changes.push(change);
     this.#lookAgainAtMs = 0;
     if (isRecovery) this.#recoveredBy = number;
-    // Voters that have returned might have created one of the lost handovers in the meantime.
+    // Search for lost handovers again, because voters that have rejoined might have created one in
+    // the meantime.
     this.#lost.clear();
   }
 
@@ -183,8 +188,9 @@ export class Handovers {
   }
 
   /**
-   * The membership changes whose handover is lost: no member has it, and it cannot be signed again.
-   * A reader that trusts the voters before such a change cannot verify the voters after it.
+   * The membership changes whose signed proof (handover) is lost: no member has it, and it cannot
+   * be signed again. A reader that trusts the voters before one of these changes cannot verify the
+   * voters after it.
    */
   get lost(): readonly MembershipChange[] {
     return this.#changes.filter((change) => {
@@ -224,7 +230,7 @@ export class Handovers {
   /** Returns whether the leader needs to ask this node if it has all handovers. */
   isToBeAsked({ id, name, votes }: Node): boolean {
     if (name === this.#channel.orderer.ordererName || this.isHeldBy(id)) return false;
-    // An outgoing voter does not count and may be down.
+    // Do not ask a voter that is leaving: its copy is not needed, and it might be down.
     const isLeaving = this.#current?.before.some((voter) => voter.id === id) === true;
     return votes ? !this.mayEnd : !isLeaving;
   }
@@ -269,8 +275,9 @@ export class Handovers {
   }
 
   /**
-   * Returns whether it is safe to store a handover yet. A block is applied before its commit index
-   * reaches the disk. The gap is normally one tick, but is longer if the disk stalls.
+   * Returns whether the commit index on disk covers the config block, so that its handover can be
+   * stored safely. A block is applied before its commit index reaches the disk. The gap is normally
+   * one tick, but is longer if the disk stalls.
    */
   mayKeep(number: number): boolean {
     return number <= this.#channel.store.tree.committed;
@@ -313,7 +320,7 @@ export class Handovers {
     while (!hasMajority(votersOf(trust.config), signed)) {
       const next = this.#newestAfter(trust, checkpoint);
       if (next === null && this.isAwaiting) return null;
-      // Return the partial chain. The reader reports what is missing.
+      // Return the partial chain. The client that verifies it will report the missing handover.
       if (next === null) break;
       texts.push(next.text);
       trust = next.trust;
@@ -360,7 +367,7 @@ export class Handovers {
     );
   }
 
-  /** Records that no responding member has the handover. */
+  /** Records that none of the members that responded has the handover. */
   notFound(number: number): void {
     this.#notFound.add(number);
   }

@@ -10,10 +10,10 @@
  *
  * Invariants:
  * - A voter signs only blocks that it has applied, which are committed and on its disk.
- * - After a restart, a voter never signs a smaller size than before. Everything that it signed was
- *   committed, so it is either in the log found on disk at startup or, for a new directory, before
- *   the config block that adds the directory. Signing starts once both are applied, even if more
- *   blocks are arriving.
+ * - After a restart, a voter never signs a smaller size than before. Every block that it signed was
+ *   committed. Such a block is therefore in the log found on disk at startup or, if the data
+ *   directory is new, precedes the config block that adds the directory. Signing starts once that
+ *   log and that config block are applied, even if more blocks are arriving.
  */
 import { type Checkpoint, formatOrigin, type Hash } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -29,12 +29,18 @@ export interface ScheduleNeeds {
   send(head: SignedHead): void;
 }
 
-/** Complete tiles are always signed, because a leader could stop advancing the block timestamps. */
+/**
+ * Every multiple of this size (a complete tile) is signed. Time windows alone are not enough,
+ * because a leader could stop advancing the block timestamps.
+ */
 const SIGNED_MULTIPLE = 256;
-/** An orderer that lags by more than this skips the intermediate sizes. */
+/**
+ * An orderer that lags by more than this does not sign the intermediate tree sizes while it catches
+ * up.
+ */
 const BEHIND_MS = 1_000;
 const RENEW_MS = 60_000;
-/** A head with time 0 is a request for the receiver's head. */
+/** A signed tree head with time 0 is a request for the receiver's own tree head. */
 const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
 const ASK_MS = 100;
 const ASK_LATER_MS = 1_000;

@@ -5,7 +5,7 @@
  * Creation has two phases. The first stores the genesis block on every member, which leaves the
  * channel *prepared* but inactive. The second starts the channel. No member starts until all are
  * prepared, so if any member has started, a member without the channel must have lost its data.
- * That member must not start from the genesis block again, because it has forgotten its votes and
+ * Such a member must not start from the genesis block again, because it has forgotten its votes and
  * acknowledgements.
  *
  * - An orderer never creates a genesis block. It starts a channel that is not prepared on its disk
@@ -15,8 +15,8 @@
  * - The steps for one channel run sequentially. Each is idempotent and is answered once it is
  *   durable.
  * - An orderer that leaves a channel forgets its votes and acknowledgements there. If it is invited
- *   again, its data gets a new directory number (`store.ts`) and cannot vote until a configuration
- *   lists that number.
+ *   again, its copy of the channel gets a new identifier (the directory number, see `store.ts`),
+ *   and the orderer cannot vote until a configuration lists that number.
  */
 import {
   type Approval,
@@ -234,8 +234,9 @@ export class ChannelBootstrap {
   }
 
   /**
-   * Returns whether a reply to a request for `EARLY_BLOCK` shows that the sender can serve every
-   * block. Errors other than BLOCK_NOT_FOUND prove nothing.
+   * Given a member's reply to a request for `EARLY_BLOCK`, returns whether that member can serve
+   * every block. It can if it returned the block, or if the channel is too short to have the block
+   * (BLOCK_NOT_FOUND). Other errors prove nothing.
    */
   #canServeAllBlocks(answer: Uint8Array): boolean {
     if (refusedWith(answer) === 'BLOCK_NOT_FOUND') return true;
@@ -244,8 +245,8 @@ export class ChannelBootstrap {
   }
 
   /**
-   * Assigns a new directory number to this orderer's data of a channel, because votes cast under
-   * the current number must stop counting. Writes the update that `updateFor` returns before
+   * Gives this orderer's copy of a channel a new identity (directory number), so that the votes
+   * cast under the old one no longer count. Writes the update that `updateFor` returns before
    * reopening the channel.
    */
   renumber(
@@ -275,8 +276,8 @@ export class ChannelBootstrap {
   }
 
   /**
-   * Starts a prepared channel on a Raft message from one of its members. The sender has started,
-   * which proves that all members were prepared.
+   * Starts a prepared channel when a Raft message arrives from one of its members. The sender has
+   * started the channel, which proves that all members were prepared.
    */
   heardOf(from: Pick<Member, 'key'> & { readonly name: string }, channelId: Uint8Array): void {
     for (const prepared of this.#needs.store.prepared().values()) {
@@ -344,8 +345,8 @@ export class ChannelBootstrap {
 }
 
 /**
- * One of the first blocks to be pruned. If a channel is too short to contain this block, it has
- * pruned nothing.
+ * This block is in the first batch to be pruned, so it serves as a test for pruning. A channel that
+ * is too short to contain it has pruned nothing.
  */
 const EARLY_BLOCK = 128;
 
@@ -405,8 +406,8 @@ function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal 
 }
 
 /**
- * Returns why the data of a channel that was removed without this orderer's knowledge must be kept,
- * or null if it may be deleted.
+ * Checks an administrator's claim that a channel was removed without this orderer's knowledge.
+ * Returns why the channel's data must be kept, or null if the data can be deleted.
  *
  * An orderer restored from an old backup may hold a channel that has since been removed, with no
  * member left to report that. An administrator reports it instead, with the approvals that a

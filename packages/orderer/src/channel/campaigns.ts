@@ -68,7 +68,9 @@ export class Campaigns {
     });
   }
 
-  /** Called in each turn. Starts the early campaign that a timer has requested, if any. */
+  /**
+   * Called in each processing pass. Starts the early campaign that a timer has requested, if any.
+   */
   startIfDue(): void {
     if (!this.#isDue) return;
     this.#isDue = false;

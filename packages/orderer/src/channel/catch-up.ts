@@ -2,9 +2,9 @@
  * Tracks how far this orderer lags behind the leader of each channel.
  *
  * Every append carries the leader's commit index, even if the receiver does not have the committed
- * entries yet. Invariant: only an index from the current Raft leader counts, and it expires after
- * one election timeout. The leader repeats its index with every heartbeat until the member has
- * caught up, so only a false index expires.
+ * entries yet. Invariant: only a commit index from the current Raft leader is used, and it expires
+ * after one election timeout. The leader repeats its commit index with every heartbeat until the
+ * member has caught up, so a genuine index is always refreshed in time.
  */
 import type { Message, RaftStanding } from '@cairn/raft';
 

@@ -1,5 +1,6 @@
 /**
- * One channel on one orderer: its inputs, the turn that processes them, and its shutdown.
+ * One channel on one orderer: its inputs, the processing pass (*turn*) that handles them, and its
+ * shutdown.
  *
  * An input (a message, a tick, a submission, a completed write or one of a component's timers)
  * changes state and marks the channel dirty. `runTurn` then does all work that has become possible,
@@ -10,8 +11,8 @@
  * Invariants, in addition to those in `replica.ts`:
  * - Each entry is applied once, in order, and only after it is committed and on the local disk.
  * - A failed channel neither votes nor acknowledges, but still serves its visible blocks.
- * - After losing leadership, this orderer proposes nothing and rejects queued transactions as never
- *   ordered.
+ * - After losing leadership, this orderer proposes nothing and rejects queued transactions,
+ *   reporting that they were never ordered.
  * - The ids of an applied block stay in memory until the id index has persisted them.
  * - A channel is quiescent only while Raft is the only component that depends on ticks.
  */
@@ -93,7 +94,10 @@ import { UnverifiedAppends } from './unverified-appends.ts';
 const MEMBERS = ' members';
 
 export class Channel {
-  /** Whether the channel is scheduled for the next turn. Only `TurnScheduler` changes this flag. */
+  /**
+   * Whether the channel is scheduled for the next processing pass. Only `TurnScheduler` changes
+   * this flag.
+   */
   isDue = false;
   readonly identity: ChannelIdentity;
   readonly damage: Damage;
@@ -307,7 +311,8 @@ export class Channel {
     if (this.#replica.isCommitBehind) this.#raft.persistCommit();
     const nowMs = this.#clock.monotonicMs();
     this.campaigns.updateHoldBack();
-    // A leader with a full disk steps aside, unless no majority has space for new blocks.
+    // A leader with a full disk transfers leadership, but only if a majority of the voters still
+    // has space for new blocks.
     if (this.isOutOfSpace && !this.quorum.isOutOfSpace) this.leadership.requestTransfer();
     this.submissions.sweep(nowMs);
     if (this.isLeader) this.#record.quorumChecks.retransmit();
@@ -320,7 +325,8 @@ export class Channel {
     this.#link.sendHeartbeat(to, commit);
 
   /**
-   * Sends messages that need no disk write immediately, and schedules a turn for any other work.
+   * Immediately sends the messages that need no disk write, and schedules a processing pass for any
+   * other work.
    */
   #scheduleTurnIfNeeded(nowMs: number): void {
     if (this.#isFailed()) return;
@@ -362,8 +368,9 @@ export class Channel {
 
   /** Handles a message from an authenticated member. */
   receive(message: Message): void {
-    // A failed replica serves shared reads only until it hears from a running member. Until then,
-    // every other member may have stopped too.
+    // A message shows that another member is running, so a failed replica stops serving the read
+    // subjects that all members share. It serves them until then in case all other members have
+    // stopped too.
     if (this.#record.state === 'failed') return this.#host.leaveSharedEndpoints();
     // When the disk is full, drop the message. The sender will retransmit it.
     if (this.#host.diskReserve.isSpent) return;
@@ -424,8 +431,8 @@ export class Channel {
 
   /**
    * Fetches a pruned block that another member needs. Raft sends that member nothing more until the
-   * block is available, and asks again on each heartbeat. Raft is notified in the next turn because
-   * it may be in the middle of a step.
+   * block is available, and asks again on each heartbeat. Raft is notified in the next processing
+   * pass, because it might be handling a message right now.
    */
   fetchForMember(number: number): void {
     const done = (isFound: boolean): void => {
@@ -504,7 +511,7 @@ export class Channel {
     return this.#record.problem?.code === 'CHANNEL_FORKED' ? 'CHANNEL_FORKED' : 'CHANNEL_FAILED';
   }
 
-  // The turn.
+  // The processing pass (turn).
 
   /**
    * Does all work that is currently possible. The host merges the writes of all channels into one
@@ -536,8 +543,8 @@ export class Channel {
   }
 
   /**
-   * Returns whether a turn would do anything. This must be cheap, because it runs on every tick and
-   * heartbeat of an idle channel.
+   * Returns whether `runTurn` would do anything. This must be cheap, because it runs on every tick
+   * and heartbeat of an idle channel.
    */
   #hasWork(nowMs: number): boolean {
     return (
@@ -610,8 +617,8 @@ export class Channel {
           this.#applyConfig(state.config, before, index);
           this.#host.standingChanged();
         } else {
-          // Only data blocks count towards disk growth. A config block can have the timestamp of
-          // the genesis block, long before the data began to grow.
+          // Only data blocks count towards disk growth. A config block can carry the timestamp of
+          // the genesis block, which would date the start of the growth far too early.
           this.#host.diskGrowth.committed(block.header.timestampMs, block.bytes.length);
         }
         if (this.#raft.isLeader) this.#host.publishEvent(encodeHeaderReply(block, this.naming));
@@ -657,7 +664,8 @@ export class Channel {
   }
 
   #logTrace({ level, text }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
-    // Raft may have written the text before a configuration assigned a node id to this directory.
+    // Raft might have formatted this log message while the node still had the placeholder id, so
+    // replace that id.
     const self = this.nodeId === UNNAMED ? 'this new node' : `${this.nodeId}`;
     this.#host.logger[level]({ term: this.term }, text.replaceAll(`${UNNAMED}`, self));
   }

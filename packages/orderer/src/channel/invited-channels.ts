@@ -23,8 +23,8 @@ import type { Identity } from '../record/record.ts';
 import type { Channel } from './channel.ts';
 
 /**
- * The maximum number of channels that one orderer can invite this orderer to before their
- * configurations list this data directory.
+ * The maximum number of pending invitations from any one orderer. An invitation is pending until
+ * the channel's configuration lists this data directory.
  */
 export const INVITED_MAX = 16;
 const EXPECTED_MAX = 1_000;
@@ -150,7 +150,7 @@ export class InvitedChannels {
   }
 
   /**
-   * Counts the channels to which `orderer` invited this orderer and whose configurations do not
+   * Counts the pending invitations from `orderer`: those to channels whose configuration does not
    * list this data directory yet.
    */
   #waitingFor(orderer: string): number {

@@ -81,8 +81,8 @@ export class JoiningNodes {
       const isSilent = before === undefined || !peers.isActive(before.id as MemberId);
       if (!isMember || !isSilent || before?.directory === request.node.directory) continue;
       const next = attempt(() => addNode(config, request.node));
-      // The configuration might already list the directory. The resulting error must not stop the
-      // leader.
+      // Adding the node fails if the configuration already lists the directory. That error must not
+      // stop the leader.
       if (!(next instanceof LedgerError)) return { config: next, approval: request.approval };
     }
     return null;

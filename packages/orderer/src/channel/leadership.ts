@@ -7,7 +7,9 @@ import type { Membership } from './membership.ts';
  * Minimum interval between leadership transfers caused by damaged data, a full disk or draining.
  */
 const TRANSFER_EVERY_MS = 10_000;
-/** A voter that is at most this many entries behind can take over within a turn or two. */
+/**
+ * A voter that is at most this many entries behind can catch up and take over almost immediately.
+ */
 const CAUGHT_UP_ENTRIES = 16;
 
 export class Leadership {
@@ -24,7 +26,10 @@ export class Leadership {
     this.#membership = membership;
   }
 
-  /** Called in each turn. Starts the transfer that `requestTransfer` has scheduled, if any. */
+  /**
+   * Called in each processing pass. Starts the transfer that `requestTransfer` has scheduled, if
+   * any.
+   */
   transferIfDue(): void {
     if (!this.#isTransferDue) return;
     this.#isTransferDue = false;
@@ -33,8 +38,9 @@ export class Leadership {
 
   /**
    * Requests a leadership transfer because data that the leader needs is damaged or cannot be
-   * written. The transfer starts in the next turn, because Raft may be in the middle of a step. It
-   * happens at most every ten seconds, because the next leader may have damaged data too.
+   * written. The transfer starts in the next processing pass, because Raft might be handling a
+   * message right now. Transfers are at least ten seconds apart, because the next leader might have
+   * damaged data too.
    */
   requestTransfer(): void {
     const { host, clock } = this.#channel;
@@ -57,7 +63,7 @@ export class Leadership {
   /** Transfers leadership to the best successor. Returns false if there is no other voter. */
   transferToAny(): boolean {
     const { status } = this.#channel.raft;
-    // A transfer is in progress, and a second candidate would compete with the first.
+    // A transfer is already in progress. Starting another would make two successors compete.
     if (status.transferee !== NO_MEMBER) return true;
     const isDamaged = this.#channel.damage.count > 0;
     // Rotate through the voters. Otherwise, two damaged members could pass leadership back and
@@ -159,15 +165,15 @@ interface Succession {
   readonly progress: readonly Pick<RaftStatus['progress'][number], 'id' | 'match' | 'active'>[];
 }
 
-/** Penalties for choosing a successor. Higher is worse. */
+/** Penalties that make a voter less suitable as the next leader. Higher is worse. */
 export const burdens = { none: 0, drained: 1, diskFull: 2 } as const;
 
 export interface Successor {
   readonly burden: number;
   readonly leads: number;
   /**
-   * The number of earlier transfers to this voter after which leadership returned to a member with
-   * damaged data.
+   * How many times leadership has already been transferred to this voter because of damaged data,
+   * only to come back.
    */
   readonly tries?: number;
 }

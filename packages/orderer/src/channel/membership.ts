@@ -3,8 +3,8 @@
  *
  * The configuration lists the nodes. A directory that is not listed yet receives blocks and asks to
  * join (`joining.ts`). Until then it has no id, and never votes or campaigns. A removed node still
- * serves reads addressed to it by name and rejects submissions as a follower does. It also answers
- * vote requests, because the candidate might not know yet that it no longer needs this vote.
+ * serves reads addressed to it by name, and rejects submissions as a follower does. It also answers
+ * vote requests, because a candidate that has not learned of the removal might still need its vote.
  */
 import { type ChannelConfig, type ConfigAt, nodeOf } from '@cairn/ledger';
 import { type Index, type MemberId, NO_MEMBER, toIndex, toMemberId } from '@cairn/raft';
@@ -16,8 +16,8 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../record/record.t
 export const UNNAMED = toMemberId(0xffff_ffff);
 
 /**
- * By this time after startup, any member that knows of this orderer's removal will have answered
- * this orderer's vote request.
+ * How long after startup this orderer waits to hear that it was removed. By then, any member that
+ * knows of a removal will have answered this orderer's vote request.
  */
 const CONFIRMED_AFTER_MS = 300;
 
@@ -34,7 +34,7 @@ export class Membership {
 
   // This orderer.
 
-  /** The number that identifies this orderer's data of the channel in configurations. */
+  /** The number by which the channel's configurations identify this orderer's copy of the data. */
   get directory(): number {
     return this.#channel.orderer.directory;
   }
@@ -94,8 +94,8 @@ export class Membership {
   }
 
   /**
-   * Whether this orderer has the voter role but its node cannot vote yet, or votes only in the
-   * incoming half of a joint configuration.
+   * Whether this orderer is configured as a voter, but its node either cannot vote yet or is only
+   * among the new voters of a joint configuration.
    */
   get lacksVote(): boolean {
     const { log, orderer } = this.#channel;
@@ -117,11 +117,13 @@ export class Membership {
   }
 
   /**
-   * The reason why this orderer may not delete the channel, or null if it may.
+   * The reason why this orderer must keep its copy of the channel, or null if the copy can be
+   * deleted.
    *
-   * An orderer that missed its own removal still appears in its local configuration, so it may
-   * delete the channel once another orderer reports the removal. A newly added orderer might not
-   * know yet that it is a member, but in that case it is receiving blocks from a leader.
+   * An orderer that missed its own removal still appears in its local configuration, so it is
+   * allowed to delete the channel once another orderer reports the removal. A newly added orderer
+   * might not know yet that it is a member, so a copy that is receiving blocks from a leader is
+   * kept.
    */
   get whyNeeded(): string | null {
     const { orderer, log, raft, peers } = this.#channel;
@@ -135,7 +137,10 @@ export class Membership {
     return `${ordererName} is still receiving blocks of ${channel}. Try again in a few seconds.`;
   }
 
-  /** Called when the channel starts. Enables shared reads, after a delay if one is needed. */
+  /**
+   * Called when the channel starts. Lets this orderer serve the read subjects that all members
+   * share, after a delay if it might have been removed while it was down.
+   */
   confirmSoon(): void {
     const { clock, log } = this.#channel;
     // While block 0 is the only block, no member can have been removed.
@@ -170,9 +175,10 @@ export class Membership {
 
   /**
    * Handles a report that a block removed this orderer from the channel. One report is enough,
-   * because its effects are limited: until a leader is known, shared reads go to the remaining
-   * members, and an administrator who has checked with the members can delete the local copy.
-   * Ignores the report and returns false unless the sender has a newer configuration.
+   * because its effects are limited: until a leader is known, this orderer stops serving the read
+   * subjects that all members share, and an administrator who has checked with the members can
+   * delete the local copy. Ignores the report and returns false unless the sender has a newer
+   * configuration.
    */
   receiveRemoval(from: string, block: number): boolean {
     const { host, log, raft } = this.#channel;
@@ -235,8 +241,8 @@ export class Membership {
   }
 
   /**
-   * Returns whether a multicast frame is addressed to this node, even if the block that adds the
-   * node is not applied yet.
+   * Returns whether a multicast frame is addressed to this node. Also accepts the node id from a
+   * config block that is not applied yet.
    */
   isNamedBy(frame: { names(node: number): boolean }): boolean {
     const { orderer, raft } = this.#channel;

@@ -57,8 +57,8 @@ function whyMissing(
     const missing = `The configuration names channel ${name}, but this data directory does not contain it. A configuration never creates a channel.`;
     const key = otherKeyIn(config, identity);
     if (key === null) return missing;
-    // The key may have been rotated since block 0, in which case the other members send the
-    // channel.
+    // This is only a warning: if the key was rotated after block 0, this orderer will receive the
+    // channel from the other members.
     return `${missing} Its block 0 lists this orderer with the key ${key}, but the signing seed here belongs to ${identity.publicKey}: unless the key was replaced, give the orderer its own seed.`;
   }
   if (equalBytes(block.hash, held.channelId)) return null;

@@ -1,13 +1,13 @@
 /**
  * Proposes blocks on the leader: batches of queued transactions, new settings, and the membership
- * changes that follow from new settings.
+ * changes that new settings require.
  *
  * Invariants:
  * - Each block is chained to the latest block in the leader's log, so several can be in flight.
  * - No block is proposed while the log holds an unapplied config block (the *fence*). Limits and
  *   members therefore never come from a configuration that could still be truncated.
- * - A block's timestamp is the channel time (`time.ts`) or the previous block's timestamp,
- *   whichever is later, so timestamps never decrease.
+ * - A block's timestamp is the median of the voters' clocks (`time.ts`) or the previous block's
+ *   timestamp, whichever is later, so timestamps never decrease.
  * - The leader proposes nothing that followers would reject: no oversized transaction, no invalid
  *   configuration change, and no configuration without its approvals.
  */
@@ -44,8 +44,8 @@ export interface ProposerNeeds {
 }
 
 /**
- * A node this close to the commit index may be promoted. It receives the remaining entries within a
- * turn or two.
+ * A node within this many entries of the commit index can be promoted, because it will receive the
+ * remaining entries almost immediately.
  */
 const CAUGHT_UP_ENTRIES = 16;
 
@@ -96,8 +96,8 @@ export class Proposer {
   }
 
   /**
-   * Proposes the next step that brings the nodes in line with the members. Returns false if there
-   * is none.
+   * Proposes the next configuration change that is needed for the Raft nodes to match the
+   * configured members. Returns false if no change is needed.
    */
   #proposeNodes(): boolean {
     const { log } = this.#channel;

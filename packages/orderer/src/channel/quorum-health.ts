@@ -16,8 +16,8 @@ export class QuorumHealth {
   }
 
   /**
-   * Whether a quorum of responsive voters holds every committed block, so that no silent member
-   * holds the last copy of a block. Only the leader knows this.
+   * Whether the responding voters form a quorum that holds every committed block. If so, an
+   * unresponsive member cannot hold the only copy of a block. Only the leader knows this.
    */
   get isSafeWithoutSilentMembers(): boolean {
     const { raft, peers, damage, log } = this.#channel;

@@ -3,7 +3,7 @@
  * starts this with `cairn recover`.
  *
  * No election or membership change is possible without a quorum, so the orderer directly appends
- * the entries that they would have written:
+ * the entries that an election and a membership change would have produced:
  *
  * 1. A no-op in the next term.
  * 2. If a membership change was in progress, the config block that completes it.
@@ -111,9 +111,9 @@ function recoverOpen(
 }
 
 /**
- * Builds the entries that recover the channel. `directory` is the new number of this orderer's
- * data, which no configuration lists yet. Throws `CONFIG_CHANGE` if this orderer cannot continue
- * alone.
+ * Builds the entries that recover the channel. `directory` is the new number that will identify
+ * this orderer's data. No configuration lists it yet. Throws `CONFIG_CHANGE` if this orderer cannot
+ * continue alone.
  */
 function recoveryUpdate(
   { crypto, signer, ordererName: name, ports }: Survivor,
@@ -154,8 +154,9 @@ function recoveryUpdate(
 }
 
 /**
- * Completes a pending membership change with one more block. That block's timestamp and term must
- * be known before it is written, because administrators sign its hash.
+ * Returns the state that a recovery builds on. If a membership change is in progress, this includes
+ * a new block that completes the change. That block's timestamp and term must be known before it is
+ * written, because administrators sign its hash.
  */
 function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Channel): Continuation {
   const { newest } = channel.log;
@@ -172,8 +173,8 @@ function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Chan
 }
 
 /**
- * Returns the id of the node under which this orderer signs until it has a new node. Prefers a
- * voting node.
+ * Returns the id of this orderer's existing node, which signs blocks until the recovery creates a
+ * new node. If the orderer has several nodes, a voting one is preferred.
  */
 function formerNodeOf(config: ChannelConfig, name: string): number {
   const isOwn = (node: Node): boolean => node.name === name;

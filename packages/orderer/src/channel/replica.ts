@@ -28,8 +28,9 @@ import type { ChannelRecord } from '../record/record.ts';
 import { countReason } from '../telemetry.ts';
 
 /**
- * A violation stops the channel, and a conflict is checked with the other members. Null means that
- * the message was passed to Raft or dropped.
+ * The result of checking a message. A violation stops the channel, and a conflict with the
+ * committed log makes this orderer query the other members. Null means that the message was passed
+ * to Raft or dropped.
  */
 type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
 
@@ -89,8 +90,8 @@ export class Replica {
   }
 
   /**
-   * Appends a new leader's no-op to the chain. This cannot wait until the end of the turn, because
-   * by then a proposal may follow the no-op or another leader's term may have begun.
+   * Appends a new leader's no-op to the chain. This cannot wait until the end of the processing
+   * pass, because by then a proposal may follow the no-op or another leader's term may have begun.
    */
   chainNoop(): void {
     const { raft, log } = this.#channel;

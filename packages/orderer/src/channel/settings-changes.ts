@@ -12,10 +12,10 @@
  * - A field that older releases do not support cannot be set until all members support it, because
  *   an orderer that cannot parse the configuration would stop.
  *
- * A membership change waits for handover signatures (`certify/handovers.ts`) and blocks all other
- * changes meanwhile. Resending the current settings with `force` lets it proceed without the
- * signatures. This override is not recorded in a block, because every release must be able to read
- * the blocks, so it has to be sent again after a leader change.
+ * A membership change waits for the outgoing voters to sign it (`certify/handovers.ts`), and blocks
+ * all other changes meanwhile. Resending the current settings with `force` lets it proceed without
+ * the signatures. This override is not recorded in a block, because older releases could not read
+ * such a block. It therefore has to be sent again after a leader change.
  */
 import {
   type Approval,
@@ -52,7 +52,8 @@ export interface SettingsChange {
   readonly dryRun: boolean;
   /**
    * Accepts the change even if too few of the resulting voters are up. If these settings are
-   * already in effect, their membership change stops waiting for its handover.
+   * already in effect, the resulting membership change stops waiting for the outgoing voters'
+   * signatures.
    */
   readonly force: boolean;
 }

@@ -3,9 +3,9 @@
  *
  * A receiver adopts the term in a message, and persisted terms never decrease, so one bogus term
  * would be permanent. A single member is trusted up to `termsExplained`, the number of elections
- * that could have taken place since 1970. The limit uses channel time, which all members agree on
- * and one wrong clock cannot move, so a term that one member accepts is also accepted by the
- * others.
+ * that could have taken place since 1970. The limit is computed from the median of the voters'
+ * clocks, which all members agree on and one wrong clock cannot move, so a term that one member
+ * accepts is also accepted by the others.
  *
  * A group that ran an older version may already be beyond that limit. This voter accepts such terms
  * once it knows that a majority of voters has reached them.
@@ -30,8 +30,8 @@ export class TermLimit {
   }
 
   /**
-   * Returns the limit for a message. This costs one comparison for any term that an honest group
-   * reaches.
+   * Returns the highest term that this message is allowed to carry. For the terms that occur in a
+   * correctly working group, this takes a single comparison.
    */
   for({ from, term }: Message): number {
     const always = termsExplained(0);
@@ -48,8 +48,8 @@ export class TermLimit {
   #isGroupBeyond(): boolean {
     if (this.#beyond.size === 0) return false;
     const { raft, nodes } = this.#channel;
-    // Count voters by name, because an orderer that lost its directory temporarily has two node
-    // ids.
+    // Count voters by name, because an orderer that has lost its data directory has two node ids
+    // until the old node is removed.
     const voters = new Set(votersOf(raft.status.conf).map((id) => nodes.nameOf(id)));
     const own = nodes.nameOf(raft.id);
     const isBeyond = (name: string | null): boolean =>

@@ -1,6 +1,6 @@
 /**
- * Runs a *turn* for every channel that has work, and writes the results of all channels in one disk
- * transaction.
+ * Runs a *turn*, a processing pass in which every channel does its pending work, and writes the
+ * results of all channels in one disk transaction.
  *
  * A turn runs after all pending input has been handled. Writes issued while a commit is in progress
  * are batched into the next commit, which gives group commit across all channels.
@@ -220,8 +220,8 @@ export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): Channel
 }
 
 /**
- * Returns the truncation point of the merged write. The later write's truncation point applies only
- * if it removes every entry of the earlier write.
+ * Returns the truncation point of the merged write. The later write's truncation point is used only
+ * if that truncation removes every entry of the earlier write.
  */
 function mergedTruncation(
   earlier: ChannelWrite,

@@ -1,12 +1,12 @@
 /**
- * Holds appends while worker threads verify their signatures: those of authors, in a channel with a
- * writers policy, and those of proposers, in the long appends that a member receives while it
- * catches up.
+ * Holds appends while worker threads verify their signatures. Authors' signatures are verified this
+ * way in channels with a writers policy. Proposers' signatures are verified this way in the long
+ * appends that a member receives while it catches up.
  *
  * The channel validates (`chain-log.ts`) and acknowledges the append afterward, so Raft simply sees
  * it arrive late. Under CPU load this can take seconds, during which the leader retransmits
- * unacknowledged appends and sends its commit index. Neither occupies the queue, and blocks that
- * cannot extend the log are not verified.
+ * unacknowledged appends and sends its commit index. Neither kind of message takes a slot in the
+ * queue, and blocks that cannot extend the log are not verified.
  *
  * Invariant: appends stay in order. Raft rejects an append that overtakes another, and the leader
  * then resends everything.
@@ -49,13 +49,14 @@ export class UnverifiedAppends {
   readonly #unsubmitted: { message: AppendMessage; blocks: readonly SignedBlock[] }[] = [];
   #submittedCount = 0;
   /**
-   * The newest append that adds no entries to Raft, because the append is empty or follows a lost
-   * one. This append is kept only if it arrived after all waiting appends.
+   * The newest append that would add no entries to the log, because it is empty or because an
+   * earlier append was lost. It is kept only if it arrived after all waiting appends.
    */
   #last: AppendMessage | null = null;
   /**
-   * The unverified configuration after the newest waiting append. It only selects the signatures to
-   * verify in advance: `ChainLog` verifies any signature that was skipped or needs another key.
+   * The configuration that will apply after the newest waiting append. It is unverified, and is
+   * used only to choose which signatures to verify in advance. `ChainLog` verifies any signature
+   * that was skipped or needs a different key.
    */
   #config: ChannelConfig | null = null;
 

@@ -12,9 +12,9 @@
  *   damaged          | as for a pruned block, and repair it     | DATA_DAMAGED
  *
  * `DATA_DAMAGED` is returned if no member supplies a damaged block in time. It is also returned for
- * a request addressed to this orderer, unless the block was just fetched for another reader.
- * Leaving the queue group would not help: if each member had different damage, the group would be
- * empty.
+ * a request addressed to this orderer by name, unless the block was just fetched for another
+ * reader. An orderer with damaged blocks stays in the NATS queue group. Otherwise, the group would
+ * be empty whenever each member had some damaged block.
  */
 import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
@@ -48,8 +48,8 @@ export function answerWhenVisible(
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
     if (!isVisible) rejectMissing(context, request, number, pending);
-    // Thousands of requests may wait for the same block, so each reply is scheduled in its user's
-    // turn.
+    // Thousands of requests might be waiting for the same block, so each reply is scheduled in its
+    // user's time slice.
     else if (hasWaited) slices.resume(user, respond);
     else respond();
   };
@@ -59,8 +59,8 @@ export function answerWhenVisible(
 }
 
 /**
- * Rejects a request for a missing block. Only the leader can confirm that the block does not exist,
- * unless the request is addressed to this orderer.
+ * Rejects a request for a missing block. A request addressed to this orderer by name is answered
+ * from local state. For any other request, the leader must confirm that the block does not exist.
  */
 function rejectMissing(
   { channel, askLeader }: EndpointContext,
@@ -131,8 +131,8 @@ export function fetchMissing(
 ): void {
   const fetchBlock = (number: number, failureOf: (why?: FetchFailure) => ReadFailure): void => {
     if (reader === null) return done(failureOf());
-    // A request addressed to this orderer comes from a peer, which queries the other members
-    // itself.
+    // Do not ask other members if the request was addressed to this orderer by name. Such a request
+    // comes from a peer, which queries the other members itself.
     const options = { user: reader.user, waitMs, asksMembers: reader.isShared };
     channel.fetcher.fetch(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
   };

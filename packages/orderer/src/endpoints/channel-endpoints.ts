@@ -128,7 +128,10 @@ export class ChannelEndpoints {
     return true;
   }
 
-  /** Why clients should use another orderer, or null if this one is in the shared queue groups. */
+  /**
+   * The reason why clients should use another orderer, or null if this orderer is in the NATS queue
+   * groups that all members share.
+   */
   get #whyAskAnother(): string | null {
     if (this.#hasLeft) return HAS_STOPPED;
     return this.#isShared ? null : NO_MEMBER;
@@ -228,10 +231,11 @@ export class ChannelEndpoints {
   }
 
   /**
-   * Whether this orderer belongs in the shared queue groups. A new data directory joins them when
-   * it has nearly caught up, because only then has it applied a configuration that lists it. A
-   * member that is being removed leaves them as soon as the removal starts, because the member
-   * might never learn that the removal has completed.
+   * Whether this orderer belongs in the NATS queue groups that all members share. An orderer with a
+   * new data directory joins the groups once it has applied the configuration that lists the
+   * directory, by which time it has nearly caught up. A member that is being removed leaves the
+   * groups as soon as the removal starts, because the member might never learn that the removal has
+   * completed.
    */
   get #shouldShare(): boolean {
     const { isMember, isConfirmed, isInMembers } = this.#context.channel.membership;

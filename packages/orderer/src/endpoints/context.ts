@@ -84,8 +84,8 @@ export interface Reader {
 export interface PendingRead extends Reader {
   readonly waitMs: number;
   /**
-   * Returns why another orderer must be used for new blocks, or null if this one still receives
-   * them.
+   * Returns why clients must use another orderer for new blocks, or null if this orderer still
+   * receives new blocks.
    */
   readonly whyLeft: () => string | null;
 }

@@ -266,7 +266,10 @@ class DeliverStream {
     this.#timer = clock.after(HEARTBEAT_MS, () => this.#beat());
   }
 
-  /** Sends visible blocks while the window allows, one message per scheduling turn of the user. */
+  /**
+   * Sends visible blocks while the flow control window has room, one message each time that the
+   * scheduler serves this user.
+   */
   send(): void {
     if (this.#isDue || !this.#hasNext) return;
     this.#isDue = true;

@@ -72,7 +72,8 @@ export function handleFetch(
   if (blocksMax === null) {
     return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
   }
-  // Orderers of release 0.3 forward a request if their own copy of the block is damaged.
+  // Treat a forwarded request like one sent to any orderer. Orderers of release 0.3 forward a
+  // request if their own copy of the block is damaged.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
   const user = senderOf(request);
   const pending = { user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
@@ -96,8 +97,8 @@ export function handleFetch(
   if (whyLeft === null || !['newest', 'config'].includes(text)) return answer(number);
   context.askLeader(request, user, (known) => {
     if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);
-    // Administrators need the configuration to diagnose a missing leader, and it cannot change
-    // without a leader.
+    // Serve the configuration even without a leader. Administrators need it to diagnose the outage,
+    // and it cannot change until a leader is elected.
     else if (text === 'config') answer(number);
     else respondRefusal(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
   });

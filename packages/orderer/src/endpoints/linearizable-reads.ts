@@ -3,10 +3,10 @@
  * receipt if this orderer were behind: that a transaction or block does not exist, which block is
  * the latest, and how long the chain is.
  *
- * Only the leader can answer, after a quorum check that starts after the query
- * (`record/quorum-checks.ts`). Every other orderer asks the leader through its `info` endpoint.
- * Queries that arrive while a request is in flight share the next request, because the pending
- * reply may already be too old for them.
+ * Only the leader can answer, and it must first pass a quorum check (`record/quorum-checks.ts`)
+ * that was started after the query arrived. Every other orderer asks the leader through its `info`
+ * endpoint. Queries that arrive while a request is in flight share the next request, because the
+ * pending reply may already be too old for them.
  *
  * Invariant: an answer covers every block whose receipt was issued before the query. The answer is
  * `null` if there is no leader or no quorum confirms it.

@@ -22,8 +22,8 @@ interface Watched {
   untilMs: number;
   publishedAtMs: number;
   /**
-   * The last message, without its timestamp and steps. If the state differs, the next message is
-   * sent early.
+   * The last published message, without its timestamp and election steps. If the current state
+   * differs from it, the next message is sent early.
    */
   published: string;
   steps: LiveStep[];

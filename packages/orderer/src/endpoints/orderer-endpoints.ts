@@ -187,7 +187,8 @@ function handleBackup(
   backUp((outcome) => {
     if ('fault' in outcome) return refuse(request, 'BACKUP_FAILED', outcome.fault);
     const reply: BackupReply = { status: 200, orderer, path: outcome.path };
-    // Before anyone can restore the copy, it must be recognizable as older than this directory.
+    // Before replying, make sure that the backup will be recognized as stale if it is ever
+    // restored.
     peers.outdateCopies(() => respond(request, reply));
   });
 }

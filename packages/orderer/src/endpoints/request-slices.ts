@@ -7,7 +7,7 @@
  * fairly.
  *
  * HTTP requests use `RequestTurns` in the gateway instead, because their routes run in promise
- * callbacks and no promise may determine the order of events in an orderer.
+ * callbacks. The order of events in an orderer must never depend on promises.
  */
 import { Allowance } from '@cairn/transport';
 import { getOrCreate } from '../get-or-create.ts';
@@ -58,7 +58,10 @@ export class RequestSlices {
   /** The `servedMs` of the most recently served user, before that user was served. */
   #servedMs = 0;
   #isClosed = false;
-  /** The last request's backing buffer. Requests read from the socket together share one buffer. */
+  /**
+   * The backing buffer of the previous request. Requests that were read from the socket together
+   * share one buffer.
+   */
   #lastMemory: ArrayBufferLike | null = null;
 
   constructor(clock: Clock) {

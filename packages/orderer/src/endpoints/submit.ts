@@ -138,8 +138,8 @@ function respondAll(
   form: 'line' | 'range',
   parts: readonly Part[],
 ): void {
-  // Omit timestamps from lines. The 0.1 client library passes lines to applications unchanged, and
-  // they may depend on the exact set of fields.
+  // Omit timestamps from the JSON lines. The 0.1 client library passes each line to the application
+  // unchanged, and applications might depend on the exact set of fields.
   const text = form === 'line' ? linesOf(identity, parts, false) : rangesOf(identity, parts);
   if (request.respond(utf8(text))) return;
   const message =

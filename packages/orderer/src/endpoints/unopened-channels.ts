@@ -5,9 +5,9 @@
  * acknowledges, and it responds only to requests addressed to it by name: `info` reports the
  * problem and everything else is rejected.
  *
- * If one of the store's own records is damaged, any name could belong to such a channel, so unknown
- * names are also reported as damaged. Otherwise, an administrator could create the channel a second
- * time.
+ * If the record that holds a channel's name is damaged, that channel could have any name, so every
+ * unknown name is also reported as damaged. Otherwise, an administrator could create the channel a
+ * second time.
  */
 import { toHex, utf8 } from '@cairn/ledger';
 import type { ChannelPlace } from '@cairn/store';
@@ -45,7 +45,10 @@ export class UnopenedChannels {
     return this.#byName.get(name)?.problem;
   }
 
-  /** Like `problemOf`, but also covers names that could belong to an unreadable store record. */
+  /**
+   * Like `problemOf`, but also reports a problem for an unknown name if the store has a channel
+   * whose name is unreadable.
+   */
   whyMissing(name: string): ChannelProblem | undefined {
     const [unreadable] = this.#orderer.store.unreadable;
     return this.problemOf(name) ?? (unreadable && problemOf(unreadable));

@@ -11,7 +11,8 @@
  *   heartbeat := channel id 32 | 1 | sender's node id u32 | term u64 | commit u64 | probe u64
  *              | channel id 32 | 2 | sender's node id u32 | term u64 | probe u64   (response)
  *
- * The receiver's start is the latest one that the sender has stored, or zeros if there is none.
+ * A `start` identifies one run of an orderer (see `peers/starts.ts`). The receiver's start is the
+ * latest one that the sender has stored for the receiver, or zeros if there is none.
  *
  * A hundred idle channels thus cost one message per peer and interval instead of a hundred. A frame
  * without heartbeats carries only the sender's state, and only such a frame may request a clock.
@@ -46,13 +47,16 @@ const nothing: readonly Uint8Array[] = [];
 
 export interface StartMark {
   /**
-   * The data directory's start counter, raised at each start and periodically while the orderer
-   * runs.
+   * The data directory's start counter. It increases each time the orderer starts, and periodically
+   * while the orderer runs.
    */
   readonly starts: number;
   /** A random number generated at startup. Zero only in `NO_START`. */
   readonly nonce: number;
-  /** Lets the orderer recognize its own start when another orderer echoes it. */
+  /**
+   * A keyed hash with which an orderer verifies that it created this record, when another orderer
+   * echoes the record back.
+   */
   readonly seal: Uint8Array;
 }
 
@@ -66,7 +70,7 @@ export interface SenderState {
   readonly leads: number;
   readonly isDrained: boolean;
   readonly own: StartMark;
-  /** The latest start of the receiver that the sender has stored on disk. */
+  /** The receiver's latest start record, as stored on the sender's disk. */
   readonly known: StartMark;
 }
 
@@ -132,7 +136,7 @@ export class HeartbeatFrameWriter {
    * none.
    */
   take(senderNow: () => SenderState): readonly Uint8Array[] {
-    // Called at the end of every turn, and in most turns there are no frames.
+    // This runs at the end of every processing pass, and usually there is nothing to send.
     if (this.#frames.length === 0) return nothing;
     const frames = this.#frames;
     this.#frames = [];

@@ -20,7 +20,10 @@ const hashBytes = 32;
 const signatureBytes = 64;
 const traceparentBytes = 55;
 
-/** States that a member had persisted the log up to `index`, in this term and data directory. */
+/**
+ * States that a member had persisted the log up to `index`, in this term and data directory. The
+ * seal is a keyed hash that proves to that member that it made the statement.
+ */
 export interface SealedAcknowledgement {
   readonly directory: number;
   readonly member: number;
@@ -29,7 +32,7 @@ export interface SealedAcknowledgement {
   readonly seal: Uint8Array;
 }
 
-/** Notices that an orderer may send and receive even if it has no node. */
+/** Notices that an orderer can send and receive even if the channel has no Raft node for it. */
 export type MemberNotice =
   | { readonly kind: 'invitation'; readonly replaced: number }
   | { readonly kind: 'joinRequest'; readonly replaced: number; readonly signature: Uint8Array }

@@ -5,9 +5,9 @@
  *   entry := term u64 | kind u8 | length u32 | bytes
  *
  * Entry indexes are implicit and count up from the previous index. The response to an accepted
- * append ends with a seal, which lets the sender recognize its own acknowledgement later.
- * Heartbeats use separate, shared frames (`heartbeats.ts`). A large block is not copied into its
- * frame but becomes a separate piece of it.
+ * append ends with a keyed hash (the *seal*), which lets the follower recognize its own
+ * acknowledgement later. Heartbeats use separate, shared frames (`heartbeats.ts`). A large block is
+ * not copied into its frame but becomes a separate piece of it.
  *
  * Decoding never throws: it returns a message or the name of the first violated rule. It also
  * copies nothing, so entries are views of the frame. This module checks only the format, not
@@ -30,7 +30,10 @@ const entryKinds: readonly EntryKind[] = ['noop', 'data', 'config'];
 
 export interface RaftMessageOptions {
   readonly members?: readonly MemberId[];
-  /** The seal for an accepted append, opaque to this module. It defaults to zeros. */
+  /**
+   * The keyed hash (seal) to send in the response to an accepted append. It is opaque to this
+   * module, and defaults to zeros.
+   */
   readonly seal?: Uint8Array;
 }
 
@@ -84,7 +87,9 @@ export interface MessageAddress {
 
 export interface DecodedMessage {
   readonly message: FramedMessage;
-  /** The seal of an accepted append, or null for all other messages. */
+  /**
+   * The keyed hash (seal) in the response to an accepted append, or null for all other messages.
+   */
   readonly seal: Uint8Array | null;
 }
 

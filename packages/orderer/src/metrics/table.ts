@@ -415,7 +415,10 @@ export function metricType(name: MetricName): 'counter' | 'gauge' | 'histogram' 
   return name.endsWith('_total') ? 'counter' : 'gauge';
 }
 
-/** A removed member does not learn of later changes, and a removed channel needs no leader. */
+/**
+ * Returns the number of voters, or 0 if this orderer or the whole channel was removed. A removed
+ * member does not learn of later changes, and a removed channel needs no leader.
+ */
 function clusterSize({ channel, status }: ChannelSnapshot): number {
   return channel.membership.isCurrent ? status.conf.voters.length : 0;
 }
@@ -446,9 +449,9 @@ function activeNodes(each: ChannelSnapshot): number {
 
 /**
  * Returns one lag per orderer. An orderer that was restarted on an empty directory has two nodes
- * until the new one is promoted, and the newer node is the one that it runs. Members that have
- * acknowledged nothing to this leader, because they have been down since before the election or
- * have only just returned, are omitted.
+ * until the new one is promoted, and the lag of the new node is reported. A member is omitted if it
+ * has acknowledged nothing to this leader, which happens if it has been down since before the
+ * election or has only just returned.
  */
 function followerLags({ channel, status }: ChannelSnapshot): ReadonlyMap<string, number> {
   const lags = new Map<string, number>();

@@ -1,7 +1,7 @@
 /**
- * Seals for acknowledgements. A seal is a keyed hash that only the acknowledging orderer can create
- * or verify, so a peer can prove only what this orderer really acknowledged. `lost-data.ts` uses
- * these proofs to detect lost data.
+ * Authenticates this orderer's own acknowledgements with a *seal*: a keyed hash that only this
+ * orderer can create or verify. A peer can send a sealed acknowledgement back as proof, but cannot
+ * forge one. `lost-data.ts` uses these proofs to detect lost data.
  */
 import {
   type Crypto,

@@ -39,8 +39,8 @@ export class Appends {
   }
 
   /**
-   * Adds an append. An orderer whose directory was replaced temporarily has two nodes, so it is
-   * sent each append twice.
+   * Adds an append. After its data directory is replaced, an orderer has two nodes for a while, and
+   * is sent each append once for each node.
    */
   add(channel: Channel, message: AppendMessage): void {
     const { to, entries } = message;
@@ -67,7 +67,7 @@ export class Appends {
     if (held.length > 0) this.#publish(held);
   }
 
-  /** Removes and returns the appends to send at the end of this turn. */
+  /** Removes and returns the appends to send at the end of this processing pass. */
   take(): readonly Append[] {
     const ready = this.#ready;
     if (ready.length > 0) this.#ready = [];

@@ -23,7 +23,7 @@ export type Arrival =
   | 'accepted'
   /** Accepted, and the first accepted frame from this peer process. */
   | 'opened'
-  /** Like `opened`, but the peer process was already running when this process started. */
+  /** Like `opened`, except that the peer process was already running when this process started. */
   | 'answered'
   | 'repeated'
   /** The sending process has not answered the challenge. */
@@ -36,9 +36,9 @@ export class Arrivals {
   readonly #random: Pick<Random, 'bytes'>;
   /** The id of the peer process whose frames are accepted, or null if none has answered yet. */
   #start: number | null = null;
-  /** The id of the latest peer process that sent a frame without having answered. */
+  /** The id of the latest peer process that sent a frame without having answered the challenge. */
   #unproven: number | null = null;
-  /** Whether that process was already running when this one started. */
+  /** Whether the `#unproven` process was already running when this process started. */
   #wasRunning = false;
   #newest = 0;
   /** A bitmap of the frames seen in the window, indexed by the frame counter modulo `WINDOW`. */

@@ -12,18 +12,18 @@ import type { Peers } from './peers.ts';
  * which also delays a leader's messages to healthy members. All of a member's channels share one
  * connection, and their leaders are spread over several orderers.
  *
- * Raft starts with a sixteenth of this limit. A limit of 4 MiB is too low for a member to catch up
- * while the others receive 70 MB/s.
+ * Raft starts with a sixteenth of this limit and adapts from there. The limit cannot be much lower:
+ * at 4 MiB, a member fails to catch up while the others receive 70 MB/s.
  */
 const ALL_CHANNELS_BYTES = 16 * 1024 * 1024;
-/** With a smaller share, a channel would need too many round trips. */
+/** The minimum share of one channel. With less, catching up would take too many round trips. */
 const CHANNEL_BYTES_MIN = 16 * 1024;
 
 export function catchUpBytesOf(channels: number): number {
   return Math.max(CHANNEL_BYTES_MIN, Math.floor(ALL_CHANNELS_BYTES / Math.max(1, channels)));
 }
 
-/** `channel` is a function because a channel needs its link in order to be opened. */
+/** `channel` is a getter function, because the link must exist before the channel can be opened. */
 export function createLink(
   orderer: OrdererRecord,
   peers: Peers,

@@ -1,10 +1,10 @@
 /**
  * Sends heartbeat frames. The heartbeats of all channels for the same orderer share frames, which
- * are sent at the end of a turn.
+ * are sent at the end of a processing pass.
  *
  * Every heartbeat frame also carries this orderer's state: its clock, its disk status and its start
- * mark. A frame with no heartbeats is therefore used to send the clock, and to challenge a process
- * that has not answered yet.
+ * record (`starts.ts`). A frame with no heartbeats is therefore used to send the clock, and to
+ * challenge a process that has not completed the handshake yet.
  */
 import type { Channel } from '../channel/channel.ts';
 import { type Heartbeat, HeartbeatFrameWriter, type SenderState } from '../frames/index.ts';
@@ -33,7 +33,10 @@ export class HeartbeatSender {
   readonly #orderer: OrdererRecord;
   readonly #publisher: Publisher;
   readonly #needs: HeartbeatSenderNeeds;
-  /** Keyed by receiver, plus the directory number if it differs from the store's. */
+  /**
+   * Keyed by receiver. The key also includes the number that identifies the channel's data (its
+   * directory number), if that differs from the store's number.
+   */
   readonly #collected = new Map<string, Beats>();
   /** Orderers that have been sent a heartbeat frame since the last `takeReached`. */
   #reached = new Set<Peer>();
@@ -62,15 +65,18 @@ export class HeartbeatSender {
     this.#publish(to, this.#clockFrame(to, asksForClock));
   }
 
-  /** Advertises the newer frame version to an orderer that is currently sent the older one. */
+  /**
+   * Advertises this orderer's newest frame version to a peer with which it still uses an older
+   * version.
+   */
   offerNewest(to: Peer): void {
     const { versions } = this.#needs;
     if (versions.versionFor(to) !== versions.newest) this.#greet(to, versions.newest);
   }
 
   /**
-   * Challenges a process that has not answered. Replayed frames also trigger this, so it is
-   * rate-limited.
+   * Sends a challenge to a peer process that has not completed the handshake. Replayed frames also
+   * trigger this, so it is rate-limited.
    */
   ask(to: Peer, version: FrameVersion): void {
     const count = this.#greeted.get(to) ?? 0;
@@ -101,7 +107,10 @@ export class HeartbeatSender {
     this.#reached.add(to);
   }
 
-  /** Almost all channels use the store's directory number, so their heartbeats share frames. */
+  /**
+   * Almost all channels identify their data by the same number (the store's directory number), so
+   * their heartbeats can share frames.
+   */
   #beatsFor(to: Peer, directory: number): HeartbeatFrameWriter {
     const key = directory === this.#orderer.store.directory ? to.id : `${to.id}/${directory}`;
     const begin = (): Beats => ({ to, writer: new HeartbeatFrameWriter(directory) });

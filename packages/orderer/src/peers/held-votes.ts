@@ -1,7 +1,7 @@
 /**
  * Holds vote messages that their receivers would not accept yet (`peer.ts`). Raft does not
- * retransmit votes, so they wait here. It does retransmit acknowledgements, so those are simply
- * dropped.
+ * retransmit votes, so they wait here. Acknowledgements are dropped instead, because Raft does
+ * retransmit those.
  *
  * Votes expire after two ticks, and pre-votes sooner. Otherwise, stale requests from several
  * orderers would arrive together and split the vote.
@@ -23,9 +23,9 @@ export interface HeldVote {
 type Votes = Map<string, HeldVote>;
 
 /**
- * How long a pre-vote is held: longer than a handshake between two processes on a local network. An
- * orderer that starts after this delay requests pre-votes itself, and held requests from other
- * orderers would then split the vote.
+ * How long a pre-vote request is held. This is longer than a handshake between two processes on a
+ * local network. A peer that starts later sends its own pre-vote requests, and delivering the held
+ * requests as well would split the vote.
  */
 const PRE_VOTE_HELD_MS = 20;
 
@@ -69,7 +69,7 @@ export class HeldVotes {
 /**
  * Returns whether a message is a *promise*, which other members rely on: a vote, a vote request
  * (which implies the candidate's own vote) or an acknowledgement. A pre-vote promises nothing, so
- * it does not have to wait until the receiver has stored this orderer's start.
+ * it does not have to wait until the receiver has recorded that this process started (`starts.ts`).
  */
 export function isPromise(message: Message): boolean {
   if (message.type === 'vote' || message.type === 'voteResponse') return !message.pre;

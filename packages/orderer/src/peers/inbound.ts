@@ -82,7 +82,7 @@ export interface InboundNeeds {
   readonly newerConfigs: Pick<NewerConfigs, 'unauthenticated'>;
 }
 
-/** Maximum number of heartbeats per frame, in addition to four for each open channel. */
+/** A frame can hold at most this many heartbeats, plus four for each open channel. */
 const HEARTBEATS_MAX = 1024;
 const REASSEMBLY = { frameBytesMax: 2 * 1024 * 1024, partialFramesMax: 16, ageTicksMax: 50 };
 
@@ -241,8 +241,9 @@ export class Inbound {
 
   /**
    * Handles a frame for a channel that is not open. The channel may be prepared here and already
-   * started by the other members, or its local data may be damaged. If it is not on this disk at
-   * all, other channels may provide the sender's key. Without a key, an invitation is only a hint.
+   * started by the other members, or its local data may be damaged. If the channel is not on this
+   * disk at all, the sender's key might be known from other channels. Without a key, an invitation
+   * cannot be authenticated and is only a hint.
    */
   #receiveUnopened(address: RaftAddress, payload: Uint8Array): Refusal {
     const { store, bootstrap } = this.#orderer;
@@ -275,9 +276,9 @@ export class Inbound {
    * Handles an invitation to a channel that is not open. `peer` is null if no known key
    * authenticates the sender.
    *
-   * Damaged data is discarded only if the channel's own configurations list the sender's key. For a
-   * new channel, the invitation needs independent confirmation if other local channels list a key
-   * for the sender's name and that key did not create the MAC.
+   * Damaged data is discarded only if the channel's own configurations list the sender's key. An
+   * invitation to a new channel needs independent confirmation if the sender looks like an
+   * impostor: other local channels list a key for its name, and that key did not create the MAC.
    */
   #receiveInvitation(
     channel: string,
@@ -411,7 +412,8 @@ export class Inbound {
       this.#orderer.bootstrap.heardOf(sender, channelId);
       return 'unknownChannel';
     }
-    // This channel may list the sender's name with a different key.
+    // The frame was authenticated with one key, but this channel might list a different key for the
+    // sender's name.
     if (this.#needs.table.of(channel, sender.name) !== sender) return 'badCode';
     const { membership } = channel;
     const from = membership.senderOf({ name: sender.name, node, directory });

@@ -1,17 +1,18 @@
 /**
- * Connects leaders with orderers that have no node, and tells removed orderers about their removal.
+ * Lets leaders invite orderers that have no Raft node in a channel yet, and tells removed orderers
+ * about their removal.
  *
- * A silent member may be newly added, may have lost its data directory, or may be down. The leader
- * invites it in every case, and `channel/joining.ts` handles its reply.
+ * An unresponsive member might be newly added, might have lost its data directory, or might be
+ * down. The leader invites it in every case, and `channel/joining.ts` handles its reply.
  *
  * An orderer that was removed while it was down still requests votes, and is told of its removal in
- * reply. Until it knows a leader, it then leaves shared reads to the members, which may have more
- * blocks. A non-voting orderer requests no votes, so it sends a commit query instead.
+ * reply. It then stops serving the shared read subjects until it knows a leader, because the
+ * remaining members might have more blocks. A non-voting orderer requests no votes, so it asks the
+ * members for their commit position instead.
  *
  * An orderer whose data for a channel is unusable discards the data and rejoins, but only if the
- * leader keeps inviting it. The leader does so only while a quorum without any of the silent
- * members holds every committed block. Otherwise the damaged data may be the last copy, and is
- * kept.
+ * leader keeps inviting it. The leader does so only while the responding members form a quorum that
+ * holds every committed block. Otherwise the damaged data may be the last copy, and is kept.
  */
 import { nodeOf, nodeSigningBytes } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
@@ -23,8 +24,9 @@ import type { Outbound } from './outbound.ts';
 /** Interval between invitations, in 100 ms ticks. */
 const EVERY_TICKS = 10;
 /**
- * The number of consecutive invitations required before rejoining. Together they take longer than a
- * leader can remain in office without a quorum.
+ * The number of consecutive invitations required before this orderer discards its data and rejoins.
+ * Sending this many takes longer than a leader can last without a quorum, so a deposed leader
+ * cannot trigger a rejoin.
  */
 const INVITATIONS_TO_REJOIN = 5;
 const PAUSE_MS_MAX = 3_000;
@@ -44,7 +46,7 @@ export class Invitations {
    * expensive.
    */
   readonly #answered = new Set<Channel>();
-  /** The current run of invitations, by channel name. */
+  /** The current series of consecutive invitations, by channel name. */
   readonly #invited = new Map<string, Invited>();
 
   constructor(orderer: OrdererRecord, outbound: Outbound) {
@@ -63,8 +65,8 @@ export class Invitations {
   }
 
   /**
-   * Sends a commit query to every node. If this orderer is still a member, it gets an answer.
-   * Otherwise, it is told that it was removed.
+   * Asks every node for its commit position. The nodes answer if this orderer is still a member,
+   * and otherwise tell it that it was removed.
    */
   #askAll(channel: Channel): void {
     const question = { kind: 'question', index: channel.standing.applied } as const;
@@ -76,7 +78,8 @@ export class Invitations {
 
   #inviteTo(channel: Channel): void {
     const { ordererName } = this.#orderer;
-    // In a removed channel, a silent member is one that has already left.
+    // Do not invite anyone to a removed channel, where an unresponsive member has simply left
+    // already.
     if (channel.config.removed || !channel.quorum.isSafeWithoutSilentMembers) return;
     for (const { name } of channel.config.members) {
       const replaced = nodeOf(channel.config, name)?.id ?? 0;
@@ -98,9 +101,10 @@ export class Invitations {
 
   /**
    * Answers an invitation from the leader `from`. `replaced` is the node that the leader has on
-   * record for this member. If `replaced` is this data directory's own node, no answer is needed:
-   * the leader has not received this node's messages yet. If this orderer was removed and added
-   * again while it was down, the local log still lists an older node.
+   * record for this member. If that is the node of this data directory, no answer is needed,
+   * because the leader has merely not received its messages yet. The two differ if, for example,
+   * this orderer was removed and added again while it was down, so that the local log still lists
+   * an older node.
    */
   received(channel: Channel, from: string, replaced: number): void {
     this.receivedForData(channel.name, from);

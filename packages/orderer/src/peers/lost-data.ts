@@ -6,10 +6,10 @@
  * remember its latest acknowledgement, and send that acknowledgement back as proof.
  *
  * Invariants:
- * - A channel stops only for an acknowledgement with this orderer's own seal, never for an unproven
- *   claim.
+ * - A channel stops only for an acknowledgement that carries this orderer's own keyed hash
+ *   (`acknowledgements.ts`), never for an unproven claim.
  * - The process keeps running and serving reads. A stopped channel neither votes nor acknowledges
- *   until its data has a new directory number (`invitations.ts`).
+ *   until it has rejoined as a new node (`invitations.ts`).
  */
 import type { MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
@@ -90,8 +90,8 @@ export class LostData {
   }
 
   /**
-   * Stops all channels because this orderer is known to have run on a newer state of the data
-   * directory.
+   * Stops all channels because the data directory is a stale copy: this orderer is known to have
+   * run with newer data.
    */
   outdated(): void {
     this.#failAll(
@@ -107,8 +107,9 @@ export class LostData {
 
 /**
  * Returns whether a member appears to have lost data: its pre-vote shows a shorter log than it
- * acknowledged, or it rejects entries that it acknowledged in the same term. A merely delayed
- * rejection is harmless, because the member checks the returned acknowledgement against its log.
+ * acknowledged, or it rejects entries that it acknowledged in the same term. A rejection that was
+ * merely delayed causes a harmless false positive, because the member compares the acknowledgement
+ * that is sent back with its own log.
  */
 function hasForgotten(newest: SealedAcknowledgement, message: Message): boolean {
   if (message.type === 'appendResponse' && message.reject) {

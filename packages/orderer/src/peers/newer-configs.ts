@@ -86,7 +86,8 @@ export class NewerConfigs {
   }
 
   /**
-   * Returns the channels without a working leader. A known leader sends the newer blocks anyway.
+   * Returns the channels without a working leader. The other channels need no lookup, because their
+   * leader will send the newer config blocks.
    */
   #leaderlessChannels(): readonly ChannelRef[] {
     const channels = this.#orderer.channels();
@@ -101,8 +102,8 @@ export class NewerConfigs {
     if (place === undefined) return done();
     const next = (): void => this.#ask(orderer, others, done);
     const channel = this.#orderer.channels().find(({ name }) => name === place.name);
-    // If the channel's local data is unreadable, start from block 0, which the channel id
-    // authenticates.
+    // If the channel's local data is unreadable, start from block 0, which can be verified because
+    // its hash is the channel id.
     if (channel === undefined) return this.#walk(orderer, place, null, next);
     let known: ChainState | null = null;
     this.#orderer.turns.guard(channel, () => {

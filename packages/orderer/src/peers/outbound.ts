@@ -1,12 +1,12 @@
 /**
  * Decides whether and when to send a message to another orderer. Appends, heartbeats and tree heads
- * are sent at the end of a turn, and all other messages immediately. `publisher.ts` publishes the
- * frames on the bus.
+ * are sent at the end of a processing pass, and all other messages immediately. `publisher.ts`
+ * publishes the frames on the bus.
  *
- * If a peer would not accept a message yet, only votes are held, for at most two ticks
- * (`held-votes.ts`). An identical append for several members is sent as one multicast frame. If the
- * members read different frame versions, each gets its own frame, because the multicast subject
- * also reaches those that read only the older version.
+ * If a peer is not ready to accept a message, a vote is held for at most two ticks
+ * (`held-votes.ts`) and an acknowledgement is dropped. An identical append for several members is
+ * sent as one multicast frame. If the members read different frame versions, each gets its own
+ * frame, because the multicast subject also reaches those that read only the older version.
  */
 import type { Index, MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
@@ -193,7 +193,9 @@ export class Outbound {
     this.#heldVotes.tick();
   }
 
-  /** Ends a turn: publishes the collected appends and heartbeats, and flushes the socket. */
+  /**
+   * Ends a processing pass: publishes the collected appends and heartbeats, and flushes the socket.
+   */
   flush(): void {
     for (const append of this.#appends.take()) this.#publishAppend(append);
     this.heartbeats.flush();

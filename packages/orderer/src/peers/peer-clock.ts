@@ -12,7 +12,10 @@ import type { Clock } from '../ports.ts';
 
 /** Two clock readings agree if they differ by at most this much. */
 const NEAR_MS = 1_000;
-/** Longer than it takes to drain the frames that queue up while this process is paused. */
+/**
+ * How long a jump of the peer's clock must persist before it is accepted. This is longer than it
+ * takes to drain the frames that queue up while this process is paused.
+ */
 const JUMP_HOLDS_MS = 2_000;
 
 interface Estimate {

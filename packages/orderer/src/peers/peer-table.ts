@@ -2,8 +2,8 @@
  * The other orderers, identified by name and signing key as in the channel configurations.
  *
  * A channel that lists a known name with a different key refers to a different orderer. Frames,
- * starts, clocks and versions are therefore tracked per name and key, never by name alone. Within a
- * channel, the key comes from the latest configuration that lists the name.
+ * start records, clocks and versions are therefore tracked per name and key, never by name alone.
+ * Within a channel, the key comes from the latest configuration that lists the name.
  *
  * Invariant: a configuration has authority only over its own channel. Otherwise, a new channel that
  * lists an orderer's name with another key would let the holder of that key impersonate the orderer
@@ -22,7 +22,8 @@ type PeerTableNeeds = Pick<
 >;
 
 /**
- * Includes the channel id, because the name may later be reused by a channel with different keys.
+ * A configuration learned from another orderer. It includes the channel id, because the channel's
+ * name might later be reused by a channel with different keys.
  */
 interface Learned {
   readonly channelId: Uint8Array;

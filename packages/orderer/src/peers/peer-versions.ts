@@ -6,8 +6,9 @@
  * - An orderer is sent the older version until it has sent a heartbeat frame in the newer one.
  * - Advertised support applies only to the process that advertised it, because the orderer may be
  *   rolled back.
- * - An orderer that sends an unknown version is reported as unreadable only if none of its frames
- *   can be read, because the next release advertises its newer version alongside the common one.
+ * - An orderer is reported as unreadable only if none of its frames can be read. Some frames in an
+ *   unknown version are normal, because the next release advertises its newer version alongside the
+ *   common one.
  */
 import type { ChannelSettings, Member } from '@cairn/ledger';
 import type { Payload } from '@cairn/transport';
@@ -16,7 +17,7 @@ import { type Peer, peerIdOf } from './peer.ts';
 import { ORDERERS_MAX } from './peer-table.ts';
 
 interface Advertised {
-  /** The nonce of the peer's start (`starts.ts`). */
+  /** The random number that identifies the peer's current process (`starts.ts`). */
   readonly nonce: number;
   readonly version: FrameVersion;
   readonly configFields: readonly string[];
@@ -92,17 +93,17 @@ export class PeerVersions implements OtherReleases {
   heard({ id, name }: Peer, version: FrameVersion, bytes: Uint8Array, nonce: number): void {
     if (this.#unread.size > 0) this.#unread.delete(name);
     const before = this.#advertised.get(id);
-    // Update only after a restart or for a newer version. Older-version frames may still be in
-    // flight.
+    // Update the record only if the peer has restarted or advertises a newer version. Frames in the
+    // older version might still be in flight, and must not downgrade the record.
     const isKnown = before?.version === version || before?.version === this.newest;
     if (before?.nonce === nonce && isKnown) return;
     this.#advertised.set(id, { nonce, version, configFields: version.configFieldsIn(bytes) });
   }
 
   /**
-   * Returns why `next` requires members to be upgraded first, or null. Existing members are assumed
-   * to support the fields that are already set. A new member that has not sent anything yet is not
-   * rejected.
+   * Returns a message if some members must be upgraded before the settings `next` can apply, and
+   * null otherwise. Existing members are assumed to support the fields that are already set. A new
+   * member that has not sent anything yet is assumed to support all fields.
    */
   whyTooOld(before: ChannelSettings, next: ChannelSettings): string | null {
     for (const { name: field, isIn } of this.#release.configFields) {

@@ -45,7 +45,7 @@ export class Peer {
   readonly clock: PeerClock;
   /** The number of the peer's current data directory, or null until the peer has reported it. */
   directory: number | null = null;
-  /** Whether the peer has stored this process's start on its disk. */
+  /** Whether the peer has recorded on its disk that this process started (`starts.ts`). */
   hasStoredStart = false;
   readonly #needs: PeerNeeds;
   #macKeys: MacKeys | null = null;

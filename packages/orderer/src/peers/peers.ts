@@ -78,7 +78,9 @@ export class Peers {
     this.#repairs = new Repairs(orderer, fetchBlock);
   }
 
-  /** Persists this orderer's start, then announces it to the other orderers. */
+  /**
+   * Records on disk that this orderer has started, then announces the start to the other orderers.
+   */
   begin(): void {
     this.#starts.begin(() => this.#clockExchange.askAll());
   }

@@ -76,8 +76,9 @@ export class Probes {
   }
 
   /**
-   * Called when another voter has lost its leader. Probes immediately, even when idle, because an
-   * early election needs both voters to agree.
+   * Called when another voter has lost its leader. Probes the leader immediately, even if this
+   * orderer is idle, because an early election succeeds only if this voter also knows that the
+   * leader has exited.
    */
   suspectLeader(): void {
     if (this.#hasProbedOnSuspicion || this.#connectedTicks <= CONNECTED_TICKS) return;

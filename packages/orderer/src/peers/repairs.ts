@@ -19,7 +19,7 @@ const RECORDS_PER_TICK_MAX = 2_000;
 export const SCRUB_BYTES_PER_TICK_MAX = 2 * 1024 * 1024;
 /** A record counts as at least this many bytes, which is about what a small one takes on disk. */
 const RECORD_BYTES_MIN = 32;
-/** Pause after no member could provide the remaining blocks. */
+/** The pause before retrying, when no member could provide the remaining damaged blocks. */
 const PAUSE_TICKS = 100;
 /** Pause after finding no damage, because checking a thousand channels is not free. */
 const LOOK_AGAIN_TICKS = 10;

@@ -2,24 +2,25 @@
  * Detects a data directory that was restored from an older copy and is therefore missing the votes
  * and acknowledgements issued after the copy was taken.
  *
- * Each directory counts its starts, and the count is also raised periodically by a large step while
- * the orderer runs. Each start also has a random nonce. The other orderers store the latest start
- * that they have seen and echo it in every heartbeat frame.
+ * Each data directory counts how often its orderer has started, and the count is also raised
+ * periodically by a large step while the orderer runs. The count and a random nonce make up a
+ * *start* record. The other orderers store the latest start that they have seen and echo it in
+ * every heartbeat frame.
  *
  * Invariants:
  * - Orderer A requests a vote from B, votes for B or acknowledges B's entries only after B has
- *   stored A's current start. B relies on these promises, so it must be able to recognize an older
- *   copy of A. A directory already known to be a stale copy need not wait, because it participates
- *   only as a new node.
+ *   stored A's current start. B relies on these messages (*promises*), so it must be able to
+ *   recognize an older copy of A. A directory already known to be a stale copy need not wait,
+ *   because it participates only as a new node.
  * - A start is announced only after it is on the local disk, so a crash never makes a directory
  *   look like a stale copy of itself.
- * - Channels stop only for a start with this orderer's own seal, never for another orderer's
- *   unproven claim.
+ * - Channels stop only for a start that carries this orderer's own keyed hash (seal), never for
+ *   another orderer's unproven claim.
  *
  * Orderers that never saw the newer start may already have accepted promises from a copy. It is
  * then too late to stop the copy, because others rely on it, and `fork-watch.ts` detects any
  * resulting fork. A copy taken after the last raise cannot be detected, so `cairn orderer restore`
- * gives it a new directory number.
+ * makes the restored data rejoin as a new node.
  */
 import { equalBytes } from '@cairn/ledger';
 import type { PeerStart, Store } from '@cairn/store';
@@ -30,9 +31,12 @@ import type { Peer } from './peer.ts';
 
 export interface StartsNeeds {
   readonly seal: AcknowledgementSeal;
-  /** Confirms to another orderer that its start is stored, by sending it a heartbeat frame now. */
+  /**
+   * Sends another orderer a heartbeat frame immediately, to confirm that its start record is stored
+   * here.
+   */
   confirmStart(orderer: Peer): void;
-  /** Called when the other orderer has stored this orderer's current start. */
+  /** Called when a peer has stored this orderer's current start record. */
   startStoredBy(orderer: Peer): void;
   /**
    * Called when another orderer proves that this directory is a stale copy. All channels must stop.
@@ -40,10 +44,16 @@ export interface StartsNeeds {
   outdated(): void;
 }
 
-/** Delay until the first raise, and the interval between later raises, in 100 ms ticks. */
+/**
+ * The delay until the start count is first raised, and the interval between later raises, in 100 ms
+ * ticks.
+ */
 const FIRST_RAISE_TICKS = 600;
 const RAISE_TICKS = 3_000;
-/** Large enough that a copy cannot catch up with its original by being restarted a few times. */
+/**
+ * The amount by which the start count is raised. It is large enough that a stale copy cannot reach
+ * the original's count by being restarted a few times.
+ */
 const RAISE = 1_000;
 const NUMBERS = 2 ** 32;
 /** No channel has this id. */
@@ -53,18 +63,19 @@ export class Starts {
   readonly #store: Store;
   readonly #needs: StartsNeeds;
   readonly #nonce: number;
-  /** The current start, or `NO_START` until it is on disk. */
+  /** This orderer's current start record, or `NO_START` until the record is on disk. */
   #own: StartMark = NO_START;
   #ticks = 0;
   /**
    * Set while this directory is known to be a stale copy. Holds the start count that proved the
-   * copy stale, and the directory numbers that the channels had at that time.
+   * copy stale, and the numbers that identified the channels' data (directory numbers) at that
+   * time.
    */
   #outdated: { readonly byStarts: number; readonly numbers: ReadonlySet<number> } | null = null;
   #hasPromised = false;
   /**
-   * Peers whose start was stored in this tick, so that a flood of starts cannot cause a flood of
-   * writes.
+   * Peers whose start record was stored in this tick. Each peer gets one write per tick, so that a
+   * flood of start records cannot cause a flood of writes.
    */
   readonly #noted = new Set<Peer>();
 
@@ -74,7 +85,9 @@ export class Starts {
     this.#nonce = 1 + ports.random.below(NUMBERS - 1);
   }
 
-  /** Counts a start. Calls `done` once the start is on disk and may be announced. */
+  /**
+   * Increments the start count. Calls `done` once the new count is on disk and can be announced.
+   */
   begin(done: () => void): void {
     this.#raise(1, done);
   }
@@ -101,8 +114,8 @@ export class Starts {
   }
 
   /**
-   * Clears the stale state when all channels have new directory numbers, and therefore cannot break
-   * an earlier promise.
+   * Stops treating the data directory as stale once every channel has rejoined as a new node. A new
+   * node is not bound by earlier votes and acknowledgements.
    */
   #clearOutdatedIfRejoined(): void {
     if (this.#outdated === null) return;
@@ -117,14 +130,18 @@ export class Starts {
     this.#raise(RAISE, done);
   }
 
-  /** Returns the start marks for heartbeat frames to another orderer. */
+  /**
+   * Returns the two start records for a heartbeat frame to a peer: this orderer's own, and the
+   * latest one stored for that peer.
+   */
   marksFor(orderer: Peer): { readonly own: StartMark; readonly known: StartMark } {
     return { own: this.#own, known: this.#newestOf(orderer, orderer.directory ?? 0) ?? NO_START };
   }
 
   /**
-   * Returns whether promises may be sent to a peer. A stale directory need not wait, because its
-   * only active channels are those that have rejoined as new nodes.
+   * Returns whether votes, vote requests and acknowledgements can be sent to a peer yet. A
+   * directory that is known to be stale need not wait, because its only active channels are those
+   * that have rejoined as new nodes.
    */
   mayPromise(orderer: Peer): boolean {
     const may = orderer.state === 'bound' || this.#outdated !== null;
@@ -147,7 +164,7 @@ export class Starts {
       this.#needs.startStoredBy(from);
     } else if (starts >= this.#own.starts) {
       const at = { directory: this.#store.directory, member: nonce, term: starts, index: 0 };
-      // An unsealed claim is ignored.
+      // Ignore a start record that lacks this orderer's own keyed hash, because it could be forged.
       if (this.#hasPromised || !this.#needs.seal.isOwn(NO_CHANNEL, { ...at, seal })) return;
       const numbers = new Set(this.#store.channels().map(({ directory }) => directory));
       this.#outdated = { byStarts: starts, numbers };
@@ -162,13 +179,15 @@ export class Starts {
     if (!isNewer || this.#noted.has(from)) return;
     this.#noted.add(from);
     this.#store.peerStarts.record(from.name, start, () => {
-      // Confirm a new start immediately. A raised count can wait for the next frame.
+      // If the peer has restarted, confirm its start record immediately. If it has only raised its
+      // count, the confirmation can wait for the next frame.
       if (start.nonce !== newest?.nonce) this.#needs.confirmStart(from);
     });
   }
 
   /**
-   * Returns the peer's latest stored start. Starts that were received without a MAC are ignored.
+   * Returns the peer's latest stored start record, ignoring records that were received without a
+   * MAC.
    */
   #newestOf({ name, publicKey }: Peer, directory: number): PeerStart | undefined {
     const isOwn = ({ key }: PeerStart): boolean => key !== null && equalBytes(key, publicKey);

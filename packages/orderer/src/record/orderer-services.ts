@@ -57,7 +57,10 @@ export interface ChannelLink {
   peerIdOf(node: MemberId): string;
   wallMsOf(orderer: string): number | null;
   send(message: Message): void;
-  /** Equivalent to `send` with a heartbeat that has the channel's current term and no probe. */
+  /**
+   * Equivalent to calling `send` with a heartbeat that has the channel's current term and is not
+   * part of a quorum check.
+   */
   sendHeartbeat(to: MemberId, commit: Index): void;
   sendCommitNotice(to: MemberId, notice: CommitNotice): void;
   /** Sends this orderer's signed tree head. Heads for the same orderer share a frame. */
@@ -79,9 +82,12 @@ export interface ChannelHost extends OrdererServices {
   guard(work: () => void): boolean;
   /** Queues a step of maintenance. It is dropped if the channel or the orderer stops first. */
   runInBackground(step: () => void): void;
-  /** Requests a turn for the channel. The turn runs after all pending input has been handled. */
+  /**
+   * Requests a processing pass for the channel. The pass runs after all pending input has been
+   * handled.
+   */
   markDirty(): void;
-  /** Verifies signatures, and requests a turn once the results have been delivered. */
+  /** Verifies signatures, and requests a processing pass once the results have been delivered. */
   readonly verifySignatures: Signatures['verify'];
   /** Queues a write; `persisted(seq)` follows once it is on disk. */
   write(seq: number, write: ChannelWrite): void;

@@ -58,8 +58,8 @@ export class PeerActivity {
 
   receivedMessage(message: Message, nowMs: number): void {
     const { type, from } = message;
-    // A member that requests the leader's vote is not following the leader, and might be unable to
-    // read the leader's frames.
+    // On the leader, a vote request does not count as activity. Its sender is not following the
+    // leader, and might be unable to read the leader's frames.
     if (type === 'vote' && this.#channel.raft.isLeader) return;
     this.received(from, nowMs);
     if (type !== 'appendResponse' || message.reject) return;
@@ -106,8 +106,8 @@ export class PeerActivity {
   }
 
   /**
-   * Number of reachable voters. The window is wider because, without a leader, members exchange
-   * only vote messages, which can be two election timeouts apart.
+   * Number of reachable voters. This uses a longer activity window because, without a leader,
+   * members exchange only vote messages, which can be two election timeouts apart.
    */
   get votersInReach(): number {
     return this.#channel.raft.status.conf.voters.filter((id) => this.isActive(id, 3)).length;

@@ -11,8 +11,8 @@
 import type { RaftCore } from '@cairn/raft';
 
 /**
- * The tick counter shared by the channels of one phase, and the tick at which each channel is due
- * again.
+ * The tick counter for a group of channels that tick together (a phase, see `ticker.ts`), and the
+ * tick at which each of those channels is next due.
  */
 export class TickCount {
   ticks = 0;
@@ -46,12 +46,18 @@ export class Quiescence {
   #slot = 0;
   #applied = 0;
 
-  /** Releases the slot permanently, so that it is never due again. */
+  /**
+   * Permanently releases the channel's slot in the tick counter, so that the channel is never due
+   * again.
+   */
   leave(): void {
     this.#count.dueAt[this.#slot] = Number.POSITIVE_INFINITY;
   }
 
-  /** Joins a phase and returns the channel's slot in it. */
+  /**
+   * Joins a group of channels that tick together (a phase), and returns this channel's slot in the
+   * group.
+   */
   follow(count: TickCount): number {
     this.#count = count;
     this.#applied = count.ticks;

@@ -14,8 +14,8 @@
 import type { RaftCore } from '@cairn/raft';
 
 /**
- * Receives true if a majority has confirmed this leader since the call, or false if it lost
- * leadership.
+ * Receives true if a majority has confirmed this orderer's leadership since the check was
+ * requested, or false if this orderer has lost leadership.
  */
 export type QuorumCheckCallback = (isLeader: boolean) => void;
 
@@ -38,16 +38,16 @@ export class QuorumChecks {
   }
 
   /**
-   * Requests a quorum check. Call this only on the leader. The caller must request a turn and limit
-   * the number of pending checks.
+   * Requests a quorum check. Call this only on the leader. The caller must request a processing
+   * pass and limit the number of pending checks.
    */
   request(done: QuorumCheckCallback): void {
     this.#queued.push(done);
   }
 
   /**
-   * Called on each of the leader's turns. Completes confirmed checks and starts a round for the
-   * rest.
+   * Called in each processing pass on the leader. Completes the confirmed checks, and starts a new
+   * round for the remaining ones.
    */
   advance(): void {
     while (this.isPending) {

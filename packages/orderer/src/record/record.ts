@@ -51,7 +51,10 @@ export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly authors: AuthorSignatures;
   /** A secret hash seed, so that clients cannot choose ids that collide in the id tables. */
   readonly idSeed: number;
-  /** The blocks that recovered the channel after a loss of quorum, as of when it was opened. */
+  /**
+   * The blocks that recovered the channel after a loss of quorum, as found when the channel was
+   * opened.
+   */
   readonly recoveries: readonly Block[];
   /** Shared with the ticker. */
   readonly quiescence: Quiescence;

@@ -1,6 +1,6 @@
 /**
- * Limits how often an orderer signs checkpoints: each channel signs the first block in each time
- * window.
+ * Limits how often an orderer signs checkpoints: in each channel, it signs only at the first block
+ * of each time window.
  *
  * The window grows while many channels are busy, so that signing never costs more than 1% of a
  * core. Longer windows are aligned with shorter ones, so orderers with different windows still sign

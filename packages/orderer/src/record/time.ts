@@ -5,8 +5,8 @@
  * decrease, so one timestamp in the future would affect all following blocks.
  *
  * Invariants:
- * - While fewer than half of the voters' clocks are wrong, channel time is not ahead of every
- *   correct clock.
+ * - While fewer than half of the voters' clocks are wrong, at least one correct clock is at or
+ *   ahead of channel time.
  * - Channel time is behind every correct clock only if at least half of the voters' clocks are
  *   wrong or unknown.
  * - In a joint configuration, the first invariant holds for both sets of voters.

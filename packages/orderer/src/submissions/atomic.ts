@@ -15,8 +15,9 @@
  * `outcomes.ts` decides which of these rejections are final. `BATCH_CONFLICT` always is: a batch
  * commits only as a whole, so no attempt can commit once one of its ids is used in any other way.
  *
- * Invariant: a batch never waits for another request, and no request waits for a queued batch. A
- * waiter could otherwise keep one item in the queue after the others have expired.
+ * Invariant: a batch never waits for another request, and no request waits for a queued batch.
+ * Otherwise, a request that waits for one item could keep that item in the queue after the rest of
+ * the batch has expired.
  */
 import { bodyBytesMax, utf8, type WriteRules } from '@cairn/ledger';
 import { type BatchConflict, errorRow } from '@cairn/transport';
@@ -44,7 +45,10 @@ export class AtomicBatches {
     this.#find = find;
   }
 
-  /** Answers the batch and returns true, unless it is well-formed, new, and has what it requires. */
+  /**
+   * Answers the batch and returns true if it can be decided without queueing it. Returns false if
+   * the batch is well-formed and new, and all the ids that it requires exist.
+   */
   answerUnlessNew(request: SubmitRequest): boolean {
     const malformed = this.#malformed(request);
     const refusal = malformed ?? this.#judgeIds(request);
@@ -69,7 +73,11 @@ export class AtomicBatches {
     return null;
   }
 
-  /** Returns null if the batch is new, or if it was a retry and now has its receipts. */
+  /**
+   * Returns the rejection if one of the batch's ids is in use or cannot be looked up. Returns null
+   * if the batch is new, or if it repeats a committed batch and has been answered with the original
+   * receipts.
+   */
   #judgeIds(request: SubmitRequest): TransactionRefusal | null {
     const { crypto, counters } = this.#channel;
     const conflicts: BatchConflict[] = [];
@@ -114,7 +122,8 @@ export class AtomicBatches {
           return ofItem(item, { code: 'VERSION_CONFLICT', details: { message } });
         }
         if (found.kind === 'unreadable') return { code: 'DATA_DAMAGED' };
-        // A new leader's tail may hold a version that its predecessor has already acknowledged.
+        // Report the required id as pending rather than missing. The previous leader might have
+        // issued a receipt for it, even though this leader has not committed it yet.
         if (found.kind !== 'committed') return idPending(required);
       }
       earlier.add(request.idOf(item));

@@ -36,8 +36,8 @@ export class Deadlines {
   }
 
   /**
-   * Answers the open transactions of an expired request. `abandoned` caches the lookups of the
-   * current sweep, keyed by id.
+   * Answers the unanswered transactions of an expired request. `abandoned` caches the results of
+   * `#isAbandoned` by id during one pass over the expired requests.
    */
   end(request: SubmitRequest, nowMs: number, abandoned: Map<string, boolean>): void {
     const refuse = (transaction: Required<TransactionRef>, at: Waiter['at']): void => {

@@ -15,8 +15,8 @@
  *   the id is committed with different bytes        always
  *   an id of an atomic batch is committed           always, for that batch
  *   any, if this orderer generated the id           always: no earlier request had the id
- *   the leader declines it (expired, too large,     after a quorum check that starts after
- *   frozen, removed, not a writer, no space)        the rejection confirms the leader
+ *   the leader declines it (expired, too large,     once a quorum confirms the leader, in a
+ *   frozen, removed, not a writer, no space)        check started after the rejection
  *   this orderer is not the leader, is stopping,    never
  *   or cannot read its id index
  *
@@ -43,7 +43,10 @@ function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): True
   return id === undefined || request.hasNewId ? 'always' : trueOfId(code);
 }
 
-/** Details that accompany a rejection code. A given message always has the same retry delay. */
+/**
+ * Details that accompany a rejection code. Rejections with the same message always have the same
+ * retry delay.
+ */
 export interface RefusalReason {
   readonly message?: string;
   readonly retryAfterMs?: number;
@@ -121,8 +124,8 @@ export class Outcomes {
   }
 
   /**
-   * Rejects a whole request. The answer to a batch contains no ids, so it makes no claim about
-   * earlier requests.
+   * Rejects a whole request. The reply to a batch lists no ids, so it says only that this request
+   * ordered nothing. An earlier request with the same ids might still commit.
    */
   refuseRequest(request: SubmitRequest, code: SubmissionCode, details: RefusalReason = {}): void {
     const { chosenId: id, count } = request;

@@ -10,7 +10,10 @@ export interface Proposal {
   readonly index: Index;
   readonly term: Term;
   readonly block: Block;
-  /** The runs of transactions, in block order. */
+  /**
+   * The block's transactions, as ranges of consecutive transactions from one request, in block
+   * order.
+   */
   readonly runs: readonly Run[];
 }
 

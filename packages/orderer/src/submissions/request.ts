@@ -45,7 +45,10 @@ export interface TransactionRef {
 
 /** A transaction that is waiting for the outcome of another transaction with the same id. */
 export interface Waiter extends Required<TransactionRef> {
-  /** True if the id was already known on arrival, so the transaction came from another request. */
+  /**
+   * True if the id was already known when this request arrived, which means that another request
+   * submitted the original transaction.
+   */
   readonly isDuplicate: boolean;
   /**
    * Identifies this transaction's bytes. If different bytes commit under the same id, the answer is
@@ -98,7 +101,7 @@ export class SubmitRequest {
   readonly #parts: Part[] = [];
   readonly #reply: ReplyToRequest;
   readonly #idOrigin: SubmittedFrame['id'];
-  /** When the first attempt was sent, in channel time. */
+  /** When the first attempt was sent, by the median of the voters' clocks. */
   readonly #firstSentAtMs: number;
   #bytes: Uint8Array;
   #bounds: Uint32Array;
@@ -175,8 +178,9 @@ export class SubmitRequest {
   }
 
   /**
-   * Returns whether the first attempt was sent after a block's timestamp. If so, a transaction in
-   * that block is a duplicate rather than an earlier attempt of this request.
+   * Returns whether the first attempt was sent after a block's timestamp. If so, a transaction with
+   * the same id in that block cannot be an earlier attempt of this request, and this request is a
+   * duplicate.
    */
   isFirstSentAfter(timestampMs: number): boolean {
     return timestampMs < this.#firstSentAtMs;
@@ -190,7 +194,8 @@ export class SubmitRequest {
     return this.#states[position]! < REJECTED;
   }
 
-  // Offsets in the frame. These are valid only for well-formed transactions that are not waiters.
+  // Offsets in the frame. These are valid only for well-formed transactions that are not waiting
+  // for another transaction with the same id.
 
   get bytes(): Uint8Array {
     return this.#bytes;

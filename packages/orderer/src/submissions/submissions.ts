@@ -78,7 +78,8 @@ const UNREADABLE = { kind: 'unreadable' } as const;
 const VERIFY_BATCH_SIZE = 64;
 
 /**
- * The number of waiters allowed per queue slot. It leaves room for several retries by each client.
+ * The number of waiting duplicates allowed per queue slot. It leaves room for several retries by
+ * each client.
  */
 const WAITERS_FOR_EACH_QUEUED = 4;
 const tooManySigned = {
@@ -153,7 +154,8 @@ export class Submissions {
     const details = code === 'DEADLINE_PASSED' ? undefined : tooManySigned;
     this.#triage(request, (position) => {
       const transaction = request.refTo(position);
-      // Another pending request may still order the same id.
+      // If another request with the same id is awaiting verification, the id might still be
+      // ordered, so the outcome is unknown.
       const isUnclear = this.#unverified.has(transaction.id);
       this.outcomes.refuse(transaction, isUnclear ? 'OUTCOME_UNKNOWN' : code, details);
     });
@@ -357,7 +359,8 @@ export class Submissions {
     // The queue may have room again even though no block was committed.
     this.#unverified.advance();
     let swept = false;
-    // A sweep never ends a request that is still awaited, so one lookup per id is enough.
+    // One lookup per id is enough: this loop ends only expired requests, so it never changes
+    // whether someone is still waiting for an id.
     const abandoned = new Map<string, boolean>();
     for (const request of this.#open) {
       if (request.isAwaited(nowMs)) continue;

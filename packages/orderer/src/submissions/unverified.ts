@@ -18,8 +18,8 @@ import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
 
 /**
- * Maximum wait for verification. Together with the time to order, this is about as long as clients
- * wait for a reply. Rejecting sooner would add load, because clients resend the whole request.
+ * Maximum wait for verification. This wait plus the time that ordering takes is about equal to the
+ * clients' timeout. Rejecting sooner would add load, because clients resend the whole request.
  */
 const WAIT_MS_MAX = 1_000;
 
@@ -68,9 +68,9 @@ export class UnverifiedRequests {
       return null;
     }
     const ahead = this.#waiting.find(user)?.transactions ?? 0;
-    // A retry supersedes the previous attempt, whose client has stopped listening. Only the first
-    // id is checked, because looking up every id would cost more than rejecting the old attempt
-    // saves.
+    // Do not reject a retry for its expected wait, because it supersedes a pending attempt whose
+    // client has stopped listening. Only the first id is checked to detect a retry, because looking
+    // up every id would cost more than it saves.
     const isLate =
       !isRepeated &&
       !this.has(request.idOf(first)) &&

@@ -1,6 +1,7 @@
 /**
- * Tracks requests that wait for the outcome of a transaction with the same id, which another
- * request submitted or another leader will decide.
+ * Tracks *waiters*: submitted transactions whose outcome is decided elsewhere. Either another
+ * request has submitted the same id, or this orderer lost leadership after proposing the
+ * transaction.
  *
  * Invariant: memory use is bounded. Waiters do not count towards the queue limit, and thousands of
  * requests may use the same id, so all users share a fixed number of waiter slots.
@@ -58,9 +59,10 @@ export class Waiters {
   }
 
   /**
-   * Called when this leader loses control of a proposed block. Its transactions become waiters
-   * until that entry, or another one at the same index, commits. Atomic batches are answered
-   * immediately instead, because waiters could give their items different outcomes.
+   * Called for each proposed block when this orderer loses leadership. The block's transactions
+   * then wait until its log entry, or another entry at the same index, commits. Atomic batches are
+   * answered immediately instead, because items that wait separately could end up with different
+   * outcomes.
    */
   takeOver({ index, term, block, runs }: Proposal): void {
     const at = { index, term };
@@ -80,8 +82,8 @@ export class Waiters {
   }
 
   /**
-   * Completes the waiters whose id is in the block, and the waiters whose entry the block has
-   * replaced.
+   * Completes the waiters whose id is in the committed block, and those whose own log entry was
+   * overwritten by that block.
    */
   committed(index: Index, term: Term, block: Block | null, nowMs: number): void {
     if (this.#byId.size === 0) return;

@@ -1,7 +1,10 @@
 /** The state of one channel in one archive, as observed since this orderer started. */
 import type { NetworkFailure } from '@cairn/platform';
 
-/** A block that the archive failed to return. Nothing is pruned until the archive returns it. */
+/**
+ * A block that the archive failed to return. Pruning is suspended until the archive returns that
+ * block.
+ */
 export interface Doubt {
   readonly block: number;
   /** The cause, or null after a restart until the block has been checked again. */
@@ -23,7 +26,10 @@ export class ArchivedCopy {
   isAskable = true;
   /** The earliest time at which a failed read is retried. */
   restsUntilMs = Number.NEGATIVE_INFINITY;
-  /** A block that a reader could not find in the archive. It is checked on the next visit. */
+  /**
+   * A block that a reader could not find in the archive. It is checked the next time that the
+   * archive is polled.
+   */
   missed: number | null = null;
   /** Whether the archive's checkpoint belongs to a different history. */
   isOther = false;
@@ -35,8 +41,8 @@ export class ArchivedCopy {
   #seen: { readonly height: number; readonly atMs: number } | null = null;
 
   /**
-   * `durableAfterMs` is how long a mounted file system may show files that it has not persisted and
-   * could lose.
+   * `durableAfterMs` is how long to wait before treating archived files as durable. A mounted file
+   * system can show files that it has not persisted yet and could still lose.
    */
   constructor(address: string, durableAfterMs: number) {
     this.address = address;

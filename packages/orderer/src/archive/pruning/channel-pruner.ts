@@ -4,14 +4,15 @@
  * The next 256 blocks are pruned when all of these conditions hold:
  * - The voters have certified the blocks, their ids are in the id index, and the stored tree hashes
  *   match their roots.
- * - The blocks are older than `keepMs` in channel time, and 256 newer blocks remain.
+ * - The blocks are older than `keepMs` by the median of the voters' clocks, and 256 newer blocks
+ *   remain.
  * - A checkpoint in every archive has covered the blocks for an hour.
  * - Every archive has just returned every byte of the blocks, in a read that bypassed caches.
- * - No archive is missing a block that this orderer has checked, even before its last restart.
+ * - No archive is known to be missing a block. This knowledge survives a restart.
  *
  * Once an hour, this orderer reads one randomly chosen pruned block from each archive. A block that
- * a reader failed to find is checked immediately. An archive's checkpoint is read every minute
- * while the archive could have advanced.
+ * a reader failed to find is checked immediately. An archive's checkpoint is read every minute for
+ * as long as the archive might have received new blocks.
  */
 import {
   type Checkpoint,
@@ -93,7 +94,7 @@ export class ChannelPruner {
    */
   get archivedHeight(): number | undefined {
     const isSeen = this.#copies.every(({ lookedAtMs }) => Number.isFinite(lookedAtMs));
-    // After a recovery, an archive can have more blocks than the channel.
+    // After a recovery from quorum loss, an archive can have more blocks than the channel.
     const blocks = this.#store.tree.committed + 1;
     const heights = this.#copies.map(({ height }) => Math.min(height, completeIn(blocks)));
     return isSeen ? Math.min(...heights) : undefined;
@@ -243,8 +244,8 @@ export class ChannelPruner {
   }
 
   /**
-   * Reads an archive's checkpoint. Once an hour, also reads one block of which the archive might
-   * hold the only copy.
+   * Reads an archive's checkpoint. Once an hour, also spot-checks one block, because the archive
+   * might hold the only copy of the pruned blocks.
    */
   #visit(copy: ArchivedCopy, done: () => void): void {
     const { clock, random, settings } = this.#needs;
@@ -270,8 +271,8 @@ export class ChannelPruner {
   }
 
   /**
-   * Reads the checkpoint. A cached copy is sufficient for tracking progress, but never justifies
-   * pruning.
+   * Reads the archive's checkpoint. A copy from an HTTP cache is good enough for tracking progress,
+   * but is never sufficient grounds for pruning.
    */
   #readCheckpoint(copy: ArchivedCopy, take: (answer: ArchiveAnswer) => void): void {
     const { archive, random } = this.#needs;
@@ -325,8 +326,8 @@ export class ChannelPruner {
   }
 
   /**
-   * Verifies a block. Comparing with the local copy, if there is one, is ten times faster than a
-   * proof.
+   * Verifies a block from the archive. If a local copy exists, the two are compared, which is ten
+   * times faster than verifying a Merkle proof.
    */
   #isBlock(number: number, bytes: Uint8Array): boolean {
     const { blocks, damage } = this.#channel;

@@ -54,7 +54,8 @@ export const isLack = ({ cause }: NetworkFailure): boolean =>
   cause === 'missing' || cause === 'damaged';
 
 /**
- * Returns whether the bytes arrived but may have come from a cache rather than the archive itself.
+ * Returns whether the failure means that the archive responded, but the bytes might have come from
+ * a cache rather than from the archive itself.
  */
 export const isUnproved = ({ cause }: NetworkFailure): boolean =>
   cause === 'cached' || cause === 'unasked';

@@ -2,9 +2,9 @@
  * The memory budget for fetched pruned blocks, shared by all channels of an orderer.
  *
  * Memory is reserved before a request is sent, so no archive can exhaust it. Unread blocks are
- * evicted only if their reader has paused and others are waiting. Otherwise, many concurrent
- * readers would evict each other's blocks and fetch them repeatedly. Each user has a separate wait
- * queue, and the queues are served round-robin.
+ * evicted only if their reader has paused and other readers are waiting for memory. Otherwise, many
+ * concurrent readers would evict each other's blocks and fetch them repeatedly. Each user has a
+ * separate wait queue, and the queues are served round-robin.
  */
 import { Lanes } from '@cairn/transport';
 import type { Clock } from '../../ports.ts';

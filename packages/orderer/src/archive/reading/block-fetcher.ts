@@ -150,7 +150,9 @@ export class BlockFetcher {
     return Math.max(FIRST_BYTES, Math.min(before * READ_AHEAD_FACTOR, most));
   }
 
-  /** Prefetches the blocks after a piece, if the cache has room right now. */
+  /**
+   * Prefetches the blocks that follow a fetched range (`Piece`), if the cache has room right now.
+   */
   #readAhead(piece: Piece): void {
     const { store, cache } = this.#options;
     const number = this.#nextAfter(piece);
@@ -163,7 +165,7 @@ export class BlockFetcher {
     this.#readArchives(request, bytesMax);
   }
 
-  /** Returns the first pruned block after a piece. */
+  /** Returns the first pruned block that follows a fetched range (`Piece`). */
   #nextAfter({ end }: Piece): number {
     const { store } = this.#options;
     let number = end;
