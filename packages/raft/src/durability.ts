@@ -1,10 +1,10 @@
 /**
  * Tracks which log entries are on disk, using only the sequence numbers of writes.
  *
- * Writes are numbered 1, 2, 3, ..., applied in that order and acknowledged cumulatively. A write in
- * flight covers the log up to `last`. Truncation lowers `last`, so the acknowledgement of
- * overwritten entries never counts for the entries that replaced them. This avoids the ABA race of
- * acknowledging by index and term.
+ * Writes are numbered 1, 2, 3, ..., applied in that order and acknowledged cumulatively. Each write
+ * in flight records the last index that it covers (`last`). Truncation lowers `last`, so the
+ * acknowledgement of overwritten entries never counts for the entries that replaced them. This
+ * avoids the ABA race of acknowledging by index and term.
  *
  * Invariants:
  * D1 durable <= issued <= the log's last index.

@@ -91,7 +91,7 @@ export function answerVote(state: RaftState, message: MessageOf<'vote'>, granted
     state.electionElapsed = 0;
     state.vote = to;
   }
-  // A grant carries the requested term. A rejection carries this node's own term.
+  // A granted vote carries the term of the request. A rejection carries this node's own term.
   const term = granted ? message.term : state.term;
   queueMessage(state, { type: 'voteResponse', from: state.id, to, term, granted, pre });
 }

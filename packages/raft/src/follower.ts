@@ -8,8 +8,9 @@
  * F3 The commit index advances at most to the last entry that the message confirms, not to the end
  *    of the log.
  * F4 Every member stops reporting a leader that has been silent for two election timeouts.
- * F5 An append gets no response only if it has no entries, advances the commit index, and repeats
- *    an index that was already acknowledged in this term. A retransmission does get a response.
+ * F5 Every append gets a response, except one that only advances the commit index: it has no
+ *    entries, and its position was already acknowledged in this term. A retransmission does get a
+ *    response.
  * F6 A heartbeat's commit index never exceeds the index that this member has acknowledged. If the
  *    log is shorter, the member has lost data, and its rejection alerts the leader's host.
  */
@@ -76,7 +77,10 @@ function reject(state: RaftState, message: MessageOf<'append'>): void {
   sendRejection(state, to, index, prevTerm);
 }
 
-/** Rejects `index`. `atMost` is the term of the leader's entry there, or an upper bound for it. */
+/**
+ * Sends a rejection of the entry at `index`. `atMost` is the term of the leader's entry at that
+ * index, or an upper bound for that term.
+ */
 function sendRejection(state: RaftState, to: MemberId, index: Index, atMost: Term): void {
   const { id: from, term, log } = state;
   const hint = log.lastAtMost(lowerIndex(index, log.last), atMost);
@@ -104,8 +108,8 @@ export function answerStaleLeader(state: RaftState, to: MemberId): void {
 export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'>): void {
   const { from: to, commit, probe } = message;
   if (commit <= state.log.last) state.log.commitTo(commit);
-  // This is not an error on a member that has no node yet: the heartbeat may be addressed to the
-  // data directory that this member replaces.
+  // A commit index beyond the log is not an error if this node is not in the configuration yet. The
+  // heartbeat might be meant for the previous node of the same orderer, whose data was lost.
   else if (state.tracker.self !== null) {
     trace(state, 'error', `${state.id} ignored commit ${commit} from ${to}: beyond its log`);
     // The rejection reports the data loss to the leader (F6).

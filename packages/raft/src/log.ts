@@ -231,8 +231,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the next committed, durable entries. Entries that were handed out but are not applied
-   * yet are limited to about `bytesMax` in total.
+   * Returns the next committed, durable entries for the host to apply. The total size of the
+   * entries that have been returned but not yet applied is limited to about `bytesMax`.
    */
   handOut(bytesMax: number): readonly Entry[] {
     if (!this.canHandOut(bytesMax)) return [];
@@ -293,7 +293,7 @@ export class RaftLog {
     }
   }
 
-  /** Asserts L1 and D1. Called at the end of every turn. */
+  /** Asserts invariants L1 (above) and D1 (`durability.ts`) at the end of every processing pass. */
   assertSound(): void {
     assert(this.#commit <= this.#last, 'commit is beyond the log');
     assert(this.first - 1 <= this.#commit, 'the log begins beyond commit');

@@ -6,8 +6,8 @@
  *    that could contain another one.
  * G2 A new leader proposes no configuration until its own no-op entry is applied.
  * G3 A member with a committed but unapplied configuration does not campaign (election.ts, E2).
- * G4 The commit index is persisted in the same write as the append that carried it (`take` in
- *    raft.ts).
+ * G4 The commit index is persisted in the same write as the entries of the append that carried it
+ *    (`take` in raft.ts).
  */
 
 import { assert, higherIndex, NO_MEMBER, toIndex } from './assert.ts';
@@ -32,11 +32,13 @@ export function appliedTo(state: RaftState, index: Index): void {
 }
 
 /**
- * Every member ignores an invalid change. Such a change can be committed only if validation is off.
+ * Applies a config entry. All members ignore an invalid change, which can be committed only if
+ * validation is turned off.
  */
 function applyConfig(state: RaftState, entry: Entry): void {
   const { conf } = state.tracker;
-  // Without this check, a new member that has no configuration would become a quorum of one.
+  // Without this check, a new member with an empty configuration could apply a change that makes it
+  // the only voter.
   assert(conf.voters.length > 0, 'a change applies to a configuration that is not known');
   const result = applyConfChange(conf, state.ports.confChangeOf(entry, conf));
   if (!result.ok) {
@@ -57,7 +59,7 @@ function leadUnderNewConfig(state: RaftState): void {
     if (state.options.stepDownOnRemoval) stepDownRemoved(state);
     return;
   }
-  // New members would otherwise wait for a heartbeat.
+  // Send appends now, so that new members do not have to wait for the next heartbeat.
   broadcastAppend(state, advanceCommit(state));
   if (!votersOf(state.tracker.conf).includes(state.transferee)) abortTransfer(state);
 }

@@ -130,9 +130,10 @@ export class Progress {
   }
 
   /**
-   * Moves `next` back after the member rejected the entries that follow `rejected`. The logs may
-   * match at `hint`. Returns false if the response is stale or contradicts an acknowledgement,
-   * because another append would also be rejected.
+   * Moves `next` back after the member rejected the entries that follow `rejected`. `hint` is the
+   * highest index at which the logs might match. Returns false if the response is stale or
+   * contradicts an earlier acknowledgement. The caller then sends no new append, because it would
+   * be rejected too.
    */
   retreat(rejected: Index, hint: Index): boolean {
     if (rejected <= this.match) return false;

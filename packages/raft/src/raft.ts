@@ -7,7 +7,8 @@
  *
  * Invariants:
  * I1 Every message's term is compared first (paper 5.1), in step.ts or in the two fast paths below.
- * I2 The term, vote, commit index, truncation and entries of one turn form a single write (`take`).
+ * I2 The term, vote, commit index, truncation and entries that accumulate between two calls to
+ *    `take` form a single write.
  * I3 Messages that depend on durable state are sent only after that write (outbox.ts).
  * I4 A call that has no effect costs a few comparisons and allocates nothing.
  */
@@ -139,7 +140,10 @@ export class RaftCore {
     return true;
   }
 
-  /** Performs `step` for a heartbeat that changes nothing. If it succeeds, the caller responds. */
+  /**
+   * A fast path for `step`, for a heartbeat that changes nothing. If it returns true, the caller
+   * must send the heartbeat response.
+   */
   hearQuietHeartbeat(from: MemberId, term: Term, commit: Index): boolean {
     const state = this.#state;
     const isKnown = state.role === 'follower' && state.leader === from && state.term === term;
@@ -165,7 +169,8 @@ export class RaftCore {
   }
 
   /**
-   * Proposes data on the leader. It is ordered if the returned index and term are later applied.
+   * Proposes data on the leader. The proposal has succeeded if an entry with the returned index and
+   * term is later applied.
    */
   propose(data: Uint8Array): ProposeResult {
     return propose(this.#state, 'data', data);
@@ -234,7 +239,7 @@ export class RaftCore {
   /**
    * Reports that the leader's process has exited, which cancels that leader's lease. This takes
    * effect at most once per term, so a false detection costs one election. Returns true if this
-   * node may campaign immediately.
+   * node is allowed to campaign immediately.
    */
   leaderExited(): boolean {
     const state = this.#state;

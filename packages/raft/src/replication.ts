@@ -49,8 +49,8 @@ function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boo
 }
 
 /**
- * While the window is full, only empty appends are sent. If all appends in the window were lost,
- * the member rejects the next empty append, and the rejection clears the window.
+ * While the in-flight window is full, only empty appends are sent. If all appends in the window
+ * were lost, the member rejects the next empty append, and the rejection clears the window.
  */
 function entriesFor(state: RaftState, member: Progress): readonly Entry[] | null {
   if (member.state === 'replicate' && member.isWindowFull(state.log.commit)) return [];
@@ -110,7 +110,8 @@ export function handleAppendResponse(state: RaftState, message: MessageOf<'appen
 }
 
 /**
- * Both sides skip entire terms that cannot match, so each distinct term costs at most one probe.
+ * Handles a rejected append. The leader and the follower both skip entire terms that cannot match,
+ * so finding the match takes at most one probe per term.
  */
 function handleRejection(
   state: RaftState,
@@ -142,15 +143,19 @@ function handleAcknowledgement(state: RaftState, member: Progress, index: Index)
 }
 
 /**
- * Returns true if a probe has found where the logs match, even though `match` is unchanged. Index 0
- * is not a match: a member sends it only to tell a stale leader the new term (`answerStaleLeader`),
- * and that leader may since have won the new term.
+ * Returns true if a probe has found where the logs match, even though `match` is unchanged. A
+ * response with index 0 never counts as a match. A member sends one only to tell a stale leader the
+ * new term (`answerStaleLeader`), and it can arrive after that node has become the leader of the
+ * new term.
  */
 function isProbeMatch({ log }: RaftState, { state, match }: Progress, index: Index): boolean {
   return state === 'probe' && match === index && index >= log.first - 1;
 }
 
-/** The receiver ignores the message if its term or log has changed since (thesis, 3.10). */
+/**
+ * Tells the successor to campaign immediately (thesis 3.10). The successor ignores the message if
+ * its term or log has changed since the message was sent.
+ */
 function sendTimeoutNow(state: RaftState, to: MemberId): void {
   const { id: from, term, log } = state;
   queueMessage(state, { type: 'timeoutNow', from, to, term, lastIndex: log.last });
@@ -163,7 +168,7 @@ export function handleHeartbeatResponse(
   const member = find(state.tracker.members, message.from);
   if (member === undefined || member.id === state.id) return;
   member.active = true;
-  // Ignore a number that belongs to a quorum check this leader never started.
+  // Ignore the echoed number if this leader never started a quorum check with that number.
   if (message.probe <= state.checkRound) member.answered = Math.max(member.answered, message.probe);
   member.resume();
   if (member.match < state.log.last || member.state === 'probe') sendAppend(state, member, true);

@@ -80,9 +80,9 @@ export function isPromotable(state: RaftState): boolean {
 }
 
 /**
- * Schedules the next heartbeat. An idle leader sends only two per election timeout. That is enough
- * for a follower to miss one without campaigning, and for the leader to hear from every member
- * before each quorum check.
+ * Schedules the next heartbeat. An idle leader sends only two heartbeats per election timeout. That
+ * is enough for a follower to miss one without campaigning, and for the leader to hear from every
+ * member before each quorum check.
  */
 export function beginHeartbeat(state: RaftState): void {
   const { options, ports } = state;

@@ -48,7 +48,7 @@ export interface ConfChangeOperation {
 export interface ConfChange {
   /** A `simple` change skips joint consensus, so it may change at most one voter. */
   readonly transition: 'simple' | 'joint';
-  /** An empty list leaves a joint configuration, unless the change is `simple`. */
+  /** In a change that is not `simple`, an empty list means "exit the joint configuration". */
   readonly operations: readonly ConfChangeOperation[];
 }
 
@@ -121,7 +121,7 @@ export interface Effects {
   readonly send: readonly Message[];
   readonly write: Write | null;
   /**
-   * Messages to send when `write` is on disk. If `write` is null, send them when the last issued
+   * Messages to send once `write` is on disk. If `write` is null, send them once the last issued
    * write is on disk.
    */
   readonly afterWrite: readonly Message[];
@@ -209,8 +209,9 @@ export interface RaftOptions extends RaftTicks {
   readonly inflightBytesMax: number;
   /**
    * Returns the limit on bytes in flight to a member that is missing committed entries, not
-   * counting the last append. No client is waiting for these entries, and a member that stops
-   * reading must not fill up the intermediate buffers. The host may change the limit at any time.
+   * counting the last append. No client is waiting for these entries, and the limit keeps them from
+   * filling the network's buffers if the member stops reading. The host may change the limit at any
+   * time.
    */
   readonly catchUpBytesMax: () => number;
   /** The limit on bytes of committed entries that the host has taken but not yet applied. */
@@ -221,8 +222,8 @@ export interface RaftOptions extends RaftTicks {
 export interface EntryReader {
   /**
    * Returns entries in [low, high): at least one, and as many more as fit in `bytesMax`. Returns
-   * null if the entry at `low` cannot be read. Null is allowed only for applied entries, because
-   * those are read only for replication.
+   * null if the entry at `low` cannot be read. Null is allowed only for entries that are already
+   * applied, because the core needs those only to replicate them.
    */
   entries(low: Index, high: Index, bytesMax: number): readonly Entry[] | null;
 }

@@ -39,10 +39,10 @@ export type MessageFault = (typeof messageFaults)[number];
 
 /**
  * Returns the highest plausible term at the given time. An election takes longer than a
- * millisecond, so no group has held more elections than there have been milliseconds since 1970. A
- * group that is pushed up to this bound can hold its next election a millisecond later, so terms
- * cannot be exhausted. The lower bound is for receivers that do not know the time yet. It allows
- * one election per second for 136 years.
+ * millisecond, so no group has held more elections than there have been milliseconds since 1970.
+ * The bound grows with time, so even if a faulty member raises the term to the bound, the group can
+ * hold its next election a millisecond later. The result has a minimum, for receivers that do not
+ * know the time yet. That minimum allows one election per second for 136 years.
  */
 export function termsExplained(timeMs: number): number {
   return Math.min(Math.max(2 ** 32, timeMs), termsExplainedMax);
@@ -72,9 +72,9 @@ export function faultOf(
 }
 
 /**
- * Checks that every term but the first starts with a no-op, and that no-ops appear nowhere else.
- * The mapping from block numbers to log indexes relies on this. Every log starts out with the first
- * entry of the first term, so a leader never sends that entry.
+ * Checks that each new term in an append starts with a no-op, and that no-ops appear nowhere else.
+ * The mapping from block numbers to log indexes relies on this. Term 1 starts without a no-op, but
+ * its first entry is in every log from the beginning and is never sent.
  */
 function isLeadersLog({ entries, prevTerm }: MessageOf<'append'>): boolean {
   if (entries.length > appendEntriesMax) return false;
