@@ -55,8 +55,9 @@ const GROWTH_BYTES_MIN = 64 * MEBIBYTE;
 
 /**
  * Returns `wantedBytes` if it fits in half of the available address space, since the rest of the
- * process needs address space too. Otherwise returns that half, or more if the existing file of
- * `fileBytes` requires it. Throws `DATA_FILE_UNUSABLE` if the file cannot be mapped.
+ * process needs address space too. Otherwise returns half of the available space, or more if that
+ * is too small for the existing file, whose size is `fileBytes`. Throws `DATA_FILE_UNUSABLE` if the
+ * file cannot be mapped.
  */
 export function fittingMapBytes(
   wantedBytes: number,

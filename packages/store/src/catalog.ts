@@ -15,8 +15,8 @@ import {
 import type { ChannelPlace } from './types.ts';
 
 /**
- * Returns the writes that assign a new directory number, so that earlier votes no longer apply to
- * the store.
+ * Returns the writes that give the store a new identity (directory number), so that its earlier
+ * votes no longer count.
  */
 export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
   if (isFirstFormat(disk)) {

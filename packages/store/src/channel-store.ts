@@ -6,12 +6,13 @@
  * reach the disk. An issued truncation affects reads immediately: entries that are about to be
  * replaced are not returned.
  *
- * Archived blocks are pruned 256 at a time, in two steps. First, the new value of `kept` is written
- * together with the hashes of the pruned blocks. Then their records are deleted in small
- * transactions, so that other writes are barely delayed. The deletion resumes after a restart.
- * Readers check `kept`, so they never depend on how far the deletion has progressed.
+ * Archived blocks are pruned 256 at a time, in two steps. First, the new value of `kept` (the first
+ * unpruned block) is written together with the hashes of the pruned blocks. Then their records are
+ * deleted in small transactions, so that other writes are barely delayed. The deletion resumes
+ * after a restart. Readers check `kept`, so they never depend on how far the deletion has
+ * progressed.
  *
- * Config blocks and the block before each are never pruned, because new clients and lagging
+ * A config block and the block just before it are never pruned, because new clients and lagging
  * orderers need them to verify the chain. Pruned log entries are derived from the list of terms.
  */
 
@@ -133,8 +134,8 @@ export class StoredChannel implements ChannelPlace {
     this.tree = new TreeStore(disk, this);
     const key = soleKey(place.slot, TABLES.kept);
     const { end } = this.tree.old;
-    // If the pruning record is damaged, the end of the stored hashes gives the same boundary. In
-    // that case, records that were still awaiting deletion stay on disk.
+    // If the pruning record is damaged, derive the first unpruned block from the stored hashes of
+    // pruned blocks. Any pruned records that were still awaiting deletion then stay on disk.
     this.#issuedKept = openRecord(key, disk.get(key), FORMS.kept) ?? { kept: end, removed: end };
     this.#keep(this.#issuedKept.kept);
     this.index = new IdIndex(disk, this, durable.legacyIndex, ports);
@@ -237,7 +238,8 @@ export class StoredChannel implements ChannelPlace {
       return { number, hash };
     });
     const old = this.tree.old.add(hashes);
-    // Older releases can rebuild their index only from blocks that are still on this disk.
+    // Older releases can add blocks to their id index only from this disk. If a block that their
+    // index lacks is pruned, raise the store format so that they reject the store.
     const isInLegacyIndex = next <= this.#durable.legacyIndex.mark + 1;
     const format = isInLegacyIndex ? FORMAT_VERSION_CUT : FORMAT_VERSION_RUNS;
     const more = [...old.operations, ...this.#ports.requireFormat(format)];
@@ -329,8 +331,8 @@ export class StoredChannel implements ChannelPlace {
 
   /**
    * The number of a pruned block that was missing or damaged in an archive, or null if none is
-   * known. If the record itself is damaged, the value is 0: checking block 0 then clears or
-   * rewrites the record.
+   * known. If the record itself is damaged, the value is 0. The caller then checks block 0 in the
+   * archives, which clears or rewrites the record.
    */
   get doubted(): number | null {
     const key = soleKey(this.slot, TABLES.doubted);

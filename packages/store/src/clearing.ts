@@ -26,7 +26,8 @@ export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
     table !== TABLES.legacyIndex &&
     from.length === REST_AT + 8 &&
     Number.isSafeInteger(readU64(from, REST_AT) + count);
-  // Numbered keys are computed, because listing them would also read the blocks.
+  // Compute the keys of numbered records instead of listing them, because a range scan would also
+  // read the blocks.
   const keys = isNumbered
     ? Array.from({ length: count }, (_, at) => keyBehind(from, at))
     : disk.range({ from, to, limit: Math.min(count, RECORDS) }).map(({ key }) => key);

@@ -60,8 +60,8 @@ async function replaceDataFile(options: LmdbDiskOptions, keptPath: string): Prom
   const lock = await lockDirectory(directory);
   try {
     const isSalvaged = await salvageRecords(path, { ...options, directory: unfinished });
-    // With a hard link, a crash never leaves the directory without a data file. Without a data
-    // file, the orderer would start empty.
+    // Prefer a hard link to a rename, so that a crash here cannot leave the directory without a
+    // data file. The orderer would then start with no data.
     if (!isSalvaged || !tryLink(path, keptPath)) movePath(path, keptPath);
     if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
     return isSalvaged;

@@ -10,7 +10,8 @@ import { DATA_FILE } from './lmdb-file.ts';
 export function prepareDirectory(directory: string, readOnly: boolean): void {
   try {
     rejectLockDirectory(resolve(directory));
-    // Rejects a link that is unsafe for root to follow, before anything is read through it.
+    // Before reading the data file, reject any symbolic link in its path that is unsafe for root to
+    // follow.
     resolveLinks(join(directory, DATA_FILE));
     if (readOnly) requireContent(directory);
     else makeDirectory(directory, 0o700);

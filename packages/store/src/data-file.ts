@@ -28,7 +28,10 @@ export const PAGE_HEADER_BYTES = 24;
 const META_PAGE_BYTES = PAGE_HEADER_BYTES + 144;
 const META_FLAG = 0x08;
 const PAGE_SIZES = [512, 1_024, 2_048, 4_096, 8_192, 16_384, 32_768, 65_536];
-/** The free list's flags also record options of the file's creator, which LMDB never reads back. */
+/**
+ * The flags of the free-list tree also record the options with which the file was created. LMDB
+ * never reads those bits back.
+ */
 const IGNORED_FLAGS = 0xce80;
 const INTEGER_KEYS = 0x08;
 export const LITTLE_ENDIAN = endianness() === 'LE';
@@ -94,7 +97,8 @@ function checkContent(path: string, file: number): DataSizes {
     newest.trees.reduce((sum, tree) => sum + pagesOf(tree), 0) * newest.pageBytes;
   const treeBytes = bytesOf((tree) => tree.branchPages + tree.leafPages);
   const valueBytes = bytesOf((tree) => tree.overflowPages);
-  // A damaged count could otherwise make a small file look too large to check.
+  // Without this check, a corrupt page count could make a small file look so large that the startup
+  // check is skipped.
   if (treeBytes + valueBytes > newest.lastPage * pageBytes) {
     throw damagedFile(path, 'its header counts more pages than it has');
   }

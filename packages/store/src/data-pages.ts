@@ -60,8 +60,9 @@ export interface PageCheckOptions {
   readonly onProgress?: ByteProgress | undefined;
   readonly signal?: AbortSignal | undefined;
   /**
-   * Receives the leaves of the data tree, a batch at a time. That tree is then checked only for I3.
-   * Outdated copies of a leaf are in the free list, so I3 proves that no leaf is outdated.
+   * Receives the leaves of the data tree, a batch at a time. If this is set, the data tree is
+   * checked only for I3 (no page is referenced twice). Outdated copies of a leaf are in the free
+   * list, so I3 proves that none of the received leaves is outdated.
    */
   readonly salvageLeaves?: (leaves: readonly Buffer[]) => Promise<void>;
 }
@@ -404,9 +405,9 @@ function nodesOf(page: Buffer): number[] {
 
 /**
  * Returns the offsets of a damaged leaf's records. The unused space of a page can hold outdated
- * records, which a damaged offset or record count would expose. The page header specifies where
- * that space ends. The header is disregarded only if the records fill the end of the page exactly
- * (I5).
+ * records, and a damaged offset or record count could point to them. Offsets that the page header
+ * places in the unused space are therefore dropped, unless the records fill the end of the page
+ * exactly (I5), which shows that all of them are current.
  */
 export function liveNodesOf(leaf: Buffer): number[] {
   const nodes = nodesOf(leaf).sort((a, b) => a - b);

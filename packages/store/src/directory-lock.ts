@@ -88,7 +88,7 @@ async function acquireFolderLock(directory: string): Promise<() => Promise<void>
 async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_DIRECTORY);
   const { open } = await loadLmdb();
-  // Rejects a link that is unsafe for root to follow, before the check reads through it.
+  // Before the check reads the file, reject any symbolic link that is unsafe for root to follow.
   resolveLinks(join(path, DATA_FILE));
   // A damaged lock would crash LMDB at every start, and it holds nothing that must be kept.
   await checkBeforeOpening({ directory: path, fullCheck: true }).catch((error: unknown) => {

@@ -2,11 +2,11 @@
  * Converts the data of a stopped orderer so that releases 0.2 to 0.5 can open it. It copies the ids
  * that were indexed since the upgrade into the legacy table, and then lowers the store format.
  *
- * The legacy table is sorted, so the ids are copied in sorted order. In chain order, every random
- * id would rewrite a page. A partly copied table has ids beyond its mark, which older releases must
- * not see, so the format is 5 until the last step. The current index is left intact, so an
- * interrupted conversion can be repeated or abandoned. Damage and a lack of space are detected
- * before the first write.
+ * The legacy table is sorted, so the ids are copied in sorted order. If they were copied in chain
+ * order, every random id would rewrite a page. A partly copied table holds ids beyond its recorded
+ * last block, which older releases must not see. The store therefore has format 5, which they
+ * reject, until the last step. The current index is left intact, so an interrupted conversion can
+ * be repeated or abandoned. Damage and a lack of space are detected before the first write.
  */
 
 import { join } from 'node:path';

@@ -4,9 +4,9 @@ import type { FilterBudget } from './id-index/filters.ts';
 import { FORMAT_VERSION_RUNS } from './records.ts';
 
 /**
- * Release 0.5 loads into memory every block that its own index does not cover, and indexes them in
- * one transaction. Once that would need more than this limit, the store format is raised, so that
- * 0.5 rejects the data instead of running out of memory.
+ * After a rollback, release 0.5 loads into memory every block that its own index does not cover,
+ * and indexes them in one transaction. Once that would need more memory than this limit, the store
+ * format is raised, so that 0.5 rejects the data instead of running out of memory.
  */
 const ROLLBACK_BYTES_MAX = 1024 ** 3;
 

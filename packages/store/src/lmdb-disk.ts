@@ -261,8 +261,8 @@ class LmdbDisk implements FileDisk {
   }
 
   /**
-   * Commits once to a copy. LMDB's copy has only one valid meta page, and `checkDataFile` requires
-   * both.
+   * Commits one transaction to a copy of the database. A fresh LMDB copy has only one valid meta
+   * page, and `checkDataFile` requires both.
    */
   async #writeOnce(directory: string): Promise<void> {
     const mapBytes = fileBytesIn(directory) + 2 * EXTENSION_BYTES;

@@ -55,8 +55,9 @@ const BATCHING = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as c
 /**
  * Limits the part of the free list that LMDB keeps in memory, in entries. Every commit scans that
  * part and may rewrite it. With the defaults of 50,000 and 75,000, the many small gaps left by a
- * removed or pruned channel would slow down every commit. Less is retained than loaded, because LMDB
- * does not look at newly freed pages while it retains a full list of gaps that are too small.
+ * removed or pruned channel would slow down every commit. The retain limit is lower than the load
+ * limit so that the list always has room. If it were full of gaps that are too small to use, LMDB
+ * would never load newly freed pages.
  */
 const FREE_LIST = { maxFreeSpaceToLoad: 500, maxFreeSpaceToRetain: 250 } as const;
 

@@ -15,7 +15,8 @@ import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from './t
 const remove = (key: Uint8Array): DiskOperation => ({ type: 'remove', key });
 
 /**
- * `stayingNumber` is the latest block that remains after truncation, before entries are appended.
+ * `stayingNumber` is the number of the last block that survives the update's truncation, before new
+ * entries are appended.
  */
 export function operationsFor(
   slot: number,

@@ -1,4 +1,7 @@
-/** Remembers the latest start of each other orderer, so that a stale copy can be recognized. */
+/**
+ * Remembers the latest start record (start count and nonce) of each other orderer, so that an
+ * orderer that runs on a stale copy of its data can be recognized.
+ */
 import { equalBytes } from '@cairn/ledger';
 import type { Disk } from './disk.ts';
 import { peerKey } from './keys.ts';
@@ -6,11 +9,14 @@ import { FORMS, open, put } from './records.ts';
 import type { PeerStart } from './types.ts';
 
 /**
- * Directories remembered per key of another orderer. A lost directory may return after its
- * replacement.
+ * The number of data directories remembered for each signing key of another orderer. More than one
+ * is needed, because a lost directory might reappear after it has been replaced.
  */
 const PEER_DIRECTORIES = 4;
-/** Keys remembered per orderer name. Beyond this limit, only the latest key is replaced. */
+/**
+ * The number of signing keys remembered for each orderer name. At this limit, a new key replaces
+ * the most recently added one.
+ */
 const PEER_KEYS = 16;
 
 export class PeerStarts {
@@ -21,7 +27,7 @@ export class PeerStarts {
     this.#disk = disk;
   }
 
-  /** Returns another orderer's latest recorded start for each of its recent data directories. */
+  /** Returns another orderer's latest start record for each of its recent data directories. */
   of(orderer: string): readonly PeerStart[] {
     const known = this.#cache.get(orderer);
     if (known !== undefined) return known;
@@ -31,7 +37,7 @@ export class PeerStarts {
     return starts;
   }
 
-  /** Records a start, and calls `done` once it is durable. */
+  /** Stores another orderer's start record, and calls `done` once it is durable. */
   record(orderer: string, start: PeerStart, done: () => void): void {
     const starts = withStart(this.of(orderer), start);
     this.#disk.commit([put(peerKey(orderer), FORMS.peerStarts, starts)], () => {
@@ -42,9 +48,9 @@ export class PeerStarts {
 }
 
 /**
- * Adds a start, replacing the one with the same key and directory. The first start that arrives
- * with a MAC replaces all unauthenticated starts, because they prove nothing about their sender. A
- * start from a release without MACs clears the stored keys.
+ * Adds a start record, replacing the record with the same key and directory. A record that arrived
+ * with a MAC also replaces all unauthenticated records, because those prove nothing about their
+ * sender. A record from a release without MACs clears the keys in the stored records.
  */
 function withStart(known: readonly PeerStart[], start: PeerStart): readonly PeerStart[] {
   const { key, directory } = start;

@@ -82,8 +82,8 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
   if (configBlocks.length !== configCount) {
     throw damagedRecord(place, 'list of config blocks', null, 'missing');
   }
-  // An entry after the last one shows that the state record is outdated, so its vote might be
-  // outdated too.
+  // If an entry exists beyond the last index in the state record, that record is outdated, and the
+  // vote in it might be outdated too.
   const nextKey = numberedKey(slot, TABLES.log, core.last + 1);
   if (open(nextKey, disk.get(nextKey), FORMS.log) !== null) {
     throw damagedRecord(place, 'state', null, 'contradiction');

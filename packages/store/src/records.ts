@@ -2,8 +2,9 @@
  * Defines the encoding of every record except the blocks themselves.
  *
  * A record is `payload | crc32 u32`. The checksum covers the key and then the payload, so a record
- * under the wrong key also counts as damaged. A block is stored as raw bytes, with its checksum and
- * length in its number record. Bytes are decoded only after they have been verified.
+ * under the wrong key also counts as damaged. A block is stored as raw bytes, and its checksum and
+ * length are kept in a separate *number record*, keyed by block number. Bytes are decoded only
+ * after they have been verified.
  *
  * A `Form` is a codec: it defines how one type of value is written and read.
  */
@@ -29,7 +30,8 @@ export const FORMAT_VERSION = 3;
 /** The format once blocks have been pruned. Releases up to 0.3 reject it. */
 export const FORMAT_VERSION_CUT = 4;
 /**
- * The format once the legacy id index is too far behind to rebuild. Releases up to 0.5 reject it.
+ * The format once the legacy id index lags so far behind that older releases could not bring it up
+ * to date. Releases up to 0.5 reject this format.
  */
 export const FORMAT_VERSION_RUNS = 5;
 
@@ -235,7 +237,8 @@ const channel: Form<ChannelRecord> = {
 };
 
 /**
- * The lists are stored in separate records. Their lengths are kept here to detect a missing record.
+ * A channel's state. Its lists are stored in separate records, and their lengths are kept here to
+ * detect a missing record.
  */
 export interface StateRecord extends Omit<ChannelState, 'terms' | 'configBlocks'> {
   readonly termCount: number;
@@ -243,8 +246,8 @@ export interface StateRecord extends Omit<ChannelState, 'terms' | 'configBlocks'
 }
 
 /**
- * The state's fields are split at the position where the first release stores two additional
- * fields.
+ * The state's fields are defined in two parts, because release 0.1 stores two additional fields
+ * between the parts.
  */
 export const stateStart = {
   hard: fields<HardState>({ term: u64(), vote: u64(), commit: u64() }),

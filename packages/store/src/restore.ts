@@ -2,9 +2,9 @@
  * Restores an orderer's data directory from a backup.
  *
  * A backup does not contain the votes and acknowledgements that the orderer sent after the backup
- * was taken. Before the data is moved into place, the data therefore gets a directory number that
- * appears in no channel configuration. The orderer keeps its blocks, but votes only after the other
- * members have added it again as a new Raft node.
+ * was taken. Before the data is moved into place, it therefore gets a new identity: a directory
+ * number that appears in no channel configuration. The orderer keeps its blocks, but votes only
+ * after the other members have added it again as a new Raft node.
  */
 
 import { existsSync, statSync } from 'node:fs';
@@ -73,7 +73,8 @@ export async function restoreData({
 }
 
 /**
- * Gives a stopped orderer's data a new directory number. It keeps its blocks as a new Raft node.
+ * Gives a stopped orderer's data a new identity (directory number). The orderer keeps its blocks,
+ * but must rejoin its channels as a new Raft node.
  */
 export const renumberData = renumber;
 

@@ -2,13 +2,14 @@
  * Copies the intact records of a damaged data file into a new one, without letting LMDB read the
  * damaged file. One bad page then costs only the records that it hides, not the whole ledger.
  *
- * The new file keeps the directory number, so it must not contain outdated votes or logs. The store
- * detects a record that is missing, but an outdated record passes its checksum. It can come from:
+ * The orderer keeps its Raft identity with the new file, so the file must not contain outdated
+ * votes or logs. The store detects a missing record, but an outdated record passes its checksum. An
+ * outdated record can come from:
  *
  * - a freed page, which `findDamagedPage` finds in the free list;
  * - the unused space of a leaf, which `liveNodesOf` excludes;
- * - a page whose last write the disk lost. Two versions of a record then end the salvage, and
- *   `readChannelState` rejects a state that is older than the log.
+ * - a page whose last write the disk lost. The salvage fails if it finds two versions of a record,
+ *   and `readChannelState` rejects a state that is older than the log.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -77,7 +78,10 @@ async function copyLeaves(path: string, file: FileHandle, leaves: readonly Buffe
   await flush();
 }
 
-/** A block has no checksum of its own. It is verified against its number record when it is read. */
+/**
+ * A block has no checksum of its own. Its checksum is in a separate record, and is verified when
+ * the block is read.
+ */
 async function readIntactRecord(
   file: FileHandle,
   leaf: Buffer,

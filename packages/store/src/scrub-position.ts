@@ -24,7 +24,10 @@ export const SCRUB_START: ScrubPosition = { part: 0, number: 0 };
 
 export const scrubForm = fields({ channel: text, part: u32, number: u64(), id: text });
 
-/** Returns the first number of a part that a scrub resuming at `from` has yet to verify. */
+/**
+ * Returns the number of the first record in a part of the store that a scrub resuming at `from` has
+ * yet to verify.
+ */
 export function resumeIn(part: number, from: ScrubPosition): number {
   if (from.part === part) return from.number;
   return from.part < part ? 0 : Number.POSITIVE_INFINITY;

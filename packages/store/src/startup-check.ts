@@ -30,7 +30,10 @@ export const REPEATED_CRASH_MS = 600_000;
 
 /** This file exists while an orderer has the directory open, and remains after a crash. */
 const MARKER_FILE = 'open';
-/** The marker's content until `REPEATED_CRASH_MS` after a crash recovery. Otherwise it is empty. */
+/**
+ * The marker file contains this text for `REPEATED_CRASH_MS` after a restart that follows a crash.
+ * At other times, the file is empty.
+ */
 const RECOVERING = 'recovering\n';
 
 export interface StartupCheckOptions {

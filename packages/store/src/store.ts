@@ -4,13 +4,15 @@
  * The store has no clock, promises or source of randomness of its own. The disk invokes callbacks
  * in the order of the calls. Invariants:
  *
- * I1  A turn is one disk transaction, so the writes of several channels become durable together.
+ * I1  Each call to `commit` (a *turn*) is one disk transaction, so the writes of several channels
+ *     become durable together.
  * I2  Nothing is submitted to the disk until the whole turn has been validated.
- * I3  The directory number is generated when the store is created and never changes. An emptied
- *     directory gets a new number.
+ * I3  The directory number, which identifies this data in channel configurations, is generated when
+ *     the store is created and never changes. An emptied directory gets a new number.
  * I4  A channel is either prepared or created, never both. One transaction changes its state.
  * I5  A channel that the orderer leaves and rejoins gets a new directory number, because its votes
- *     are lost. So does a channel whose record was damaged, because its number is lost.
+ *     are lost. A channel whose record was damaged also gets a new number, because the old one is
+ *     lost.
  */
 
 import { equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
@@ -49,8 +51,8 @@ import type {
 } from './types.ts';
 
 /**
- * The placeholder id of a channel that the orderer has left and whose record was damaged. It could
- * have been any channel.
+ * A placeholder for the id of a channel that the orderer has left, if the channel's record was
+ * damaged. The real id is unknown, so the placeholder could stand for any channel.
  */
 const UNKNOWN_ID = new Uint8Array(HASH_BYTES);
 
@@ -58,12 +60,13 @@ type ChannelName = Pick<ChannelPlace, 'name' | 'channelId'>;
 
 export interface StoreOptions {
   /**
-   * Generates a directory number (see `drawDirectory`). If null, opening a missing store throws
-   * `STORE_MISSING`.
+   * Generates the number that identifies a new data directory (see `drawDirectory`). If null,
+   * opening a missing store throws `STORE_MISSING`.
    */
   readonly directory: (() => number) | null;
   /**
-   * Returns random bytes for the secret hash key of an id index. Defaults to zeros, for readers.
+   * Returns random bytes for the secret hash key of an id index. Defaults to zeros, which is
+   * sufficient for read-only use.
    */
   readonly randomBytes?: (length: number) => Uint8Array;
   /** The memory for the Bloom filters of all channels. */
@@ -89,17 +92,26 @@ export class Store {
   readonly #left: ChannelPlace[];
   readonly #indexResources: IndexResources;
   readonly #maintenance: IndexMaintenance;
-  /** The directory number that rejoined channels share, or null if none has been generated yet. */
+  /**
+   * The new identity (directory number) shared by the channels that this orderer has rejoined, or
+   * null if none has been generated yet.
+   */
   #rejoinDirectory: number | null = null;
   readonly #newDirectory: () => number;
   #isClosed = false;
-  /** True if obsolete records are being deleted. An orderer deletes them, but a reader does not. */
+  /**
+   * Whether this store deletes obsolete records. True in a running orderer, and false when the data
+   * is only being read.
+   */
   #isClearing = false;
   #record: StoreRecord;
   /** True if the disk was empty when opened. The new store is durable before any later write. */
   readonly created: boolean;
 
-  /** One error for each channel whose name and id cannot be read. Its number is the slot. */
+  /**
+   * One error for each channel whose name and id cannot be read. The number in the error's details
+   * is the channel's slot (its key prefix).
+   */
   #unreadable: readonly StoreError[];
 
   private constructor(
@@ -217,9 +229,9 @@ export class Store {
   }
 
   /**
-   * Assigns a new directory number to a channel whose data is missing votes or acknowledgements
-   * that were sent under the current number. Its blocks are kept. The caller must not read or write
-   * the channel until `done` is called.
+   * Gives a channel's data a new identity (directory number), because the data is missing votes or
+   * acknowledgements that were sent under the current one. The blocks are kept. The caller must not
+   * read or write the channel until `done` is called.
    */
   renumberChannel(channelId: Uint8Array, done: () => void): void {
     const place = this.#placeOf(channelId);
@@ -274,7 +286,8 @@ export class Store {
    * channel of the same name.
    */
   prepareChannel(channel: ChannelToCreate, done: () => void): void {
-    // The unreadable channel may be this one, and creating it again would start a second history.
+    // A channel whose name is unreadable might be the one being created. Creating it again would
+    // start a second history.
     const [unreadable] = this.unreadable;
     if (unreadable !== undefined) throw unreadable;
     this.#checkNew(channel);
@@ -332,15 +345,18 @@ export class Store {
   }
 
   /**
-   * Returns whether a damaged record could conceal that this directory has previously held a
-   * channel.
+   * Returns whether this directory might have held a channel before without that being known,
+   * because a record is damaged.
    */
   #mayHaveHeld(name: string): boolean {
     if (this.#prepared.has(name)) return false;
     return this.#unreadable.length > 0 || this.hasLeft(UNKNOWN_ID);
   }
 
-  /** Implements I5. Rejoined channels share one new directory number if possible. */
+  /**
+   * Chooses the directory number for a channel according to invariant I5. Rejoined channels share
+   * one new number if possible.
+   */
   #directoryFor(channelId: Uint8Array, held: readonly ChannelPlace[] = []): number {
     const left = this.#left.filter((place) => equalBytes(place.channelId, channelId));
     const used = [...held, ...left];
@@ -355,9 +371,9 @@ export class Store {
   }
 
   /**
-   * Writes the updates of a turn, at most one per channel, in one disk transaction. Calls `done`
-   * when the transaction is durable, after the `done` of every earlier call. If an update violates
-   * an invariant, throws `RULE_BROKEN` before anything is written.
+   * Writes a set of updates, at most one per channel, in one disk transaction. Calls `done` when
+   * the transaction is durable, after the `done` of every earlier call. If an update violates an
+   * invariant, throws `RULE_BROKEN` before anything is written.
    */
   commit(turn: readonly ChannelWrite[], done: () => void): void {
     const channels = turn.map(({ channel }) => this.#own(channel));
@@ -475,7 +491,10 @@ function generateDirectory({ directory }: StoreOptions): number {
   return number;
 }
 
-/** Derives a directory number from eight random bytes. It is below 2^53, so it is safe in JSON. */
+/**
+ * Derives the number that identifies a data directory from eight random bytes. The number is below
+ * 2^53, so it is safe in JSON.
+ */
 export function drawDirectory(random: Uint8Array): number {
   return (readU32(random, 0) % 2 ** 21) * 2 ** 32 + readU32(random, 4) || 1;
 }

@@ -1,8 +1,8 @@
 /**
- * The stored part of a channel's Merkle tree: block hashes, roots of complete subtrees, and
- * handovers. All of this data can be derived from the blocks or fetched from other members. A
- * damaged record is therefore treated as missing and rewritten. The same applies to records that
- * releases without a tree never wrote.
+ * The stored part of a channel's Merkle tree: block hashes, roots of complete subtrees, and the
+ * proofs of membership changes (handovers). All of this data can be derived from the blocks or
+ * fetched from other members. A damaged record is therefore treated as missing and rewritten.
+ * Records that are absent because an older release had no Merkle tree are filled in the same way.
  */
 import { equalBytes, HASH_BYTES, readU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
@@ -23,7 +23,10 @@ import type { ChannelPlace, SubtreeRoot, TreePart } from './types.ts';
 export interface TreeChannel extends ChannelPlace {
   /** The number of the latest committed block on disk. */
   readonly committed: number;
-  /** The first block whose hash is still in its number record. */
+  /**
+   * The first unpruned block. From this block on, each hash is stored in the block's own metadata
+   * record.
+   */
   readonly kept: number;
 }
 

@@ -98,7 +98,7 @@ export interface GrowthRecord extends Partial<LeftGrowth> {
   readonly hours: readonly HourBytes[];
 }
 
-/** One channel's changes in a turn, which are written atomically. */
+/** One channel's changes from one processing pass, which are written atomically. */
 export interface ChannelUpdate {
   readonly hard: HardState | null;
   /** Entries at and above this index are removed first, with their blocks. 0 removes nothing. */
@@ -110,7 +110,9 @@ export interface ChannelUpdate {
 
 export interface ChannelView {
   readonly hard: HardState;
-  /** The first run is the term of the genesis block. */
+  /**
+   * The terms of the log, run-length encoded. The first element is the term of the genesis block.
+   */
   readonly terms: readonly TermRun[];
   /** If the log is empty, `last` is `first - 1`. The genesis block has index 1, below `first`. */
   readonly first: Index;
@@ -141,7 +143,8 @@ export interface ChannelPlace {
   /** Prefixes the channel's keys. */
   readonly slot: number;
   /**
-   * The data directory's number, or a new number if the orderer has left and rejoined the channel.
+   * The number that identifies this data in the channel's configurations. It is the data
+   * directory's number, or a new number if the orderer has left and rejoined the channel.
    */
   readonly directory: number;
 }
@@ -152,12 +155,15 @@ export interface ChannelToCreate {
   readonly genesis: Uint8Array;
 }
 
-/** The latest start of another orderer from one of its data directories. */
+/**
+ * The latest start record (start count and nonce) that another orderer sent from one of its data
+ * directories.
+ */
 export interface PeerStart {
   readonly directory: number;
   readonly starts: number;
   readonly nonce: number;
   readonly seal: Uint8Array;
-  /** The sender's 32-byte signing key, or null if the start arrived in a frame without a MAC. */
+  /** The sender's 32-byte signing key, or null if this record arrived in a frame without a MAC. */
   readonly key: Uint8Array | null;
 }

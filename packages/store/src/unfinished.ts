@@ -13,8 +13,8 @@ export async function removeUnfinished(directory: string): Promise<void> {
   for (const folder of [directory, join(directory, BACKUPS)]) {
     for (const name of namesIn(folder).filter((each) => each.endsWith(PARTIAL_SUFFIX))) {
       await removeTree(join(folder, name)).catch((error: unknown) => {
-        // Root does not follow a `backups` link that another user owns. That user's orderer cleans
-        // up instead.
+        // Ignore file system errors. For example, root refuses to follow a `backups` link that
+        // another user owns, and that user's orderer then cleans up instead.
         if (errnoOf(error) !== '') throw error;
       });
     }

@@ -9,9 +9,10 @@
  *   table I        is deleted; it identified other members' directories by their random bytes
  *
  * I1  The migration is one disk transaction, and keeps each old record under `formerKey`.
- * I2  A directory votes under the number in the channel's configuration (`directoryOfKey`) only if
- *     it has a log. A last index of 1 means that it lost its data, including its earlier votes and
- *     acknowledgements, so it gets a number that appears in no configuration.
+ * I2  A channel's data gets the directory number that its configuration implies (`directoryOfKey`),
+ *     and thus keeps its vote, only if it has a log. A last index of 1 means that the data was
+ *     lost, including earlier votes and acknowledgements, so the channel gets a number that appears
+ *     in no configuration.
  * I3  A damaged record is left unchanged, and is detected when it is read.
  */
 import { HASH_BYTES } from '@cairn/ledger';
@@ -56,9 +57,9 @@ export const isFirstFormat = (disk: Disk): boolean =>
   open(storeKey(), disk.get(storeKey()), u32) === FIRST_FORMAT;
 
 export interface DirectoryNumbers {
-  /** The directory number that existing channel configurations imply for this orderer. */
+  /** The number by which existing channel configurations identify this orderer's data directory. */
   readonly known: number;
-  /** An unused directory number, for channels whose data was lost. */
+  /** A data directory number that no configuration lists, for channels whose data was lost. */
   readonly fresh: number;
 }
 

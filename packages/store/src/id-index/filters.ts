@@ -1,8 +1,8 @@
 /**
- * Bloom filters as lookups read them. Nearly every lookup is for a new id, and probes one filter
- * block in every run. Filters are kept in memory within a fixed budget, smallest run first, because
- * caching a run saves one read per lookup regardless of the run's size. The rest are read through
- * the page cache.
+ * Caches the Bloom filters of the id index for lookups. Nearly every lookup is for a new id, and
+ * probes one filter block in every run (hash table, see `runs.ts`). Filters are kept in memory
+ * within a fixed budget, smallest run first, because caching a run saves one read per lookup
+ * regardless of the run's size. The rest are read through the page cache.
  */
 import type { Disk } from '../disk.ts';
 import { StoreError } from '../errors.ts';
@@ -102,7 +102,10 @@ export class RunFilter {
     return Math.min(this.#isLoaded.length, this.#chunks.length * CHUNK_SEGMENTS);
   }
 
-  /** Returns the number of the segment that may hold the hash, or null if the run does not. */
+  /**
+   * Returns the number of the segment that might hold the hash, or null if the hash is definitely
+   * not in this run.
+   */
   probe(high: number, low: number): number | null {
     const block = blockOfHash(high, this.#blocks);
     const segment = segmentOfBlock(block);

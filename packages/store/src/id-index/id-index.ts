@@ -3,12 +3,13 @@
  *
  * Records are appended to pages in chain order (`pages.ts`). Hash tables with Bloom filters, called
  * runs, lead from an id to its page (`runs.ts`), and are merged in the background (`update.ts`).
- * Lookups (`lookup.ts`) use the durable manifest. Updates build on the latest one that was handed
- * to the disk.
+ * Lookups (`lookup.ts`) use the durable manifest. Updates build on the latest manifest that was
+ * submitted to the disk, durable or not.
  *
  * A damaged filter is rewritten from its entries. Any other damage starts a rebuild: a new index
  * takes the ids of new blocks, while the caller feeds it the old blocks from block 0 on. Until the
- * new index has all the old blocks, only the damaged index can show that an id is absent.
+ * new index has all the old blocks, a lookup must also search the damaged index before it reports
+ * an id as absent.
  */
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
@@ -32,10 +33,13 @@ import { damagedIndex, type IndexTable, isIndexDamage, readChecked } from './pag
 import { buildSegments, ENTRY_BYTES, filterBytesIn, type Run, segmentsIn, viewOf } from './runs.ts';
 import { IndexUpdate, idsIn, isPaused, type Quarantine, STEP_SEGMENTS } from './update.ts';
 
-/** Filters that are loaded in one step. Two of them share a page of the data file. */
+/** The number of Bloom filters loaded in one step. Each page of the data file holds two filters. */
 const PRELOAD_SEGMENTS = 256;
 
-/** The memory that release 0.5 needs to index an id, and to rewrite a page of its table. */
+/**
+ * The memory that release 0.5 needs after a rollback: per id that it indexes, and per page of its
+ * table that it rewrites.
+ */
 const ROLLBACK_ID_BYTES = 1_024;
 const ROLLBACK_PAGE_BYTES = 16 * 1_024;
 /** A half-full page of the legacy table holds this many of the longest ids. */
@@ -96,8 +100,9 @@ export class IdIndex {
   }
 
   /**
-   * An estimate of the memory that release 0.5 would need to index the newer blocks by itself. In
-   * the worst case, each new id falls into a different page of the legacy table.
+   * An estimate of the memory that release 0.5 would need after a rollback, to index the blocks
+   * that its legacy table does not cover. In the worst case, each new id falls into a different
+   * page of that table.
    */
   get rollbackBytes(): number {
     const newIds = this.#durable.count - this.#legacy.count;
@@ -120,7 +125,8 @@ export class IdIndex {
 
   /**
    * Finds the id at [start, start + length) of `bytes`. Throws `RECORD_DAMAGED` if the answer
-   * depends on a damaged record. If a faulty leader has repeated the id, returns its first place.
+   * depends on a damaged record. If a faulty leader has repeated the id, returns its first position
+   * in the chain.
    */
   find(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
     const found = this.#verify(() => this.#lookup.find(bytes, start, length));
@@ -192,8 +198,8 @@ export class IdIndex {
 
   /**
    * Performs one step of the background work that must not wait for the next batch. Returns false
-   * if none is left. A small amount of garbage is left for the next batch, so that a
-   * quiet channel needs no extra disk syncs.
+   * if none is left. Deleting a few unused records is left to the next batch, so that a quiet
+   * channel needs no extra disk syncs.
    */
   maintain(): boolean {
     if (this.#isClosed) return false;
@@ -221,7 +227,10 @@ export class IdIndex {
     return error;
   }
 
-  /** Yields the records from a position on, except those that a merge or a rebuild replaces. */
+  /**
+   * Yields the index records to verify, starting at position `from`. Skips records that a merge or
+   * a rebuild will replace.
+   */
   *scrub(from = SCRUB_START): Generator<ScrubRead, void> {
     const { legacyTable, pages, segments } = SCRUB_PARTS;
     let { id = '' } = from;

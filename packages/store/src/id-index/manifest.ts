@@ -4,8 +4,9 @@
  * complete index, and background work resumes where it stopped.
  *
  * A rebuild starts a new manifest, whose records are numbered after those of the damaged index.
- * Release 0.6 would mistake the half-built index for a complete one and order ids twice. The
- * checksum of such a manifest is therefore computed with a different key, so that 0.6 rejects it.
+ * Release 0.6 would mistake the half-built index for a complete one and order ids twice. During a
+ * rebuild, the manifest's checksum is therefore computed with a different key, so that 0.6 rejects
+ * it.
  */
 import { readU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
@@ -47,7 +48,10 @@ export interface Garbage {
 
 /** Progress in adding entries for the ids of the legacy table to the runs. */
 export interface Migration {
-  /** The mark and the size of the legacy table when the manifest was created. */
+  /**
+   * The last block that the legacy table covered, and the table's size, when the manifest was
+   * created.
+   */
   readonly mark: number;
   readonly count: number;
   readonly migrated: number;
@@ -75,7 +79,10 @@ export interface Rebuild {
 
 export interface Manifest {
   readonly hashKey: Uint8Array;
-  /** The ids of all blocks up to this number are indexed, except those that `rebuild` lists. */
+  /**
+   * The ids of all blocks up to this number are indexed, except for the blocks that `rebuild` has
+   * yet to read.
+   */
   readonly mark: number;
   readonly count: number;
   readonly greatestId: string | null;
@@ -89,7 +96,10 @@ export interface Manifest {
   readonly merges: readonly Merge[];
   readonly garbage: readonly Garbage[];
   readonly migration: Migration;
-  /** An estimate of the memory that release 0.5 would need to load the newer blocks. */
+  /**
+   * An estimate of the memory that release 0.5 would need after a rollback, to load the blocks that
+   * its legacy table does not cover.
+   */
   readonly rollbackBytes: number;
   readonly rebuild: Rebuild | null;
 }
@@ -216,7 +226,10 @@ function reconciled(stored: Manifest, legacy: LegacyIndex): Manifest {
   return { ...manifestOver(legacy, stored), garbage: allRecordsOf(stored) };
 }
 
-/** The blocks above the mark are loaded at startup. No release leaves more than a few batches. */
+/**
+ * Returns whether the committed blocks after block `mark` are few enough to load at startup. No
+ * release leaves more than a few batches unindexed.
+ */
 function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: number): boolean {
   let bytes = 0;
   for (let number = mark + 1; number <= committed && bytes <= BACKLOG_BYTES_MAX; number += 1) {

@@ -24,7 +24,10 @@ export interface Run {
 export const ENTRY_BYTES = 12;
 const FILTER_BLOCK_BYTES = 32;
 const ENTRIES_PER_BLOCK = 16;
-/** Two filters share a page of the data file, and the entries of a segment usually fill three. */
+/**
+ * With this many filter blocks, two filters fit in one page of the data file, and a segment's
+ * entries usually fill three pages.
+ */
 const BLOCKS_PER_SEGMENT = 60;
 export const SEGMENT_ENTRIES = BLOCKS_PER_SEGMENT * ENTRIES_PER_BLOCK;
 export const SEGMENT_FILTER_BYTES = BLOCKS_PER_SEGMENT * FILTER_BLOCK_BYTES;
@@ -84,13 +87,16 @@ export interface NumberedPage {
   readonly records: Uint8Array;
 }
 
-/** Returns an entry for each record of a block up to `lastBlock`. */
+/**
+ * Returns a hash table entry for each record in the pages, skipping the records of blocks after
+ * `lastBlock`.
+ */
 export function entriesOf(
   pages: readonly NumberedPage[],
   hash: IdHash,
   lastBlock: number,
 ): DataView {
-  // No record is shorter than two entries.
+  // A record is at least twice as long as its entry, so half the size of the records is enough.
   const bytesMax = pages.reduce((sum, { records }) => sum + records.length, 0) >>> 1;
   const target = Buffer.allocUnsafe(bytesMax);
   const entries = viewOf(target);
@@ -118,7 +124,7 @@ export interface SegmentRange {
 /** Returns the segments of `input` that can hold entries for a range of segments of `output`. */
 export function overlappingSegments(input: Run, output: Run, range: SegmentRange): SegmentRange {
   const scale = (BLOCKS_PER_SEGMENT * blocksIn(input)) / blocksIn(output);
-  // A margin of one block on each side absorbs rounding errors.
+  // Widen the range by one filter block on each side, to allow for rounding errors.
   const from = segmentOfBlock(Math.max(0, range.from * scale - 1));
   return { from, to: Math.min(segmentsIn(input), segmentOfBlock(range.to * scale + 1) + 1) };
 }

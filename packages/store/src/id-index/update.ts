@@ -64,7 +64,10 @@ const STEP_REPLACED_RECORDS = 128;
  */
 export interface Quarantine {
   needsRebuild: boolean;
-  /** Runs that cannot be merged, by their first segment. */
+  /**
+   * Runs that cannot be merged because they are damaged, each identified by the number of its first
+   * segment.
+   */
   readonly runs: Set<number>;
   isLegacyTableDamaged: boolean;
   /** The latest error, until it has been reported. */
@@ -163,9 +166,9 @@ export class IndexUpdate {
   }
 
   /**
-   * Performs one step of background work. The manifest must be durable (I2). Each id is merged once
-   * per tier, so a step that accompanies a batch moves eight entries for each new id. This rate
-   * keeps up with any load, and spreads the cost evenly over the batches.
+   * Performs one step of background work. The manifest must be durable (I2). A step that
+   * accompanies a batch merges eight entries for each new id. Each id needs only one merge per size
+   * tier, so this rate keeps up with any load, and spreads the cost evenly over the batches.
    */
   maintain(newIds: number, quarantine: Quarantine, isSpaceLow: () => boolean): void {
     const segmentsMax = Math.max(STEP_SEGMENTS, Math.ceil((FAN_IN * newIds) / SEGMENT_ENTRIES));
