@@ -89,7 +89,7 @@ export interface Bus {
   /**
    * Returns false if the message was dropped and counted (disconnected, too large, outbound queue
    * full). Throws a RangeError for an invalid subject or header. The payload must not change after
-   * this call, because a large one is not copied and may wait in the socket beyond this turn.
+   * this call, because a large one is not copied and might still be queued in the socket later.
    */
   publish(subject: string, payload: Payload, options?: PublishOptions): boolean;
   /** If `handle` throws, the exception is reported and affects only that message. */
@@ -111,7 +111,10 @@ export interface Bus {
   /** A NATS service (ADR-32): answers $SRV requests, each endpoint in queue group `q`. */
   serve(definition: ServiceDefinition): Subscription;
   createInbox(): string;
-  /** Writes published messages to the socket now. Called once at the end of a turn. */
+  /**
+   * Writes published messages to the socket now. An orderer calls this once at the end of each
+   * processing pass.
+   */
   flush(): void;
   onConnectionChange(handle: (connected: boolean) => void): void;
   close(): Promise<void>;

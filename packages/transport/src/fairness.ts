@@ -91,8 +91,8 @@ export class Lanes<Lane> {
  * A soft limit. A single user may use all of it, and several users get equal shares.
  *
  * Invariant: A user below its share is never rejected, regardless of what the others hold. The
- * total can therefore exceed the limit while a user holds more than its share, by at most a factor
- * of the harmonic number of the user count (2.9 for ten users).
+ * total can therefore exceed the limit while a user holds more than its share, but with n users it
+ * is at most 1 + 1/2 + ... + 1/n times the limit (2.9 times for ten users).
  */
 export class Allowance {
   readonly #limit: number;
@@ -138,9 +138,9 @@ export class Allowance {
 }
 
 /**
- * A hard limit. Each holder may have at most as much as remains free. A single holder gets half,
- * and two holders get a third each. A newcomer always finds at least as much free as the largest
- * holder has.
+ * A hard limit. No holder can have more than the amount that remains free, so a single holder gets
+ * half, and two holders get a third each. A new holder always finds at least as much free as the
+ * largest holder has.
  */
 export class Shares {
   readonly #total: number;

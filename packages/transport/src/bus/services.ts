@@ -26,8 +26,9 @@ export const serviceName = 'cairn';
 const serviceQueue = 'q';
 
 /**
- * The limit on replies per discovery verb and second. Above it, only clients that have had less
- * than an equal share get a reply, so one looping client cannot hide a service from the others.
+ * The maximum number of replies per second for each discovery verb. Above it, only clients that
+ * have had less than an equal share get a reply, so one looping client cannot hide a service from
+ * the others.
  */
 const DISCOVERY_PER_SECOND_MAX = 500;
 

@@ -34,7 +34,10 @@ export type DialFailure =
   | { readonly kind: 'notAuthenticated' }
   /** The server rejected this client's certificate, or requires one. */
   | { readonly kind: 'certificateRefused'; readonly detail: string }
-  /** The alert is ambiguous: in TLS 1.2, current servers send it for a missing certificate too. */
+  /**
+   * This TLS alert is ambiguous, because in TLS 1.2, current servers also send it if the client
+   * certificate is missing.
+   */
   | { readonly kind: 'handshakeRefused' }
   | { readonly kind: 'notTrusted'; readonly detail: string; readonly isAuthorityUnknown?: boolean };
 
@@ -141,7 +144,8 @@ export function dialFailureOf(error: SocketError): DialFailure {
 }
 
 /**
- * Matches the scheme and user info. They end at the last "@", which a password may also contain.
+ * Matches the scheme and user info of a URL. The match extends to the last "@", because a password
+ * can contain "@" too.
  */
 const beforeHost = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;
 
@@ -160,7 +164,8 @@ export function credentialsOf(options: NatsConnectOptions): NatsCredentials {
 }
 
 function credentialsIn(userInfo: string): NatsCredentials {
-  // Unlike decodeURIComponent, this keeps a literal "%". A password may also contain ":".
+  // Unlike decodeURIComponent, `percentDecode` tolerates a literal "%". The parts after the user
+  // name are joined again, because a password can contain ":".
   const [user = '', ...rest] = userInfo.split(':').map((part) => percentDecode(part));
   return rest.length === 0
     ? { kind: 'token', token: user }

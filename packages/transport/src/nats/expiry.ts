@@ -17,7 +17,10 @@ const PROBE_TIMEOUT_MS = 2_000;
 const DEFAULT_PORT = 4222;
 const INFO_BYTES_MAX = 64 * 1024;
 
-/** Returns a JWT's expiry time, or `Infinity` if there is none or only the server knows it. */
+/**
+ * Returns the expiry time of the credentials' JWT. Returns `Infinity` if the JWT never expires, or
+ * if the credentials have no JWT, in which case only the server knows when they expire.
+ */
 export function credentialsExpireMs(credentials: NatsCredentials): number {
   const token =
     credentials.kind === 'jwt'

@@ -8,8 +8,8 @@ import { createConnection, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { promisify } from 'node:util';
 
 /**
- * An answer is reused for this factor times the duration of its lookup, so answers from a fast
- * resolver stay fresh.
+ * A lookup's result is cached for this many times as long as the lookup took, so results from a
+ * fast resolver expire quickly.
  */
 const REUSE_FACTOR = 5;
 

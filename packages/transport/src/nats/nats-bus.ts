@@ -108,9 +108,9 @@ export async function connectNatsBus(options: NatsBusOptions): Promise<Bus> {
 }
 
 /**
- * In TLS 1.3, a server rejects a client certificate only after the handshake. If a reset overtakes
- * that alert, the attempt times out. Retrying with TLS 1.2 makes the handshake itself fail, which
- * reveals the cause.
+ * In TLS 1.3, a server rejects a client certificate only after the handshake. If the connection is
+ * reset before the server's alert is read, the attempt just times out. Retrying with TLS 1.2 makes
+ * the handshake itself fail, which reveals the cause.
  */
 async function dial(options: ConnectionOptions): Promise<NatsConnection> {
   try {
@@ -301,7 +301,7 @@ class NatsBus implements Bus, BusCore {
     if (this.connection.isClosed()) return { close() {}, drain() {} };
     const native = this.connection.subscribe(subject, {
       ...options,
-      // A permission error arrives as a status too, and is reported there.
+      // The library also reports a permission error as a status event, so it is handled there.
       callback: (error, message) => {
         if (error === null) this.gate.receive(receivedOf(message as MsgImpl), handle);
       },

@@ -17,7 +17,10 @@ function spellingsOf(...patterns: readonly string[]): (name: string) => boolean 
   return (name) => pattern.test(name.toLowerCase().replaceAll(/[^a-z\d]/g, ''));
 }
 
-/** Matches the conditions and filters of Cairn's own interfaces. No endpoint may ignore them. */
+/**
+ * Matches the names of the conditions and filters that Cairn's own APIs define. An endpoint must
+ * apply or reject each of them, and never ignore one.
+ */
 export const isConditionName = spellingsOf(
   'from|to|since|until|after|before|start|stop|end|limit|reverse',
   'newest|oldest|key|id|(tx|transaction|event|channel)id|idempotency',

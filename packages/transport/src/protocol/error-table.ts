@@ -7,8 +7,9 @@
  */
 
 /**
- * When a rejection also applies to earlier requests with the same id. A leader confirmed by a
- * quorum knows every transaction that may still commit; see the orderer's `outcomes.ts`.
+ * Specifies when a rejection proves that the transaction id is in no block, even if an earlier
+ * request used the same id. A leader that a quorum has confirmed knows every transaction that can
+ * still commit; see the orderer's `outcomes.ts`.
  */
 export type TrueOfId = 'always' | 'confirmed leader' | 'never';
 
@@ -21,9 +22,9 @@ interface Row {
   /** The delay after which a retry with the same id may succeed. Omitted if it never can. */
   readonly retryAfterMs?: number;
   /**
-   * Present only for codes that can reject a transaction. The metric series of these codes start at
-   * 0. Specifies when the rejection also applies to earlier requests with the same id. In other
-   * cases clients get `OUTCOME_UNKNOWN`.
+   * Specifies when this rejection also holds for earlier requests with the same id. When it does
+   * not, clients get `OUTCOME_UNKNOWN` instead. Present only for codes that can reject a
+   * transaction, whose metric series are initialized to 0.
    */
   readonly trueOfId?: TrueOfId;
   /** Describes what happened. Used as the error message unless there is a more specific one. */

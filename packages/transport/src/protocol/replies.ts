@@ -95,9 +95,12 @@ export interface RefusalError {
   readonly height?: number;
   /** With status 504, false means that the transaction was never proposed and never will be. */
   readonly proposed?: boolean;
-  /** With `OUTCOME_UNKNOWN`, why this request was not ordered. An earlier one still may be. */
+  /**
+   * With `OUTCOME_UNKNOWN`, the reason why this request was not ordered. An earlier request with
+   * the same id might still be ordered.
+   */
   readonly cause?: ErrorCode;
-  /** The zero-based position of the item because of which an atomic batch was rejected. */
+  /** The zero-based position of the item that caused an atomic batch to be rejected. */
   readonly item?: number;
   /** With `BATCH_CONFLICT`, the items whose ids are already committed, in batch order. */
   readonly conflicts?: readonly BatchConflict[];
@@ -254,7 +257,10 @@ export interface InfoReply {
   readonly archivedHeight?: number;
   /** Why old blocks are not being pruned although pruning is configured. Omitted otherwise. */
   readonly staying?: string;
-  /** Membership changes that no member can prove. Omitted if there are none. */
+  /**
+   * Membership changes for which no member has the previous voters' signatures. Omitted if there
+   * are none.
+   */
   readonly unproved?: readonly InfoMembershipChange[];
   /** Timestamp of the newest block minus the median of the voters' clocks, if positive. */
   readonly timeAheadMs: number;
@@ -389,8 +395,8 @@ export interface RecoverReply {
   readonly channel: string;
   readonly channelId: string;
   /**
-   * The term and index of the last log entry. The surviving orderer with the highest term and index
-   * continues the channel.
+   * The term and index of the last log entry. A recovery should continue from the surviving orderer
+   * with the highest term and index.
    */
   readonly lastTerm: number;
   readonly lastIndex: number;
@@ -420,7 +426,9 @@ export interface DrainReply {
 export const isDrainedIn = (reply: BusMessage): boolean =>
   reply.header(headerNames.drained) !== undefined;
 
-/** A channel's state on one orderer: unknown, genesis block stored, or participating. */
+/**
+ * A channel's state on one orderer: not known there, prepared (genesis block stored), or running.
+ */
 export const joinStates = ['none', 'prepared', 'active'] as const;
 export type JoinState = (typeof joinStates)[number];
 

@@ -37,7 +37,10 @@ function millisecondsOf(
 export const timeoutMsOf = (source: HeaderSource): number | null =>
   millisecondsOf(source, headerNames.timeoutMs, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX);
 
-/** Returns undefined for a first attempt or an invalid value, which does not fail the request. */
+/**
+ * Returns how long ago a retried request was first sent. Returns undefined for a first attempt, and
+ * also for an invalid value, which is ignored rather than rejected.
+ */
 export function sentWithinMsOf(source: HeaderSource): number | undefined {
   const text = source.header(headerNames.sentWithinMs) ?? '';
   return /^[0-9]{1,12}$/.test(text) ? Number(text) : undefined;
@@ -70,7 +73,10 @@ export function authorshipOf(source: HeaderSource): Authorship | null | RequestP
 
 const knownHeaders: ReadonlySet<string> = new Set(Object.values(headerNames));
 
-/** Returns a problem if a NATS request has a condition, filter or id that no orderer would apply. */
+/**
+ * Returns a problem if a NATS request has a header with a condition, filter or id that orderers
+ * would silently ignore.
+ */
 export function findIgnoredHeader(request: BusMessage): RequestProblem | null {
   const isIgnored = (name: string): boolean =>
     isConditionHeader(name) ||
