@@ -70,7 +70,7 @@ export function regionsOf(file: Buffer): Region[] {
   return regions.filter(({ length }) => length > 0);
 }
 
-/** A channel's records are named by the letter of their table. */
+/** The key of a channel's record contains a letter that identifies its table. */
 const kindOf = (key: Buffer): string =>
   key[0] === CHANNEL_RECORDS ? String.fromCharCode(key[5]!) : STORE_RECORDS[key[0]!]!;
 

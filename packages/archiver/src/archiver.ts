@@ -103,7 +103,7 @@ export class Archiver {
   #tiles: TileWriter | null = null;
   /** The block number from which to search for the next handover (the proof of a voter change). */
   #handoverFrom = 1;
-  /** Verifies the next file if it already exists. Null if the chain state must be fetched first. */
+  /** The verifier for files that already exist. Null until the chain state has been fetched. */
   #verifier: ChainVerifier | null = null;
   readonly #lost: string[] = [];
   readonly #repaired: string[] = [];

@@ -89,7 +89,7 @@ export function rejectCondition(
   if (value === undefined || value === null || value === false || OWN_NAMES.includes(name)) return;
   const condition = findCondition(name, namesByCall[call] ?? FILTERS);
   if (condition === null && !isRestCondition(call, name, value)) return;
-  // An application's wrapper might pass its own name for an option along with the supported name.
+  // An application might pass an option twice: under an alias and under the supported name.
   const real = known.find((option) => lettersOf(option) === condition);
   if (real !== undefined && Reflect.get(options, real) === value) return;
   const advice =

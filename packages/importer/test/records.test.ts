@@ -119,7 +119,7 @@ const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
 
 describe.each(Object.entries(countries))('a spreadsheet table from %s', (_, country) => {
   test.each(Object.entries(shapes))(
-    '%s yields its records if the user follows the advice',
+    '%s is parsed correctly after the user applies the suggested fix',
     async (shape, of) => {
       const folder = temporaryFolder();
       const rows = of(country);

@@ -79,7 +79,7 @@ describe('appendCertified', () => {
     expect(append(skippedTo(1, otherHash), blocks[2]!, blocks[2]!.hash)).not.toBeNull();
   });
 
-  test('verifies the blocks between a skipped config block and the next config block by their certified hashes', () => {
+  test('after skipping a config block, relies on certified hashes until the next one', () => {
     const auditor = skippedTo(3);
     for (const block of blocks.slice(4, 6)) expect(append(auditor, block, block.hash)).toBeNull();
     expect(auditor.state).toBeNull();

@@ -124,7 +124,7 @@ test(
 );
 
 test(
-  'a single voter repairs the records of earlier releases, or does not need them',
+  'a single voter survives damage to the records that earlier releases wrote',
   async () => {
     const scenario = createScenario({ seed: 4, orderers: 1, batch }, 8);
     await addLegacyRecords(scenario, join(root, 'legacy'));

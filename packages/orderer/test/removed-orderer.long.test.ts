@@ -137,7 +137,7 @@ describe('an orderer that was removed from one of its channels', () => {
   });
 
   test.each(['learner', 'voter'] as const)(
-    'is a node again after being re-added as a %s, even after a restart',
+    'rejoins the Raft group when it is re-added as a %s, even across a restart',
     (role) => {
       const cluster = started(70);
       const removed = followerIn(cluster);

@@ -52,7 +52,7 @@ async function exportWindows(seed: number) {
 
   /** Each window is read repeatedly until it is complete. */
   const byWindow: VerifiedBlock[] = [];
-  /** Each window is read once, and resumes after the last exported block. */
+  /** Each window is read once. The next read starts after the last exported block. */
   const byPosition: VerifiedBlock[] = [];
   let lateBlocks = 0;
   const run = async () => {

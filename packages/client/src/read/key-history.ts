@@ -145,7 +145,7 @@ function toEntry(excerpt: KeyPage<VerifiedExcerpt>['entries'][number]): KeyEntry
 
 const isEmpty = ({ after, before, limit }: KeyQuery): boolean => limit <= 0 || before - after <= 1;
 
-/** Returns the query for the versions that follow `version`, once `count` versions are read. */
+/** Returns the query for the page after `version`. `count` versions have been read so far. */
 function continueAfter(query: KeyQuery, version: number, count: number): KeyQuery {
   const start: Partial<VersionRange> = query.reverse
     ? { before: version, until: undefined }

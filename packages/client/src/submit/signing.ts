@@ -56,7 +56,10 @@ export function signerOf(given: Author, crypto: Crypto): Signer {
   );
 }
 
-/** Signs for the hex `channelId`. Throws `MALFORMED_REQUEST` if `sign` returns no signature. */
+/**
+ * Signs a transaction for the channel whose id is `channelId`, in hex. Throws `MALFORMED_REQUEST` if
+ * `sign` returns no signature.
+ */
 export function signed(
   crypto: Crypto,
   author: Signer,

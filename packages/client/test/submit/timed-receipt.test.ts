@@ -34,7 +34,7 @@ describe.each(Object.entries(ways))('a receipt of %s', (_, submit) => {
     expect(Object.keys(await received())).toEqual(Object.keys(receiptOf('a')));
   });
 
-  test('is strictly equal to its copies, and to a literal without the timestamp', async () => {
+  test('strictly equals a clone of itself, and an object literal that omits the timestamp', async () => {
     const receipt = await received();
     deepStrictEqual(receipt, receiptOf('a'));
     deepStrictEqual({ ...receipt }, receipt);

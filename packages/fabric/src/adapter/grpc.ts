@@ -41,9 +41,9 @@ const MESSAGE_BYTES_MAX = 2 ** 20;
 const KEEP_ALIVE_MS = 60_000;
 
 /**
- * Node.js destroys a connection and its open streams once the client has canceled 1,000 streams.
- * This limit leaves room for 500 more cancellations, because a peer handles at most 500 application
- * requests concurrently and can cancel all of them together.
+ * The maximum number of ended streams per connection. Node.js destroys a connection and its open
+ * streams once the client has canceled 1,000 streams. A peer can cancel all of its 500 concurrent
+ * application requests together, so the limit is 1,000 minus 500.
  */
 const ENDED_STREAMS_MAX = 500;
 

@@ -60,8 +60,8 @@ export class IdTable {
   }
 
   /**
-   * Returns the slot that holds the place, or an empty slot. Each place belongs to one id, so ids
-   * need not be compared.
+   * Returns the slot that stores the value `place`, or an empty slot. Each value belongs to exactly
+   * one id, so ids need not be compared.
    */
   #slotWith(place: number, hash: number): number {
     const mask = this.#places.length - 1;

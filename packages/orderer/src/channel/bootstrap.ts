@@ -245,9 +245,8 @@ export class ChannelBootstrap {
   }
 
   /**
-   * Gives this orderer's copy of a channel a new identity (directory number), so that the votes
-   * cast under the old one no longer count. Writes the update that `updateFor` returns before
-   * reopening the channel.
+   * Assigns a new directory number to this orderer's copy of a channel, so that votes cast under the
+   * old number no longer count. Writes the update from `updateFor`, and then reopens the channel.
    */
   renumber(
     name: string,

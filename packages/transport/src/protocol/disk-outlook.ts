@@ -12,7 +12,10 @@ export interface DiskOutlook {
   readonly bytesPerDay: number | null;
 }
 
-/** Returns the whole days until only the reserve is left: null if unknown, `Infinity` if never. */
+/**
+ * Returns the number of full days until the free space drops to the reserve. Returns null if that is
+ * unknown, and `Infinity` if the data is not growing.
+ */
 export function diskDaysLeft({ roomBytes, bytesPerDay }: DiskOutlook): number | null {
   if (roomBytes <= 0) return 0;
   return bytesPerDay === null ? null : Math.floor(roomBytes / bytesPerDay);
