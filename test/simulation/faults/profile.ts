@@ -91,6 +91,8 @@ export interface Profile {
   readonly isFollowed: boolean;
   /** Whether the channels are restricted to one writer, whose key the valid clients use. */
   readonly hasWriters?: boolean;
+  /** Whether additional clients submit atomic batches. */
+  readonly hasAtomicBatches?: boolean;
   /** The number of archives. Setting it enables pruning. */
   readonly archives?: number;
   /**
@@ -136,6 +138,16 @@ const familiesOfProfile: Readonly<Record<string, readonly Family[]>> = {
   hostile: ['hostileMembers', 'crashes', 'isolation', 'pauses', 'transfers', 'loss', 'wallClocks'],
   // Tests unauthorized clients and a hostile member.
   writers: ['hostileMembers', 'crashes', 'isolation', 'transfers', 'loss', 'batches'],
+  atomic: [
+    'batches',
+    'crashes',
+    'pauses',
+    'isolation',
+    'transfers',
+    'loss',
+    'slowDisks',
+    'freezes',
+  ],
   // Alternates leadership between two releases.
   releases: ['crashes', 'stops', 'transfers', 'isolation', 'loss', 'batches'],
   archives: [
@@ -213,10 +225,18 @@ export function profileOf(name: string, seed: number): Profile {
     realSignatures: rng.happens(0.01),
     isFollowed: rare.happens(0.5),
     ...(name === 'writers' && { hasWriters: true }),
+    ...(name === 'atomic' && withAtomicBatches(createRng(seed, 'atomic'))),
     ...(name === 'releases' && { hasNeighbours: true }),
     ...(name === 'archives' && archived(createRng(seed, 'archives'))),
   };
 }
+
+/** Small blocks make batches meet the end of a block. Large ones admit the largest batches. */
+const withAtomicBatches = (rng: Rng) => ({
+  hasAtomicBatches: true,
+  hasWriters: rng.happens(0.5),
+  batch: { maxTransactions: rng.pick([6, 100]) },
+});
 
 /** A long unreplicated log suffix requires many small blocks in flight. */
 function pipelineOf(drawn: number, isFlooded: boolean) {

@@ -1,6 +1,7 @@
 /** The catalog of mutants that the simulator must detect. */
 
 import { archiveMutants } from './archive-mutants.ts';
+import { atomicMutants } from './atomic-mutants.ts';
 import { certificateMutants } from './certificate-mutants.ts';
 import { diskMutants } from './disk-mutants.ts';
 import { electionMutants } from './election-mutants.ts';
@@ -21,6 +22,7 @@ export const mutants: readonly Mutant[] = [
   ...ordererMutants,
   ...peerMutants,
   ...idMutants,
+  ...atomicMutants,
   ...diskMutants,
   ...writerMutants,
   ...certificateMutants,

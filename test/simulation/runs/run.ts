@@ -9,6 +9,7 @@
 import { type Orderer, thisRelease } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 import { nextRelease } from '../../support/next-release.ts';
+import { AtomicClients } from '../clients/atomic-clients.ts';
 import { Clients } from '../clients/clients.ts';
 import { Follower } from '../clients/followers.ts';
 import { checkRequests, finalChain } from '../clients/guarantees.ts';
@@ -108,6 +109,7 @@ class Run {
   readonly #coverage = new Coverage();
   readonly #trace: Trace;
   readonly #clients: readonly Clients[];
+  readonly #atomicClients: readonly AtomicClients[];
   readonly #readers: readonly Readers[];
   readonly #queryClients: readonly QueryClients[];
   readonly #followers: readonly Follower[];
@@ -142,6 +144,10 @@ class Run {
       const repeats = createRng(seed, `repeats ${channel}`);
       return new Clients(this.#cluster, channel, rng, profile.workload, { ...watch, repeats });
     });
+    this.#atomicClients = (profile.hasAtomicBatches ? this.#cluster.channels : []).map(
+      (name) =>
+        new AtomicClients(this.#cluster, name, createRng(seed, `atomic ${name}`), this.#verdict),
+    );
     this.#readers = this.#cluster.channels.map((channel) => {
       const hasLostData = (node: string) => this.#nemesis.nodesWithLostData.has(node);
       const rng = createRng(seed, `readers ${channel}`);
@@ -208,6 +214,7 @@ class Run {
     this.#cluster.memberNetwork.payloadBytesMax = this.#profile.frameBytesMax;
     this.#nemesis.follow(actions);
     for (const each of this.#clients) each.runUntil(safetyMs);
+    for (const each of this.#atomicClients) each.runUntil(safetyMs);
     for (const each of this.#readers) each.runUntil(safetyMs + 5_000, this.#profile.readEveryMs);
     for (const each of this.#queryClients) each.runUntil(safetyMs, this.#profile.readEveryMs);
     for (const each of this.#followers) each.runUntil(safetyMs + 5_000);
@@ -233,6 +240,7 @@ class Run {
       if (chain === null) continue;
       this.#blocks += chain.blocks.length;
       checkRequests(this.#clients[at]!.requests, chain, this.#verdict);
+      this.#atomicClients[at]?.check(chain);
       this.#readers[at]!.check(chain);
       this.#followers[at]?.check(chain);
       this.#certificates[at]!.check(chain, this.#nemesis.core);

@@ -143,7 +143,9 @@ export class SubmissionQueue {
     this.#count += 1;
   }
 
-  #leave({ request, from, to }: Run): void {
+  #leave(run: Run): void {
+    assert(isWhole(run), 'an atomic batch must leave the queue as a whole');
+    const { request, from, to } = run;
     for (let position = from; position < to; position++) {
       const place = request.number * POSITIONS + position;
       const length = request.idLengthOf(position);
@@ -235,12 +237,15 @@ export function partsOf(
 
 /** Returns one byte slice per run. */
 export function bodyParts(runs: readonly Run[]): Uint8Array[] {
-  return runs.map(({ request, from, to }) => {
-    const isWhole = !request.isAtomic || to - from === request.count;
-    assert(isWhole, 'a block must contain all of an atomic batch or none of it');
-    return request.bytes.subarray(request.startOf(from), request.endOf(to - 1));
-  });
+  assert(runs.every(isWhole), 'a block must contain all of an atomic batch or none of it');
+  return runs.map(({ request, from, to }) =>
+    request.bytes.subarray(request.startOf(from), request.endOf(to - 1)),
+  );
 }
+
+/** Returns false if the run is only a part of an atomic batch. */
+const isWhole = ({ request, from, to }: Run): boolean =>
+  !request.isAtomic || to - from === request.count;
 
 /**
  * One user's queued transactions, stored as runs, oldest first. No run is empty, and `count` and
