@@ -1,5 +1,5 @@
 /**
- * Builds a release's client library and block validation rules from its commit in the git history.
+ * Builds a release's client library, orderer and block validation rules from the git history.
  *
  * The bundles contain only Cairn's own code. They import their dependencies from npm, so
  * test/package.json must list the exact versions in the release's lock file. To list a second
@@ -27,6 +27,7 @@ const commits: Readonly<Record<string, string>> = {
 const entryPoints = {
   library: 'packages/client/src/index.ts',
   rules: 'packages/ledger/src/chain.ts',
+  orderer: 'packages/testing/src/memory-orderer.ts',
 };
 
 type Part = keyof typeof entryPoints;
@@ -61,6 +62,9 @@ function findInstalledName(name: string, version: string): string {
       ([key, range]) => range === alias || (key === name && range === version),
     ) ?? [];
   if (installed !== undefined) return installed;
+  // The orderer's dependencies are installed for its own package.
+  const current = readJson(checkout, 'package-lock.json').packages[`node_modules/${name}`];
+  if (current?.version === version) return name;
   throw new Error(
     `An earlier release requires ${name} ${version}. Add "${name}-${version}": "${alias}" to the devDependencies in test/package.json, and run "npm install".`,
   );

@@ -366,6 +366,7 @@ describe('the remaining REST API', () => {
     expect(Object.keys(json.paths).sort()).toEqual([
       '/v1/channels',
       '/v1/channels/{channel}',
+      '/v1/channels/{channel}/atomic-batches',
       '/v1/channels/{channel}/batches',
       '/v1/channels/{channel}/blocks',
       '/v1/channels/{channel}/blocks/{block}',

@@ -21,6 +21,7 @@ import {
   unknownBecauseOf,
 } from '@cairn/transport';
 import { type Context, Hono, type HonoRequest, type MiddlewareHandler } from 'hono';
+import { atomicRoute } from './atomic-route.ts';
 import { batchRoute } from './batch-route.ts';
 import { blockRoutes } from './block-routes.ts';
 import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
@@ -58,6 +59,7 @@ export interface GatewayOptions {
 export const routes: readonly Route[] = [
   submitRoute,
   batchRoute,
+  atomicRoute,
   ...keyRoutes,
   // This route must precede the transaction status route, whose id parameter can contain a slash.
   ...proofRoutes,

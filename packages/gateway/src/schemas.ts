@@ -5,6 +5,7 @@
  */
 import {
   type AnyShape,
+  batchConflictShape,
   errorCodeShape,
   infoMemberShape,
   infoReplyShape,
@@ -71,6 +72,7 @@ const objectSchemaOf = <T>(shape: Shape<T>) =>
   schemaOf(shape) as z.ZodObject<{ [Key in keyof T]-?: z.ZodType<T[Key]> }>;
 
 named('ErrorCode', schemaOf(errorCodeShape));
+named('BatchConflict', schemaOf(batchConflictShape));
 named('Member', schemaOf(infoMemberShape));
 
 export const receiptSchema = named('Receipt', objectSchemaOf(receiptShape));

@@ -24,6 +24,15 @@ test('only the batch outcome uses anyOf, because anyOf becomes an empty class in
   expect(nodes.filter((node) => 'anyOf' in node)).toEqual([{ anyOf }]);
 });
 
+test('an atomic batch documents its items and conflicts', () => {
+  const { schemas } = Object(openapiOf(routes, '0.0.0')).components;
+  const fields = ['id', 'key', 'after', 'text', 'payload', 'author', 'signature'];
+  expect(Object.keys(schemas.AtomicItem.properties)).toEqual(fields);
+  expect(schemas.BatchConflict.required).toEqual(
+    expect.arrayContaining(['id', 'block', 'index', 'sameBytes']),
+  );
+});
+
 test('every request body lists JSON first, because generators encode the first type as JSON', () => {
   const bodies = nodes.flatMap(({ requestBody }) => requestBody ?? []);
   const firstTypes = bodies.map((body) => Object.keys(Object(body).content)[0]);

@@ -38,7 +38,7 @@ const httpAdvice = [
   ],
   [
     errorRow('NOT_SIGNED').meaning,
-    `${errorRow('NOT_SIGNED').meaning} Send the Cairn-Author and Cairn-Signature headers.`,
+    `${errorRow('NOT_SIGNED').meaning} Send the Cairn-Author and Cairn-Signature headers. In an atomic batch, set author and signature in each transaction.`,
   ],
 ] as const;
 

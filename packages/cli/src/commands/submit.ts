@@ -1,13 +1,13 @@
 /**
- * `cairn submit`: submits one transaction from an argument or standard input, or one transaction
- * per line of a file.
+ * `cairn submit`: submits one transaction from an argument or standard input, one transaction per
+ * line of a file, or an atomic batch.
  */
 
 import { constants, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { ChannelClient } from '@cairn/client';
+import type { ChannelClient, Receipt } from '@cairn/client';
 import { authorFile } from '@cairn/cluster';
-import { isAccessible, saveToTempFile, usageError } from '@cairn/toolkit';
+import { isAccessible, readFileOrFail, saveToTempFile, usageError } from '@cairn/toolkit';
 import { withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, flagsFor, type Result, type Session, shellWord } from '../command.ts';
@@ -55,6 +55,9 @@ const schema = z.object({
     wholeNumber(0).optional(),
     'With --key: append only if this is the newest version; 0 for a new key',
   ),
+  atomic: text(
+    'Commit all transactions of this JSON file (- for standard input) in one block, or none of them. The format is {"transactions":[...]}, and each has "text" or a base64 "payload", and either "id" or "key" and "after"',
+  ),
   author: setting(optionalText, 'Sign as this author: a signing seed file, or a user in --dir'),
   idPrefix: option(
     idPrefixSchema.optional(),
@@ -95,7 +98,13 @@ function rejectFileName(payload: string): void {
 
 function requireOneSource(input: Input): void {
   const { payload, lines, id, idPrefix, idColumn, newerVersion, records, headerRows } = input;
-  if (payload === undefined && lines === undefined) {
+  if (input.atomic !== undefined) {
+    if ([payload, lines, id, input.key, input.after].some((other) => other !== undefined)) {
+      throw usageError(
+        '--atomic reads everything from its file, so it cannot be combined with a payload, --lines, --id, --key or --after.',
+      );
+    }
+  } else if (payload === undefined && lines === undefined) {
     throw usageError('Specify a payload, - for standard input, or --lines with a file.');
   }
   if (payload !== undefined && lines !== undefined) {
@@ -149,9 +158,24 @@ async function submitOne(channel: ChannelClient, input: Input, session: Session)
     }
     throw error;
   });
-  const again = receipt.duplicate ? paint('yellow', ' (already ordered)') : '';
-  const place = `transaction ${receipt.index} of block ${receipt.block}`;
-  return { json: receipt, text: `${tick} ${receipt.id} is ${place}${again}` };
+  return { json: receipt, text: describeReceipt(receipt) };
+}
+
+function describeReceipt({ id, index, block, duplicate }: Receipt): string {
+  const again = duplicate ? paint('yellow', ' (already ordered)') : '';
+  return `${tick} ${id} is transaction ${index} of block ${block}${again}`;
+}
+
+async function submitAtomic(
+  channel: ChannelClient,
+  path: string,
+  { signal }: Session,
+): Promise<Result> {
+  // The file has the format of the REST API. Other uses of this command do not need that package.
+  const { parseAtomicBatch } = await import('@cairn/gateway');
+  const bytes = path === '-' ? await buffer(process.stdin) : readFileOrFail(path);
+  const receipts = await channel.submitAtomic(parseAtomicBatch(bytes), { signal });
+  return { json: { status: 200, receipts }, text: receipts.map(describeReceipt).join('\n') };
 }
 
 /** Returns the command that repeats an import with the same id for each line. */
@@ -203,6 +227,7 @@ export const submitCommand = defineCommand({
       const { author } = input;
       const signing = author !== undefined && { author: authorFile(session.clusterDir, author) };
       const channel = client.channel(input.channel, { ...signing });
+      if (input.atomic !== undefined) return submitAtomic(channel, input.atomic, session);
       return input.lines === undefined
         ? submitOne(channel, input, session)
         : submitLines(channel, input, session, (idPrefix) => resumeCommand(input, idPrefix));

@@ -1,0 +1,85 @@
+import { atomicReplySchema, schemas } from '@cairn/gateway';
+import { asHash, encodeKey, fromHex, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { answerOf } from './support/json-answer.ts';
+import { RunningCluster } from './support/running-cluster.ts';
+
+let cluster: RunningCluster;
+beforeAll(async () => {
+  cluster = await RunningCluster.start({ orderers: 1, channels: { mychannel: ['orderer1'] } });
+  await cluster.ready();
+});
+afterAll(() => cluster.end());
+
+const url = (path: string) => `${cluster.door('orderer1')}/v1/channels/${path}`;
+const get = async (path: string) => (await answerOf(url(`mychannel${path}`), {})).json;
+
+const post = (body: object, { query = '', headers = {}, channel = 'mychannel' } = {}) =>
+  answerOf(url(`${channel}/atomic-batches${query}`), {
+    method: 'POST',
+    body: JSON.stringify(body),
+    headers,
+  });
+
+const transfer = (id: string, after: number) => ({
+  transactions: [
+    { id, key: null, after: null, text: 'pay 5' },
+    { key: 'account-7', after, payload: btoa(id) },
+  ],
+});
+
+test('a batch commits once, and a conflict lists the committed ids', async () => {
+  for (const duplicate of [false, true]) {
+    expect(atomicReplySchema.parse((await post(transfer('pay-1', 0))).json).receipts).toMatchObject(
+      [
+        { id: 'pay-1', block: 1, index: 0, duplicate },
+        { id: 'account-7@1', block: 1, index: 1, version: 1, duplicate },
+      ],
+    );
+  }
+  const repeated = await post(transfer('pay-1', 1));
+  expect(repeated.status).toBe(409);
+  expect(schemas.refusalSchema.parse(repeated.json).error).toMatchObject({
+    code: 'BATCH_CONFLICT',
+    conflicts: [{ item: 0, id: 'pay-1', block: 1, index: 0, sameBytes: true }],
+  });
+  const early = schemas.refusalSchema.parse((await post(transfer('pay-2', 5))).json);
+  expect(early.error).toMatchObject({ code: 'VERSION_CONFLICT', item: 1 });
+});
+
+test('each transaction carries its own signature', async () => {
+  const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
+  const channelId = asHash(fromHex((await get('')).channelId));
+  const content = { id: parseTxId('signed'), payload: utf8('x') };
+  const signature = toHex(signTransaction(nodeCrypto, signer, channelId, content).signature!);
+  const authorship = { author: encodeKey(signer.publicKey), signature };
+  await post({ transactions: [{ id: 'signed', text: 'x', ...authorship }] });
+  expect(JSON.stringify(await get('/transactions/signed?payload'))).toContain(signature);
+});
+
+const valid = { id: 'never', text: 'x' };
+const withItem = (item: object) => ({ transactions: [valid, item] });
+
+test.each<[string, object, Parameters<typeof post>[1]]>([
+  ['an unknown parameter', { transactions: [valid] }, { query: '?t=1' }],
+  ['an Idempotency-Key', { transactions: [valid] }, { headers: { 'Idempotency-Key': 'a' } }],
+  ['a signature header', { transactions: [valid] }, { headers: { 'Cairn-Signature': '00' } }],
+  ['an unknown field', { transactions: [valid], dryRun: true }, {}],
+  ['an unknown field in an item', withItem({ id: 'b', text: 'x', version: 1 }), {}],
+  ['an item without an id', withItem({ text: 'x' }), {}],
+  ['a key without after', withItem({ key: 'k', text: 'x' }), {}],
+  ['an author without a signature', withItem({ id: 'b', text: 'x', author: 'U' }), {}],
+  ['a repeated id', withItem(valid), {}],
+  ['no items', { transactions: [] }, {}],
+])('a request with %s is rejected, and commits nothing', async (_, body, options) => {
+  expect((await post(body, options)).status).toBe(400);
+  expect((await get('/transactions/never')).state).toBe('unknown');
+});
+
+test('the outcome is unknown if no orderer serves the channel', async () => {
+  expect((await post(transfer('pay-1', 0), { channel: 'nowhere' })).json.error).toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+    cause: 'CHANNEL_NOT_FOUND',
+  });
+});

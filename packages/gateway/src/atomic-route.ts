@@ -1,0 +1,145 @@
+/**
+ * The route that commits several transactions together or not at all. It has a path of its own, so
+ * that an older gateway answers 404 instead of ordering the transactions independently.
+ */
+import type { AtomicItem, ChannelClient } from '@cairn/client';
+import { json, refuse } from '@cairn/http';
+import {
+  authorshipOf,
+  CairnError,
+  contentTypes,
+  headerNames,
+  unknownBecauseOf,
+} from '@cairn/transport';
+import { z } from 'zod';
+import {
+  expected,
+  parseBody,
+  payloadFields,
+  payloadOf,
+  readBody,
+  withOnePayload,
+} from './batch-body.ts';
+import { badHeader, channelParameters, malformed, parseChannel } from './parameters.ts';
+import type { Route, RouteContext, RouteRequest } from './route.ts';
+import { named, receiptSchema, reply } from './schemas.ts';
+import {
+  idempotencyKeyOf,
+  isInconclusive,
+  logTraced,
+  optionsOf,
+  submissionHeaders,
+  submissionStatuses,
+} from './submit-route.ts';
+
+const EXAMPLE =
+  '{"transactions":[{"id":"payment-17","text":"pay 5"},{"key":"account-7","after":11,"text":"-5"}]}';
+
+const optionalText = (description: string) =>
+  z.string(expected('string')).nullish().describe(description);
+
+// The client library checks which fields go together.
+const itemFields = {
+  id: optionalText('The transaction id. Specify either id, or key and after.'),
+  key: optionalText('The key to append to.'),
+  after: z
+    .int(expected('integer'))
+    .min(0)
+    .nullish()
+    .describe('The newest version of the key, or 0.'),
+  ...payloadFields,
+  author: optionalText("The author's public key. Requires signature."),
+  signature: optionalText("The author's signature of this transaction, in hexadecimal."),
+};
+
+const itemSchema = named(
+  'AtomicItem',
+  withOnePayload(z.strictObject(itemFields, expected('object'))),
+);
+
+const atomicBatchSchema = named(
+  'AtomicBatch',
+  z.strictObject(
+    { transactions: z.array(itemSchema, expected('array')).min(1, 'is empty') },
+    expected('object'),
+  ),
+);
+
+const atomicReceiptSchema = named(
+  'AtomicReceipt',
+  receiptSchema.extend({ version: z.int().min(1).optional() }),
+);
+
+export const atomicReplySchema = named(
+  'AtomicReply',
+  reply({ receipts: z.array(atomicReceiptSchema) }),
+);
+
+/** Parses the route's body, which is also the input of `cairn submit --atomic`. */
+export function parseAtomicBatch(body: Uint8Array): AtomicItem[] {
+  return parseBody(body, atomicBatchSchema, EXAMPLE).transactions.map((item, at) => {
+    const header = (name: string) =>
+      (name === headerNames.author ? item.author : item.signature) ?? undefined;
+    const authorship = authorshipOf({ header }) ?? undefined;
+    if (authorship !== undefined && 'code' in authorship) {
+      throw malformed(
+        `transactions.${at}: needs both "author" (a public key) and "signature" (64 bytes in hexadecimal), or neither.`,
+      );
+    }
+    const [id, key, after] = [item.id, item.key, item.after].map((value) => value ?? undefined);
+    return { id, key, after, payload: payloadOf(item), authorship } as AtomicItem;
+  });
+}
+
+async function submitAtomic(context: RouteContext, request: RouteRequest): Promise<Response> {
+  const items = parseAtomicBatch(await readBody(request));
+  if (idempotencyKeyOf(request) !== undefined) {
+    throw badHeader(
+      'An atomic batch takes no Idempotency-Key. Add a transaction with that id to the batch.',
+    );
+  }
+  const options = optionsOf(request);
+  const selector = parseChannel(request);
+  let hasStarted = false;
+  const run = (channel: ChannelClient) => {
+    hasStarted = true;
+    return channel.submitAtomic(items, options);
+  };
+  try {
+    const receipts = await context.channels.use(selector, run, options.timeoutMs);
+    logTraced(context, options, receipts[0]!, 'committed');
+    return json(200, { status: 200, receipts });
+  } catch (error) {
+    if (!(error instanceof CairnError)) throw error;
+    const { id, key, after = 0 } = items[0]!;
+    // An earlier request with the same batch may have been ordered.
+    const reported =
+      hasStarted || !isInconclusive(error, selector.name)
+        ? error.refusal
+        : unknownBecauseOf(error.refusal, selector.name, id ?? `${key}@${after + 1}`);
+    logTraced(context, options, reported, `rejected with ${reported.error.code}`);
+    return refuse(reported);
+  }
+}
+
+/** Each item has its own signature. */
+const signatureHeaders: readonly string[] = [headerNames.author, headerNames.signature];
+
+export const atomicRoute: Route = {
+  method: 'POST',
+  path: '/v1/channels/{channel}/atomic-batches',
+  operationId: 'submitAtomicBatch',
+  summary: 'Commit several transactions consecutively in one block, or none of them.',
+  parameters: [
+    ...channelParameters,
+    ...submissionHeaders.filter(({ name }) => !signatureHeaders.includes(name)),
+  ],
+  isStrict: true,
+  body: `\`${EXAMPLE}\`, at most 1 MiB. Each transaction has either an \`id\`, or a \`key\` and \`after\`. For binary data, send \`payload\` in base64 instead of \`text\`. Repeating the same request is always safe.`,
+  bodyContent: { [contentTypes.json]: atomicBatchSchema },
+  answer:
+    'One receipt per transaction, in request order. If an id or key version is already taken, the response is 409 `BATCH_CONFLICT`, and `error.conflicts` lists those transactions.',
+  content: { [contentTypes.json]: atomicReplySchema },
+  refusals: submissionStatuses,
+  handle: submitAtomic,
+};

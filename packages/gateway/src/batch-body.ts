@@ -1,0 +1,104 @@
+/** Reads and parses the JSON body of the routes that submit several transactions. */
+import { throttled } from '@cairn/http';
+import { CairnError, cairnError } from '@cairn/transport';
+import { z } from 'zod';
+import type { RouteRequest } from './route.ts';
+
+export const COUNT_MAX = 2_000;
+/**
+ * Large enough for the largest transaction in base64. The limit is low because parsing a body
+ * blocks the orderer that shares this process.
+ */
+const BODY_BYTES_MAX = 1024 * 1024;
+/** A request holds three copies in memory: the raw body, the decoded text and the parsed value. */
+const MEMORY_FACTOR = 3;
+/** Error messages quote the names of unknown fields, which can be long. */
+const FAULT_LENGTH_MAX = 200;
+
+/** Describes a value of the wrong type. zod's own message calls a missing value "undefined". */
+export const expected = (kind: string, ifMissing = 'is missing') => ({
+  error: ({ code, input }: z.core.$ZodRawIssue) => {
+    if (code !== 'invalid_type') return undefined;
+    const found = Array.isArray(input) ? 'array' : input === null ? 'null' : typeof input;
+    return input === undefined ? ifMissing : `must be a JSON ${kind}, but its type is ${found}`;
+  },
+});
+
+const base64Schema = z
+  .string(expected('string'))
+  // Many encoders wrap lines. Spaces are not removed, because plain text could then pass as base64.
+  .overwrite((text) => text.replace(/[\r\n]/g, ''))
+  .regex(
+    /^[\w+/=-]*$/,
+    'has a space or another character that is not base64; use "text" for plain text',
+  )
+  .regex(
+    /^[^_-]*$/,
+    'has "-" or "_": use standard base64 instead of base64url, or "text" for plain text',
+  )
+  .pipe(z.base64('has the wrong length or "=" padding for base64; use "text" for plain text'));
+
+// Serializers such as Jackson and System.Text.Json write null for the unused field.
+export const payloadFields = {
+  text: z
+    .string(expected('string'))
+    .refine(
+      (text) => !/\p{Surrogate}/u.test(text),
+      'has a lone surrogate, which cannot be encoded as UTF-8',
+    )
+    .nullish(),
+  payload: base64Schema.nullish(),
+};
+
+type PayloadFields = z.output<z.ZodObject<typeof payloadFields>>;
+
+export const withOnePayload = <Schema extends z.ZodType<PayloadFields>>(schema: Schema): Schema =>
+  schema
+    .refine(({ text, payload }) => text != null || payload != null, {
+      error: 'needs "text", or "payload" in base64',
+    })
+    .refine(({ text, payload }) => text == null || payload == null, {
+      error: 'has both "text" and "payload": omit one, or set it to null',
+    });
+
+export const payloadOf = ({ text, payload }: PayloadFields): string | Uint8Array =>
+  text ?? Buffer.from(payload ?? '', 'base64');
+
+export async function readBody(request: RouteRequest): Promise<Uint8Array> {
+  const announced = Number(request.header('Content-Length') ?? BODY_BYTES_MAX);
+  if (!request.caller.reserve(MEMORY_FACTOR * Math.min(BODY_BYTES_MAX, announced))) {
+    throw new CairnError(throttled());
+  }
+  const body = await request.body(BODY_BYTES_MAX);
+  if (body === null) {
+    const message = `The body is larger than ${BODY_BYTES_MAX} bytes: split the batch.`;
+    throw cairnError('BATCH_TOO_LARGE', { message });
+  }
+  return body;
+}
+
+/** `example` is a valid body, which the error message shows. */
+export function parseBody<Body>(body: Uint8Array, schema: z.ZodType<Body>, example: string): Body {
+  const malformed = (message: string): CairnError =>
+    cairnError('MALFORMED_REQUEST', { message: `${message} Example body: ${example}.` });
+  let value: unknown;
+  try {
+    // TextDecoder also strips a byte order mark.
+    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
+  } catch (error) {
+    const fault = error instanceof SyntaxError ? `JSON: ${error.message}` : 'UTF-8';
+    throw malformed(`The body is not valid ${fault}.`);
+  }
+  // Check the count first, because validating a million entries would take too long.
+  const { transactions } = Object(value) as { readonly transactions?: unknown };
+  const length = Array.isArray(transactions) ? transactions.length : 0;
+  if (length > COUNT_MAX) {
+    const message = `The request has ${length} transactions; at most ${COUNT_MAX} are allowed.`;
+    throw cairnError('BATCH_TOO_LARGE', { message });
+  }
+  const read = schema.safeParse(value);
+  if (read.success) return read.data;
+  const [issue] = read.error.issues;
+  const fault = issue?.message.slice(0, FAULT_LENGTH_MAX);
+  throw malformed(`${issue?.path.join('.') || 'The body'}: ${fault}.`);
+}
