@@ -12,6 +12,9 @@ cairn submit -c mychannel 'hello'
 cairn submit -c mychannel --id payment-17 'pay 5 to alice'
 + printf 'pay 5 to alice' > payment.json
 cairn submit -c mychannel --id payment-17 - < payment.json
+curl --data '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches
++ printf '{"transactions":[{"id":"gift-2","text":"give 5"},{"key":"gifts","after":1,"text":"10"}]}' > transfer.json
+cairn submit -c mychannel --atomic transfer.json
 printf 'pay 1 to bob\\npay 2 to bob\\n' > payments.txt
 cairn submit -c mychannel --lines payments.txt
 cairn submit -c mychannel --lines payments.txt --dry-run

@@ -59,7 +59,8 @@ describe.each(routes.map((route) => [route.operationId, route] as const))('%s', 
     const headers = [...added, 'If-Modified-Since', 'If-None-Match', 'Expect', 'Cairn-Channel-Id']
       .concat(own.map(({ name }) => name))
       .map((name) => [name, '1']);
-    expect(check(route, names.join('&'), Object.fromEntries(headers))).toBe(names.join(', '));
+    const ignored = route.isStrict ? [] : names;
+    expect(check(route, ignored.join('&'), Object.fromEntries(headers))).toBe(ignored.join(', '));
   });
 });
 

@@ -197,6 +197,10 @@ export const submitCommand = defineCommand({
       `cairn submit -c mychannel --key account-7 --after 0 '{"eventId":"deposit-1","amount":100}'`,
       'append the first version of a key',
     ],
+    [
+      'cairn submit -c mychannel --atomic transfer.json',
+      'commit all transactions of the file, or none',
+    ],
     ["cairn submit -c mychannel --author billing 'hello'", 'sign with the key of the user billing'],
     [
       'cairn submit -c mychannel --lines payments.txt',

@@ -263,7 +263,10 @@ class UserLane {
 
   /** The size of the oldest transaction, or of its whole batch if that is atomic. */
   get first(): { readonly count: number; readonly bytes: number } {
-    const { request, from } = this.#runs[this.#head]!;
+    const run = this.#runs[this.#head];
+    // A failed assertion can leave an empty lane, and the stopping channel still drains the queue.
+    if (run === undefined) return { count: 0, bytes: 0 };
+    const { request, from } = run;
     return request.isAtomic
       ? { count: request.count, bytes: request.totalBytes }
       : { count: 1, bytes: request.sizeOf(from) };
