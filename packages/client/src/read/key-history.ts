@@ -37,7 +37,7 @@ export class KeyHistory {
   readonly #options: ReadOptions;
   readonly #lookup: Lookup;
   #mode = PAGES;
-  /** Shrinks to what the orderers return, because a truncated page voids the pages after it. */
+  /** Shrinks to what the orderers return, because the rest of a short page is read serially. */
   #pageEntries = PAGES.entriesMax;
   /** The requests for the pages that follow the last page received, in order. */
   #ahead: { readonly limit: number; readonly page: Promise<Page> }[] = [];
@@ -72,12 +72,17 @@ export class KeyHistory {
     const early = this.#ahead.shift();
     const { limit, page } = early ?? this.#request(rest);
     const { entries, truncated } = await page;
-    if (entries.length < limit) this.#ahead = [];
+    if (entries.length === 0) this.#ahead = [];
     // An empty page may be older than its predecessor, and would then split an atomic batch.
     if (early !== undefined && entries.length === 0) return this.#nextPage(rest, isContinued);
     // Like a forward read, a read in reverse ends at a missing version.
     if (isContinued && rest.reverse && entries[0]?.version !== rest.before - 1) return END;
-    const size = entries.length < limit ? entries.length : this.#pageEntries + 1;
+    const missing = limit - entries.length;
+    if (truncated && missing > 0 && this.#ahead.length > 0) {
+      const gap = continueAfter(rest, entries.at(-1)!.version, entries.length);
+      this.#ahead.unshift(this.#request(gap, missing));
+    }
+    const size = missing > 0 ? entries.length : this.#pageEntries + 1;
     this.#pageEntries = Math.max(1, Math.min(size, this.#mode.entriesMax));
     return { entries, truncated };
   }
@@ -95,8 +100,7 @@ export class KeyHistory {
     }
   }
 
-  #request(rest: KeyQuery) {
-    const limit = Math.min(rest.limit, this.#pageEntries);
+  #request(rest: KeyQuery, limit = Math.min(rest.limit, this.#pageEntries)) {
     const page = this.#fetchPage({ ...rest, limit });
     // If the iteration ends first, nobody awaits this page.
     page.catch(() => {});
