@@ -23,6 +23,9 @@
  *   npm run chaos -- --wallet --seconds 300 --from CLONE
  *                                       run eight processes that withdraw from three accounts while
  *                                       leaders fail (--from runs every other orderer from CLONE)
+ *   npm run chaos -- --transfers --seconds 300 --from CLONE
+ *                                       run eight processes that transfer between ten accounts while
+ *                                       leaders fail (--from adds a rolling upgrade from CLONE)
  *   npm run chaos -- --hostile --seconds 300
  *                                       run a well-behaved client next to a hostile one
  *
@@ -38,6 +41,7 @@ import { runHostile } from './hostile.ts';
 import { runKills } from './kills.ts';
 import { runMembershipChanges } from './membership-changes.ts';
 import { catchUpTable, failoverTable, hostileTable, killTable } from './report.ts';
+import { runTransfers } from './transfers.ts';
 import { runWallets } from './wallets.ts';
 
 const { values } = parseArgs({
@@ -55,6 +59,7 @@ const { values } = parseArgs({
     exchanges: { type: 'string' },
     rate: { type: 'string', default: '500' },
     wallet: { type: 'boolean', default: false },
+    transfers: { type: 'boolean', default: false },
     hostile: { type: 'boolean', default: false },
     'hostile-rate': { type: 'string', default: '200' },
   },
@@ -67,7 +72,7 @@ if (plan === undefined) {
   process.exit(2);
 }
 
-if (!values.wallet && (plan === 'upgrade') !== (values.from !== undefined)) {
+if (!values.wallet && !values.transfers && (plan === 'upgrade') !== (values.from !== undefined)) {
   process.stderr.write('--faults upgrade and --from CLONE belong together.\n');
   process.exit(2);
 }
@@ -161,9 +166,9 @@ async function runHostileClients(): Promise<number> {
   return result.faults.length + result.ended.length + missed.filter(Boolean).length;
 }
 
-async function runWithdrawals(): Promise<number> {
+async function runPayments(workload: typeof runWallets | typeof runTransfers): Promise<number> {
   const { from, seconds, orderers, 'kill-every': everySeconds } = values;
-  const result = await runWallets(
+  const result = await workload(
     {
       seconds: Number(seconds),
       orderers: Number(orderers),
@@ -177,7 +182,8 @@ async function runWithdrawals(): Promise<number> {
 }
 
 function run(): Promise<number> {
-  if (values.wallet) return runWithdrawals();
+  if (values.wallet) return runPayments(runWallets);
+  if (values.transfers) return runPayments(runTransfers);
   if (values.hostile) return runHostileClients();
   if (values.exchanges !== undefined) return runExchanging(Number(values.exchanges));
   if (values.newcomer !== undefined) return runJoining(Number(values.newcomer));
