@@ -18,6 +18,7 @@ import { signedBench } from './signed.ts';
 import { sizingBench } from './sizing/sizing.ts';
 import { startBench } from './start.ts';
 import { storeBench } from './store.ts';
+import { transfersBench } from './transfers.ts';
 
 const benches: readonly Bench[] = [
   peersBench,
@@ -37,6 +38,7 @@ const benches: readonly Bench[] = [
   signedBench,
   certifiedBench,
   keysBench,
+  transfersBench,
 ];
 
 function list(shown: readonly Bench[]): void {
