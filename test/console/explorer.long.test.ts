@@ -146,6 +146,21 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     expect(await violationsIn(page)).toEqual([]);
   }, 60_000);
 
+  test('finds a transfer by its payment id', async () => {
+    const transactions = [
+      { id: 'payment-17', text: '{"from":"alice","to":"bob","amount":30,"status":"paid"}' },
+      { key: 'alice', after: 0, text: '{"payment":"payment-17","amount":-30}' },
+      { key: 'bob', after: 0, text: '{"payment":"payment-17","amount":30}' },
+    ];
+    const init = { method: 'POST', body: JSON.stringify({ transactions }) };
+    expect((await fetch(`${url}/v1/channels/mychannel/atomic-batches`, init)).status).toBe(200);
+    const page = await open('mychannel');
+    await page.getByRole('searchbox').fill('payment-17');
+    await page.keyboard.press('Enter');
+    await page.waitForURL('**/transactions/payment-17');
+    await page.locator('pre', { hasText: '"paid"' }).waitFor();
+  }, 60_000);
+
   test('shows hostile payloads as plain text', async () => {
     for (const [id, [payload]] of Object.entries(hostile)) await submit(id, payload, 'audit');
     const page = await open('audit');

@@ -33,20 +33,54 @@ beforeAll(async () => {
   let exported = '';
   for (const [, language, text = ''] of fencesIn('docs/tutorial.md')) {
     if (language === 'sh') output += await shell(exported + text);
-    else writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)![1]!), text);
+    else if (language === 'js') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)![1]!), text);
     if (language === 'sh') exported += text.match(/^export .*\n/gm)?.join('') ?? '';
   }
 }, 280_000);
 afterAll(() => directory?.remove());
 
 test('the unit tests pass', () => {
-  expect(output).toMatch(/ pass 3\n. fail 0\n/);
+  expect(output).toMatch(/ pass 4\n. fail 0\n/);
 });
 
-test('the wallet runs on a cluster, and its payment is proved offline', () => {
-  expect(output).toContain('paid as account-7@2, balance 70\n');
-  expect(output).toMatch(/^ +1 .* block \d+ +\{"eventId":"deposit-1","amount":100\}$/m);
-  expect(output).toMatch(/payload +\{"eventId":"payment-17","amount":-30\}/);
+test('the wallet has at most 80 lines', () => {
+  expect(readFileSync(join(project, 'wallet.js'), 'utf8').split('\n').length).toBeLessThanOrEqual(
+    80,
+  );
+});
+
+test('the wallet prints the outcomes and the statement that the tutorial shows', () => {
+  const [, , shown = ''] = fencesIn('docs/tutorial.md').find(
+    ([, language]) => language === 'text',
+  )!;
+  const withoutDates = (text: string) => text.replace(/\d{4}-\d\d(-\d\d)?/g, 'DATE');
+  expect(withoutDates(output)).toContain(withoutDates(shown));
+});
+
+test('a payment is found by its id, and proved offline', () => {
+  expect(output).toContain('"amount":500,"status":"declined"}');
+  expect(output).toMatch(
+    /^ +2 .* block \d+ +\{"payment":"payment-17","amount":-30,"balance":70\}$/m,
+  );
+  expect(output).toMatch(
+    /payload +\{"from":"account-7","to":"account-9","amount":30,"status":"paid"\}/,
+  );
+});
+
+test('a later statement opens with the balance, and an outage ends at the deadline', async () => {
+  const code = `import { startTestLedger } from '@cairn/testing';
+import { EXTERNAL, pay, statement } from './wallet.js';
+const ledger = await startTestLedger();
+const deposit = { id: 'deposit-1', from: EXTERNAL, to: 'account-7', amount: 100 };
+await pay(ledger.channel, deposit);
+console.log(await statement(ledger.channel, 'account-7', '2999-12'));
+for (let lost = 0; lost < 1000; lost++) ledger.injectUnknownOutcome({ committed: false });
+await pay(ledger.channel, { ...deposit, id: 'deposit-2' }, 200).catch((error) => console.log(error.message));
+await ledger.close();`;
+  writeFileSync(join(project, 'later.js'), code);
+  expect(await shell('node later.js')).toMatch(
+    /^account-7, 2999-12, opening balance 100\nthe outcome of deposit-2 is unknown/,
+  );
 });
 
 test("the test ledger's README passes its test", async () => {
