@@ -94,8 +94,8 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.goto(`${relay.url}/channels/mychannel/cluster`);
     const well = page.getByText('3 of 3 up').first();
     await well.waitFor();
-    // If other requests were occupying the open connections, a poll would open a new connection,
-    // which would work.
+    // Wait for the other requests to finish. If they still occupied the open connections, the next
+    // poll would open a new connection, which the proxy would not drop.
     await page.getByText('certified by a majority').waitFor();
     await page.locator('.block.verified a[href$="/blocks/0"]').waitFor({ state: 'attached' });
     relay.hold();
@@ -104,7 +104,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await well.waitFor({ timeout: 30_000 });
   }, 60_000);
 
-  test("has no buttons without the cluster's key", async () => {
+  test('has no buttons to control orderers unless it is opened with the console key', async () => {
     const { page, complaints, show } = await open('/channels/mychannel/cluster');
     await show();
     await page.locator('tr.leader').waitFor();
@@ -134,7 +134,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await alert.filter({ hasText: 'The token does not belong to any user.' }).waitFor();
   }, 30_000);
 
-  test('labels the totals of all channels, even on a phone', async () => {
+  test('labels the figures in the channel list, even on a phone', async () => {
     const { page, show } = await open('/channels', { viewport: { width: 1280, height: 800 } });
     await show();
     await page.getByRole('columnheader', { name: 'blocks per second (last minute)' }).waitFor();
@@ -142,7 +142,8 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const row = page.getByRole('row', { name: 'mychannel' });
     const read = () => row.ariaSnapshot();
     await expect.poll(read).toMatch(/blocks: \d+.* [\d.]+ blocks per second/s);
-    // The figure covers the whole minute, not only its last seconds.
+    // The rate is averaged over a whole minute, so it must stay above zero after a few idle
+    // seconds.
     for (let number = 0; number < 5; number++) {
       await cluster.run(['submit', '-c', 'mychannel', `block ${number}`]);
     }
@@ -275,7 +276,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       );
       await page.dispatchEvent('body', 'drop', { dataTransfer: dropped });
       await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();
-      // The numbering matches the CLI's.
+      // Transactions are numbered from 0, as in the CLI.
       await page.getByText(/^transaction 0 of block \d+$/).waitFor();
       const certified = page.getByRole('row').filter({ hasText: 'Signed by' });
       expect(await certified.textContent()).toMatch(/orderer\d.* and orderer\d/);
@@ -323,7 +324,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     }, 60_000);
   });
 
-  test('shows the certified height, and never one that a majority has not signed', async () => {
+  test('shows the certified height, and rejects a height that a majority has not signed', async () => {
     const { page, show } = await open('/channels/mychannel/cluster');
     await show();
     const blocks = page.getByRole('heading', { name: /^Blocks/ });

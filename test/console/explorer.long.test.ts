@@ -132,7 +132,7 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     await expectIds(page, versions(61, 37));
   }, 60_000);
 
-  test('offers the transaction, the key and the block that a number matches', async () => {
+  test('lists the matching transaction, key and block when a number is searched for', async () => {
     await submit('42', 'invoice');
     await submit('42@1', '{"eventId":"e1"}');
     const page = await open('mychannel');

@@ -169,7 +169,7 @@ batch** with \`text\` or a base64 \`payload\`, and check each outcome. With \`op
 
 `;
 
-/** The introduction lists these statuses. */
+/** Statuses that any route can return. The page lists them once, in its introduction. */
 const OF_ANY_ROUTE = [400, 401, 403, 421, 429];
 
 const routeRow = ({ method, path, summary, body, answer, refusals }: ShownRoute): string[] => [

@@ -58,7 +58,10 @@ const rareFamilies: readonly Family[] = [
   'lies',
   'fullDisks',
 ];
-/** Each of these has its own random stream, so that it does not affect a seed's other draws. */
+/**
+ * Each of the next two fault families is enabled by its own random stream, so that it does not
+ * change the other random choices of a seed.
+ */
 const hostile: Family = 'hostileMembers';
 const drains: Family = 'drains';
 
@@ -238,7 +241,10 @@ const withAtomicBatches = (rng: Rng) => ({
   batch: { maxTransactions: rng.pick([6, 100]) },
 });
 
-/** A long unreplicated log suffix requires many small blocks in flight. */
+/**
+ * Floods use many one-transaction blocks in flight, so that a leader can build up a long
+ * unreplicated log suffix.
+ */
 function pipelineOf(drawn: number, isFlooded: boolean) {
   return isFlooded
     ? { blocksInFlightMax: 400, batch: { maxTransactions: 1 } }

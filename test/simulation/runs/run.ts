@@ -68,7 +68,9 @@ export interface RunOptions {
   readonly profileChange?: Partial<Profile>;
   /** Includes the random message faults in the result. */
   readonly recordsMessageFaults?: boolean;
-  /** Ignores violations of all other invariants, which could end the run before this one fails. */
+  /**
+   * Checks only this invariant. A violation of another one could otherwise end the run too early.
+   */
   readonly onlyInvariant?: string | undefined;
   /** Defaults to all checkers. */
   readonly oracles?: MakeOracles;
@@ -77,11 +79,18 @@ export interface RunOptions {
   readonly currentCode?: typeof Orderer | undefined;
 }
 
-/** A short run needs to commit only a tenth of its submissions. */
+/**
+ * The number of submissions that a run must commit, or a tenth of its submissions if that is less.
+ */
 const COMMITTED_MIN = 50;
-/** Every run includes frames from an attacker without a signing key, which must have no effect. */
+/**
+ * The rate of frames from an attacker without a signing key. Every run includes such frames, and
+ * they must have no effect.
+ */
 const HOSTILE_RATE = 0.02;
-/** A shorter run may end before a second leader is elected. */
+/**
+ * A run of at least this length must have two leaders. A shorter run can end before an election.
+ */
 const TWO_LEADERS_MS = 20_000;
 
 export function run(options: RunOptions): RunResult {
