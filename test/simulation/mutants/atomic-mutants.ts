@@ -37,6 +37,14 @@ const bugs: readonly Omit<Mutant, 'bug' | 'profile'>[] = [
     expects: ['I-21'],
   },
   {
+    name: 'atomic batch not checked at the cut',
+    does: 'a queued batch is proposed although the block limit has been lowered',
+    file: `${submissions}/submissions.ts`,
+    find: 'const refusal = brokenBatchRule(request, rules, authors) ?? late;',
+    replace: 'const refusal = late;',
+    expects: ['I-21'],
+  },
+  {
     name: 'atomic batch joined by a single submission',
     does: 'a single submission keeps one transaction of an expired batch in the queue',
     file: `${submissions}/submissions.ts`,
