@@ -195,7 +195,7 @@ describe('The batch endpoint', () => {
 
   test.each([
     ['nothing', Buffer.alloc(0)],
-    ['another version', Buffer.from([2, 0, 0, 0, 0])],
+    ['another version', Buffer.from([3, 0, 0, 0, 0])],
     ['no transaction', batchFrame([])],
     ['a count that is too high', withCount(2)],
     ['a count that is too low', withCount(0)],
