@@ -111,6 +111,25 @@ describe('a fork', () => {
     expectStopped(fork);
   });
 
+  test('keeps its blocks if other damage prevents the channel from opening', () => {
+    const fork = forked(5);
+    const { cluster, alone } = fork;
+    cluster.start(alone);
+    expectStopped(fork);
+    cluster.kill(alone);
+    const keysOf = (table: string) =>
+      [...cluster.node(alone).content.keys()].filter(
+        (key) => key[0] === '\x10' && key[5] === table,
+      );
+    const blocks = keysOf('B');
+    for (const key of keysOf('S')) cluster.node(alone).content.delete(key);
+    cluster.start(alone);
+    cluster.world.runFor(30_000);
+    expect(cluster.node(alone).orderer!.unopened).toHaveLength(1);
+    expect(blocks).not.toEqual([]);
+    expect(keysOf('B')).toEqual(blocks);
+  });
+
   test("is detected at the leader's first message, even if the other history is far ahead", () => {
     const fork = forked(6);
     for (let more = 0; more < 70; more++) fork.cluster.ask(subjects.submit(CHANNEL), 'more');

@@ -29,7 +29,7 @@ import type { IndexUpdate } from './id-index/update.ts';
 import { numberedKey, soleKey, TABLES } from './keys.ts';
 import { entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
 import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
-import { neededBlock, neededLogRecord, neededNumber } from './reading.ts';
+import { neededBlock, neededLogRecord, neededNumber, readFork } from './reading.ts';
 import {
   FORMAT_VERSION_CUT,
   FORMAT_VERSION_RUNS,
@@ -353,8 +353,7 @@ export class StoredChannel implements ChannelPlace {
    * make the orderer discard the channel, and with it the only copy of the forked blocks.
    */
   forkedAt(): number | null {
-    const key = numberedKey(this.slot, TABLES.fork, 0);
-    return openRecord(key, this.#disk.get(key), FORMS.fork);
+    return readFork(this.#disk, this.slot);
   }
 
   /** Durably records that this orderer's copy of the channel forks at this block number. */

@@ -130,3 +130,9 @@ export function* recordsIn(
     from = Buffer.concat([records.at(-1)!.key, Uint8Array.of(0)]);
   }
 }
+
+/** Returns the block number at which a channel forked, or null if no intact record exists. */
+export function readFork(disk: Disk, slot: number): number | null {
+  const key = numberedKey(slot, TABLES.fork, 0);
+  return open(key, disk.get(key), FORMS.fork);
+}

@@ -39,7 +39,7 @@ import {
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
 import { PeerStarts } from './peer-starts.ts';
-import { allIn, neededBlock, readChannelState } from './reading.ts';
+import { allIn, neededBlock, readChannelState, readFork } from './reading.ts';
 import { FORMAT_VERSION, FORMS, open, put, type StoreRecord } from './records.ts';
 import { type ScrubPosition, scrubForm } from './scrub-position.ts';
 import type {
@@ -208,6 +208,11 @@ export class Store {
 
   hasLeft(channelId: Uint8Array): boolean {
     return this.#left.some((place) => equalBytes(place.channelId, channelId));
+  }
+
+  /** Returns whether a fork is recorded for the channel, even if it is too damaged to open. */
+  isForked({ slot }: ChannelPlace): boolean {
+    return readFork(this.#disk, slot) !== null;
   }
 
   /**

@@ -216,7 +216,8 @@ export class ChannelBootstrap {
     const { store, end: stop, problemOf } = this.#needs;
     this.step<void>(name, ignore, (finish) => {
       const held = store.channels().find((place) => place.name === name);
-      if (held === undefined) return finish();
+      // No other member has the blocks of a fork, so only an operator may discard them.
+      if (held === undefined || store.isForked(held)) return finish();
       const { channelId } = held;
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());

@@ -163,7 +163,13 @@ export function expectRecovery(scenario: Scenario, content: Content): void {
   cluster.world.runFor(300);
   expectNoFalseAnswer(scenario, cluster);
   if (hasIntactFork(scenario, content)) {
-    expect(cluster.channelOf(VICTIM).problem?.code).toBe('CHANNEL_FORKED');
+    // Other damage can keep the channel from opening, but its forked blocks must never be discarded.
+    cluster.world.runFor(30_000);
+    const { orderer, content: kept } = cluster.node(VICTIM);
+    const channel = orderer!.channel(CHANNEL);
+    if (channel) expect(channel.problem?.code).toBe('CHANNEL_FORKED');
+    else expect(orderer!.unopened).toHaveLength(1);
+    expect(hasIntactFork(scenario, kept)).toBe(true);
     return;
   }
   const isHealthy = (): boolean => {
