@@ -23,8 +23,12 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const packageTests = 'packages/*/test/**/*.test.ts';
 const systemTests = 'test/**/*.test.ts';
 const long = '**/*.long.test.ts';
-/** These tests inject bugs into the modules that they import, so they need isolation. */
-const mutantTests = 'test/simulation/mutants/**/*.test.ts';
+const isolated = [
+  // These tests inject bugs into the modules that they import.
+  'test/simulation/mutants/**/*.test.ts',
+  // These tests expect warnings that the library emits only once per process.
+  'packages/client/test/**/{client,conditions,awaited}.test.ts',
+];
 const generated = ['**/node_modules/**', '**/dist/**'];
 
 export default defineConfig({
@@ -53,7 +57,7 @@ export default defineConfig({
         test: {
           name: 'sharing',
           include: selection === 'long' ? [] : [packageTests, systemTests],
-          exclude: [...generated, mutantTests, long],
+          exclude: [...generated, ...isolated, long],
           isolate: false,
           // Caches compiled modules in node_modules, keyed by their content.
           experimental: { fsModuleCache: true },
@@ -63,7 +67,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'alone',
-          include: selection === 'long' ? [long] : [mutantTests, long],
+          include: selection === 'long' ? [long] : [...isolated, long],
           exclude: selection === 'quick' ? [...generated, long] : generated,
         },
       },

@@ -78,7 +78,10 @@ describe('a URL path', () => {
       '/channels/a?until=2026-03-01T12:00:00+09:00',
       { page: 'channel', channel: 'a', start: { kind: 'time', atMs: Date.UTC(2026, 2, 1, 3) } },
     ],
-    [keyHref('a', 'b:c', 3), { page: 'key', channel: 'a', name: 'b:c', from: 3 }],
+    [
+      keyHref('a', 'b:c', 3),
+      { page: 'key', channel: 'a', name: 'b:c', start: { kind: 'version', version: 3 } },
+    ],
     [searchHref('a', 'x+y?&'), { page: 'search', channel: 'a', query: 'x+y?&' }],
     ['/elsewhere', { page: 'nowhere' }],
   ])('%s leads to its page', (path, place) => expect(placeOf(path)).toEqual(place));
