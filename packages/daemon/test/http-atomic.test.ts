@@ -1,7 +1,7 @@
 import { atomicReplySchema, schemas } from '@cairn/gateway';
 import { asHash, encodeKey, fromHex, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { answerOf } from './support/json-answer.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
@@ -56,6 +56,44 @@ test('each transaction carries its own signature', async () => {
   const authorship = { author: encodeKey(signer.publicKey), signature };
   await post({ transactions: [{ id: 'signed', text: 'x', ...authorship }] });
   expect(JSON.stringify(await get('/transactions/signed?payload'))).toContain(signature);
+});
+
+test('an item with a key is signed under the id of its new version', async () => {
+  const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(8));
+  const channelId = asHash(fromHex((await get('')).channelId));
+  const content = { id: parseTxId('signed-key@1'), payload: utf8('{"eventId":"a"}') };
+  const signature = toHex(signTransaction(nodeCrypto, signer, channelId, content).signature!);
+  const authorship = { author: encodeKey(signer.publicKey), signature };
+  const item = { key: 'signed-key', after: 0, text: '{"eventId":"a"}' };
+  const headers = { 'Cairn-Author': authorship.author, 'Cairn-Signature': signature };
+  expect((await post({ transactions: [item] }, { headers })).json.error.message).toContain(
+    'its own "author" and "signature" fields',
+  );
+  expect((await post({ transactions: [{ ...item, ...authorship }] })).status).toBe(200);
+  expect((await get('/keys/signed-key')).entries).toMatchObject([{ version: 1, ...authorship }]);
+});
+
+describe.each(['batches', 'atomic-batches'])('repeated field names in POST /%s', (route) => {
+  const send = (body: string) => answerOf(url(`mychannel/${route}`), { method: 'POST', body });
+  const last = '"id":"never","text":"x"';
+
+  test.each([
+    ['merged items', `[{"id":"a","text":"x"},{"id":"b","text":"x",${last}}]`, 'transactions.1: '],
+    ['an escaped name', `[{"\\u0069d" : "b",${last}}]`, 'repeats the field "id"'],
+    ['a replaced object', `[{"text":{"a":1},${last}}]`, 'repeats the field "text"'],
+    ['two arrays', `[{"id":"a","text":"x"}],"transactions":[{${last}}]`, 'in one array'],
+    ['a huge first array', `[${'{},'.repeat(300_000)}{}],"transactions":[{${last}}]`, 'repeats'],
+  ])('a body with %s is rejected, and commits nothing', async (_, rest, message) => {
+    const { status, json } = await send(`{"transactions":${rest}}`);
+    expect([status, json.error.message]).toEqual([400, expect.stringContaining(message)]);
+    expect((await get('/transactions/never')).state).toBe('unknown');
+  });
+
+  test('names inside a payload, and a repetition that loses nothing, are accepted', async () => {
+    const text = JSON.stringify(`{"id":1,"id":2}}${'"\\'.repeat(100_000)}`);
+    await send(`{"transactions":[{"id":"${route}","id":"${route}","text":${text}}]}`);
+    expect((await get(`/transactions/${route}`)).state).toBe('committed');
+  });
 });
 
 const valid = { id: 'never', text: 'x' };

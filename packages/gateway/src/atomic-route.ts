@@ -38,7 +38,6 @@ const EXAMPLE =
 const optionalText = (description: string) =>
   z.string(expected('string')).nullish().describe(description);
 
-// The client library checks which fields go together.
 const itemFields = {
   id: optionalText('The transaction id. Specify either id, or key and after.'),
   key: optionalText('The key to append to.'),
@@ -54,7 +53,11 @@ const itemFields = {
 
 const itemSchema = named(
   'AtomicItem',
-  withOnePayload(z.strictObject(itemFields, expected('object'))),
+  withOnePayload(z.strictObject(itemFields, expected('object'))).refine(
+    // The library checks this too, but its message shows its own item format.
+    ({ id, key, after }) => (id == null ? key != null && after != null : (key ?? after) == null),
+    { error: 'needs either "id", or "key" and "after"' },
+  ),
 );
 
 const atomicBatchSchema = named(
@@ -76,8 +79,8 @@ export const atomicReplySchema = named(
 );
 
 /** Parses the route's body, which is also the input of `cairn submit --atomic`. */
-export function parseAtomicBatch(body: Uint8Array): AtomicItem[] {
-  return parseBody(body, atomicBatchSchema, EXAMPLE).transactions.map((item, at) => {
+export function parseAtomicBatch(body: Uint8Array, source?: string): AtomicItem[] {
+  return parseBody(body, atomicBatchSchema, EXAMPLE, source).transactions.map((item, at) => {
     const header = (name: string) =>
       (name === headerNames.author ? item.author : item.signature) ?? undefined;
     const authorship = authorshipOf({ header }) ?? undefined;
@@ -135,7 +138,7 @@ export const atomicRoute: Route = {
     ...submissionHeaders.filter(({ name }) => !signatureHeaders.includes(name)),
   ],
   isStrict: true,
-  body: `\`${EXAMPLE}\`, at most 1 MiB. Each transaction has either an \`id\`, or a \`key\` and \`after\`. For binary data, send \`payload\` in base64 instead of \`text\`. Repeating the same request is always safe.`,
+  body: `\`${EXAMPLE}\`, at most 1 MiB. Each transaction has either an \`id\`, or a \`key\` and \`after\`. For binary data, send \`payload\` in base64 instead of \`text\`. A signed transaction also has \`author\` and \`signature\`. Repeating the same request is always safe.`,
   bodyContent: { [contentTypes.json]: atomicBatchSchema },
   answer:
     'One receipt per transaction, in request order. If an id or key version is already taken, the response is 409 `BATCH_CONFLICT`, and `error.conflicts` lists those transactions.',

@@ -77,17 +77,57 @@ export async function readBody(request: RouteRequest): Promise<Uint8Array> {
   return body;
 }
 
-/** `example` is a valid body, which the error message shows. */
-export function parseBody<Body>(body: Uint8Array, schema: z.ZodType<Body>, example: string): Body {
+const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
+/** Matches a field name with its value if that is a scalar, any other string, or a brace. */
+const TOKENS = new RegExp(String.raw`(${STRING})\s*:\s*(${STRING}|[\w.+-]+)?|${STRING}|[{}]`, 'g');
+/** About twice as many as a valid batch has without repeated names. */
+const TOKENS_MAX = 20 * COUNT_MAX;
+
+/**
+ * Describes a field that is repeated with another value, of which `JSON.parse` keeps only the last.
+ * `text` must be a batch that has passed validation.
+ */
+function describeRepeatedField(text: string, source: string): string | null {
+  const open: Map<string, string | undefined>[] = [];
+  let item = -1;
+  let count = 0;
+  for (const [token, quoted, value] of text.matchAll(TOKENS)) {
+    if (++count > TOKENS_MAX) return `${source} repeats field names. Specify each field once.`;
+    if (token === '{' && open.length === 1) item++;
+    if (token === '{') open.push(new Map());
+    if (token === '}') open.pop();
+    if (quoted === undefined) continue;
+    const name: string = JSON.parse(quoted);
+    const fields = open.at(-1)!;
+    if (fields.has(name) && (value === undefined || fields.get(name) !== value)) {
+      const fault = `repeats the field ${JSON.stringify(name.slice(0, FAULT_LENGTH_MAX))}`;
+      return open.length === 1
+        ? `${source} ${fault}. Put all transactions in one array.`
+        : `transactions.${item}: ${fault}. Specify each field once, and give each transaction its own braces.`;
+    }
+    fields.set(name, value);
+  }
+  return null;
+}
+
+/** Error messages show `example`, which is a valid body, and call the input `source`. */
+export function parseBody<Body>(
+  body: Uint8Array,
+  schema: z.ZodType<Body>,
+  example: string,
+  source = 'The body',
+): Body {
   const malformed = (message: string): CairnError =>
     cairnError('MALFORMED_REQUEST', { message: `${message} Example body: ${example}.` });
+  let text: string;
   let value: unknown;
   try {
     // TextDecoder also strips a byte order mark.
-    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
+    text = new TextDecoder('utf-8', { fatal: true }).decode(body);
+    value = JSON.parse(text);
   } catch (error) {
     const fault = error instanceof SyntaxError ? `JSON: ${error.message}` : 'UTF-8';
-    throw malformed(`The body is not valid ${fault}.`);
+    throw malformed(`${source} is not valid ${fault}.`);
   }
   // Check the count first, because validating a million entries would take too long.
   const { transactions } = Object(value) as { readonly transactions?: unknown };
@@ -97,8 +137,12 @@ export function parseBody<Body>(body: Uint8Array, schema: z.ZodType<Body>, examp
     throw cairnError('BATCH_TOO_LARGE', { message });
   }
   const read = schema.safeParse(value);
-  if (read.success) return read.data;
+  if (read.success) {
+    const repeated = describeRepeatedField(text, source);
+    if (repeated !== null) throw malformed(repeated);
+    return read.data;
+  }
   const [issue] = read.error.issues;
   const fault = issue?.message.slice(0, FAULT_LENGTH_MAX);
-  throw malformed(`${issue?.path.join('.') || 'The body'}: ${fault}.`);
+  throw malformed(`${issue?.path.join('.') || source}: ${fault}.`);
 }

@@ -20,6 +20,8 @@ const EMPTY_BODY_BYTES_MAX = 4;
 
 const APPEND_ADVICE =
   'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
+const SIGNATURE_ADVICE =
+  'To sign several transactions, give each its own "author" and "signature" fields in the body of /v1/channels/{channel}/atomic-batches.';
 
 /**
  * Throws if the request has a condition or filter that the route does not apply. Otherwise, returns
@@ -32,7 +34,9 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
   const advice = method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
   const header = request.headerNames().find((name) => isDroppedHeader(route, request, name));
   if (header !== undefined) {
-    throw badHeader(`This route does not support the header ${quote(header)}. ${advice}`);
+    const isSignature = method === 'POST' && signatureHeaders.includes(header);
+    const remedy = isSignature ? SIGNATURE_ADVICE : advice;
+    throw badHeader(`This route does not support the header ${quote(header)}. ${remedy}`);
   }
   if (isList && Number(request.header('Content-Length')) > EMPTY_BODY_BYTES_MAX) {
     throw malformed(`This route does not read filters from the request body. ${advice}`);

@@ -120,7 +120,7 @@ const historyRoute: Route = {
     parameter(
       'query',
       'newest',
-      'If true, return only the newest version that matches the other parameters.',
+      'If true, return only the newest version that matches the other parameters. `limit` then has no effect.',
       z.boolean().optional(),
     ),
     limitParameter,
