@@ -13,7 +13,7 @@ afterAll(() => cluster?.close());
 
 const run = (...words: string[]) => commandsIn(cluster.directory).here(...words, '-c', 'mychannel');
 
-function submitFile(content: string, ...words: string[]) {
+function submitFile(content: string | Uint8Array, ...words: string[]) {
   const path = join(cluster.directory, 'batch.json');
   writeFileSync(path, content);
   return run('submit', '--atomic', path, ...words);
@@ -38,7 +38,7 @@ test('submit --atomic commits a file once, and reports conflicts', async () => {
   );
   const lost = await submitFile(transfer('pay-2'), '--json');
   expect(lost.exitCode).toBe(1);
-  expect(lost.stderr).toContain('already has account-7@1 (block 1, different content)');
+  expect(lost.stderr).toContain('already has account-7@1 (block 1, different payload or author)');
   expect(JSON.parse(lost.stdout).error.conflicts).toMatchObject([{ item: 1, sameBytes: false }]);
   expect((await run('fetch', 'pay-2')).exitCode).toBe(3);
 });
@@ -48,6 +48,23 @@ test('submit --atomic rejects an invalid file', async () => {
     exitCode: 1,
     stderr: expect.stringContaining('"afer"'),
   });
+});
+
+test('submit --atomic reads UTF-16, and stores the text as UTF-8', async () => {
+  const file = '\ufeff{"transactions":\r\n[{"id":"utf-16","text":"5 €"}]}\r\n';
+  expect((await submitFile(Buffer.from(file, 'utf16le'))).exitCode).toBe(0);
+  expect((await submitFile(file)).stdout).toContain('already ordered');
+});
+
+test.each([
+  [Buffer.from('{"transactions":[{"id":"é"}]}', 'latin1'), /batch\.json is not UTF-8.*Save it as/],
+  ['{"transactions":', /batch\.json is not valid JSON/],
+  ['{"transactions":[{"id":"a","text":"x","id":"b","text":"y"}]}', /repeats the field "id"/],
+  ['{"transactions":[{"id":"a","key":"k","after":0,"text":"x"}]}', /either "id", or "key" and/],
+])('submit --atomic explains why it rejects a file (%#)', async (content, message) => {
+  const { exitCode, stderr } = await submitFile(content);
+  expect(exitCode).not.toBe(0);
+  expect(stderr).toMatch(message);
 });
 
 test.each([

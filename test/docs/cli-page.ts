@@ -26,8 +26,8 @@ given by \`--context\`, or the local cluster's \`cluster.json\`. It takes its cr
 | 130 | Interrupted |
 `;
 
-function nameOf({ flag, alias, kind }: Option): string {
-  const long = kind === 'boolean' ? `--${flag}` : `--${flag} <${kind}>`;
+function nameOf({ flag, alias, kind, valueName }: Option): string {
+  const long = kind === 'boolean' ? `--${flag}` : `--${flag} <${valueName ?? kind}>`;
   return alias === undefined ? code(long) : `${code(`-${alias}`)}, ${code(long)}`;
 }
 

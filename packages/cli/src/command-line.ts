@@ -171,7 +171,8 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
 
 /**
  * Options that specify a condition, a filter, or what to verify. Repeating such an option with a
- * different value is an error, because the first value would be silently ignored.
+ * different value is an error, because the first value would be silently ignored. A flag that needs
+ * this in only some commands sets `once` instead.
  */
 const SINGLE_VALUED: ReadonlySet<string> = new Set([
   ...['proof', 'receipt', 'evidence', 'data'],
@@ -186,7 +187,7 @@ function collectValues(command: Command, words: readonly Word[]): Record<string,
     if (option === undefined) throw fault(`Unknown argument: ${name}`);
     const { key, flag, positional } = option;
     if (value === undefined) throw fault(`--${flag} needs a value`);
-    if (SINGLE_VALUED.has(flag) && (typed[flag] ?? value) !== value) {
+    if ((option.once || SINGLE_VALUED.has(flag)) && (typed[flag] ?? value) !== value) {
       throw fault(`--${flag} can be given only once`);
     }
     typed[positional ? key : flag] = value;

@@ -65,6 +65,10 @@ export interface OptionMeta {
   readonly formerly?: string;
   /** True for a positional argument rather than a flag. */
   readonly positional?: boolean;
+  /** True if repeating the flag with another value is an error instead of an override. */
+  readonly once?: boolean;
+  /** The placeholder for the value in the CLI reference. Defaults to the value's type. */
+  readonly valueName?: string;
   /** Environment variables to read instead of CAIRN_<NAME>. The first one that is set wins. */
   readonly variables?: readonly string[];
   /**

@@ -32,6 +32,10 @@ export const optionalText = z.string().min(1).optional();
 export const text = (description: string, more?: OptionMeta) =>
   option(optionalText, description, more);
 
+/** A file whose content the command submits. A second file must not silently replace the first. */
+export const inputFile = (description: string, more?: OptionMeta) =>
+  text(description, { ...more, once: true, valueName: 'file' });
+
 export const toggle = (description: string, more?: OptionMeta) =>
   option(z.boolean().default(false), description, more);
 

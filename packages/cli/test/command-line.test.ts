@@ -128,6 +128,20 @@ describe('the command line', () => {
     expect(parseCommandLine(line, words)).toMatchObject({ kind: 'run', values });
   });
 
+  test.each([
+    'submit --atomic a --atomic b',
+    'submit --lines a --lines b',
+    'channel create -f a --file b',
+    'history k --before 3 --before 4',
+    'history k --since 1d --since 2d',
+    'history k --until 1d --until 2d',
+    'history k --limit 1 --limit 2',
+  ])('rejects a second input file or filter, which would replace the first: %s', (text) => {
+    const { terminal } = recordingTerminal();
+    const line = { commands, topics, version: '0', terminal, names: () => [] };
+    expect(() => parseCommandLine(line, text.split(' '))).toThrow('can be given only once.');
+  });
+
   test('prints no colors with --no-color, in any position', async () => {
     const output = async (words: readonly string[]) => {
       const { terminal, out } = recordingTerminal({ TERM: 'xterm' }, true);

@@ -7,11 +7,11 @@ import { type CommandSession, defineCommand, type Result } from '../command.ts';
 import {
   argument,
   connectionOptions,
+  inputFile,
   names,
   optionalChannelOption,
   optionalText,
   setting,
-  text,
   toggle,
   wholeNumber,
 } from '../options.ts';
@@ -49,7 +49,7 @@ const schema = z.object({
     { after: 'set' },
   ),
   channel: optionalChannelOption,
-  file: text(
+  file: inputFile(
     'For create: a channel definition (YAML) or a directory of them; for config: the change file',
     { alias: 'f' },
   ),

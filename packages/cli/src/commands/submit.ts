@@ -7,7 +7,8 @@ import { constants, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { ChannelClient, Receipt } from '@cairn/client';
 import { authorFile } from '@cairn/cluster';
-import { isAccessible, readFileOrFail, saveToTempFile, usageError } from '@cairn/toolkit';
+import { decodeText } from '@cairn/platform';
+import { isAccessible, readTextOrFail, saveToTempFile, usageError } from '@cairn/toolkit';
 import { withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, flagsFor, type Result, type Session, shellWord } from '../command.ts';
@@ -15,6 +16,7 @@ import { withConnection } from '../connection.ts';
 import {
   channelOption,
   connectionOptions,
+  inputFile,
   option,
   optionalText,
   setting,
@@ -39,7 +41,7 @@ const schema = z.object({
     positional: true,
   }),
   channel: channelOption,
-  lines: text(
+  lines: inputFile(
     'Submit each non-blank line of this text file (- for standard input) as a transaction. The payload is the line in UTF-8, including spaces but without the line ending or byte order mark',
   ),
   records: option(
@@ -55,7 +57,7 @@ const schema = z.object({
     wholeNumber(0).optional(),
     'With --key: append only if this is the newest version; 0 for a new key',
   ),
-  atomic: text(
+  atomic: inputFile(
     'Commit all transactions of this JSON file (- for standard input) in one block, or none of them. The format is {"transactions":[...]}, and each has "text" or a base64 "payload", and either "id" or "key" and "after"',
   ),
   author: setting(optionalText, 'Sign as this author: a signing seed file, or a user in --dir'),
@@ -173,8 +175,11 @@ async function submitAtomic(
 ): Promise<Result> {
   // The file has the format of the REST API. Other uses of this command do not need that package.
   const { parseAtomicBatch } = await import('@cairn/gateway');
-  const bytes = path === '-' ? await buffer(process.stdin) : readFileOrFail(path);
-  const receipts = await channel.submitAtomic(parseAtomicBatch(bytes), { signal });
+  const source = path === '-' ? 'Standard input' : path;
+  const json =
+    path === '-' ? decodeText(await buffer(process.stdin), source) : readTextOrFail(path);
+  const items = parseAtomicBatch(Buffer.from(json), source);
+  const receipts = await channel.submitAtomic(items, { signal });
   return { json: { status: 200, receipts }, text: receipts.map(describeReceipt).join('\n') };
 }
 

@@ -166,7 +166,7 @@ function describeConflicts(conflicts: readonly BatchConflict[]): RefusalReason {
     .slice(0, CONFLICTS_NAMED_MAX)
     .map(
       ({ id, block, sameBytes }) =>
-        `${id} (block ${block}, ${sameBytes ? 'same' : 'different'} content)`,
+        `${id} (block ${block}, ${sameBytes ? 'same content' : 'different payload or author'})`,
     );
   const more = conflicts.length - named.length;
   const list = `${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
