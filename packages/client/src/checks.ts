@@ -229,7 +229,10 @@ function checkOption<Options extends object>(
   const value = options[name];
   const wanted = value === undefined ? null : checks[name](value);
   if (wanted === null) return;
-  throw malformed(`The option ${String(name)} of ${call} must be ${wanted}.`);
+  // The name of an item, such as "An item", is capitalized because it starts other messages.
+  const owner = call.replace(/^An? /, (article) => article.toLowerCase());
+  const kind = owner === call ? 'option' : 'field';
+  throw malformed(`The ${kind} ${String(name)} of ${owner} must be ${wanted}.`);
 }
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {

@@ -1,7 +1,7 @@
 /** The date field that opens a list at a point in time. */
 import { URL_TIME_RULE } from '@cairn/ledger';
 import { go } from './navigation.ts';
-import { localIsoText, zoneText } from './text.ts';
+import { localIsoText } from './text.ts';
 
 export const INVALID_TIME = `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`;
 
@@ -17,7 +17,7 @@ export function TimeJump({ href, atMs }: { readonly href: string; readonly atMs:
   return (
     <form onSubmit={openInput((local) => `${href}?until=${new Date(local).toISOString()}`)}>
       <label>
-        <small>Date and time (local, now {zoneText(Date.now())})</small>
+        <small>Date and time (your time zone)</small>
         <input
           key={initialMs}
           type="datetime-local"

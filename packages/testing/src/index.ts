@@ -25,9 +25,10 @@ export interface TestLedger {
   /** Connects another client, which acts like a second instance of the application. */
   connect(): Client;
   /**
-   * Makes the next submission or append fail with `OUTCOME_UNKNOWN`. With `committed: true`, the
-   * orderer processes the request and its reply is lost. With `committed: false`, the request is
-   * lost. Each call affects one request, which can carry several concurrent submissions.
+   * Makes the next submission, append or atomic batch fail with `OUTCOME_UNKNOWN`. With
+   * `committed: true`, the orderer processes the request and its reply is lost. With
+   * `committed: false`, the request is lost. Each call affects one request, which can carry several
+   * concurrent submissions.
    */
   injectUnknownOutcome(options: { readonly committed: boolean }): void;
   /** Closes all clients, stops the orderer and discards the blocks. */

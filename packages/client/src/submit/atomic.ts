@@ -76,7 +76,10 @@ export function checkItems(
       if (!hasOwnId) requireEventId(item.payload);
       const { id } = checked.transaction;
       if (ids.has(id)) {
-        const message = `The id ${id} appears twice. Give each item its own id.`;
+        const message =
+          item.key === undefined
+            ? `The id ${id} appears twice. Give each item its own id.`
+            : `The version ${id} appears twice. To append to a key again, use consecutive values of after: ${item.after}, then ${item.after + 1}.`;
         throw cairnError('MALFORMED_BATCH', { message });
       }
       ids.add(id);

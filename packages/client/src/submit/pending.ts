@@ -161,7 +161,9 @@ export function outcomeUnknown(channel: string, pending: Pending): Refusal {
     batch === null
       ? `Transaction ${id} may or may not be in a block: an attempt received no reply. Submit it again under the same id, which is always safe.`
       : `The atomic batch that starts with ${id} may or may not be in a block. Submit the same batch again, which is always safe.`;
-  const message = last ? `${doubt} Last error: ${last}` : doubt;
+  let message = last ? `${doubt} Last error: ${last}` : doubt;
+  // Retrying cannot succeed before the upgrade, so that advice comes first.
+  if (pending.lastRefusal?.error.code === 'ORDERER_TOO_OLD') message = `${last} ${doubt}`;
   return refusal('OUTCOME_UNKNOWN', { channel, id, message });
 }
 

@@ -46,7 +46,7 @@ test('a batch that an older orderer rejects is retried, and finally fails with a
   expect(await outcomeAfter(tooOld, tooOld, receipts)).toBe('committed');
   expect(await outcomeAfter(tooOld)).toMatchObject({
     code: 'OUTCOME_UNKNOWN',
-    message: expect.stringContaining('Upgrade all members'),
+    message: expect.stringMatching(/^An orderer .* Upgrade all members .* may or may not/),
     cause: { code: 'ORDERER_TOO_OLD' },
   });
 });

@@ -126,3 +126,16 @@ test('an empty or oversized batch is rejected instead of being split', async () 
   await expect(submit(3, 'x'.repeat(200_000))).rejects.toMatchObject({ code: 'BATCH_TOO_LARGE' });
   expect((await ledger.channel.info()).height).toBe(1);
 });
+
+test('an error describes the field or version that is wrong', async () => {
+  const item = { key: 'k', after: 3, payload: 'x' };
+  const submit = (...items: object[]) => ledger.channel.submitAtomic([valid, ...items] as never);
+  await expect(submit({ ...item, after: '0' })).rejects.toThrow('The field after of an item must');
+  await expect(submit(item, item)).rejects.toThrow('consecutive values of after: 3, then 4.');
+});
+
+test('a conflict mentions the author, which can be the only difference', async () => {
+  const author = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
+  await ledger.channel.submitAtomic([valid]);
+  await expect(ledger.channel.submitAtomic([valid], { author })).rejects.toThrow('or author');
+});
