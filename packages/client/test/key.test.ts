@@ -195,6 +195,21 @@ test('a stray version after a gap is not part of the history until the gap is fi
   expect([await versionsOf(account), (await account.newest())?.version]).toEqual([[1, 2, 3, 4], 4]);
 });
 
+test('unchecked versions have the effects that the keys guide lists', async () => {
+  const { channel } = ledger;
+  const read = async () => [
+    await versionsOf(account),
+    (await account.newest())?.version,
+    (await collect(account.history({ reverse: true }))).map(({ version }) => version),
+  ];
+  await channel.submitAtomic([1, 2, 4].map((at) => ({ id: `account-7@${at}`, payload: 'x' })));
+  expect(await read()).toEqual([[1, 2], 2, [2, 1]]);
+  await channel.submitAtomic([{ key: 'account-7', after: 4, payload: event('a') }]);
+  expect(await read()).toEqual([[1, 2], 5, [5, 4]]);
+  for (const after of [5, 2]) await account.append(event(`after-${after}`), { after });
+  expect(await read()).toEqual([[1, 2, 3, 4, 5, 6], 6, [6, 5, 4, 3, 2, 1]]);
+});
+
 test('history fetches no blocks', async () => {
   const ids = Array.from({ length: 120 }, (_, at) => `account-7@${at + 1}`);
   await ledger.channel.submitMany(ids.map((id) => ({ id, payload: id })));

@@ -1,6 +1,22 @@
 /** Reads keys through the client library and with plain requests, under faults and forgeries. */
 import type { ChannelChoice, HistoryOptions, KeyEntry } from '@cairn/client';
-import { encodeKey, fromBase64, toBase64, toHex, utf8, utf8Decode } from '@cairn/ledger';
+import {
+  buildBlock,
+  decodeBlockHead,
+  encodeBodyTransaction,
+  encodeKey,
+  fromBase64,
+  jsonOfTransaction,
+  orThrow,
+  parseBlockNumber,
+  parseTxId,
+  signTransaction,
+  type Transaction,
+  toBase64,
+  toHex,
+  utf8,
+  utf8Decode,
+} from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { KeyReply, KeyReplyEntry } from '@cairn/transport';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -276,6 +292,52 @@ test('returns the authors in a channel with signed writers', async () => {
   const { channel, newest } = connect(cluster, { author });
   await settle(cluster, channel.key('account').append('{"eventId":"a"}', { after: 0 }));
   expect(channel.isSignedByAuthor((await newest())!)).toBe(true);
+});
+
+test("rejects a version that breaks the write rules, even in a member's signed block", async () => {
+  const writer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
+  const outsider = nodeCrypto.createSigner(new Uint8Array(32).fill(8));
+  const cluster = startCluster({ policies: { writers: { keys: [encodeKey(writer.publicKey)] } } });
+  const { channel } = connect(cluster, { author: writer });
+  await settle(cluster, channel.key('account').append('{"eventId":"a"}', { after: 0 }));
+  const { signer } = cluster.node(cluster.leader()!.name);
+
+  const newestIfForged = (transaction: Transaction) => {
+    const forge = (reply: KeyReply): KeyReply => {
+      const { author, signature, ...entry } = reply.entries[0]!;
+      const original = fromBase64(entry.head);
+      const { header } = orThrow(decodeBlockHead(nodeCrypto, original));
+      // The next block is not certified, so the leader's signature is sufficient.
+      const number = parseBlockNumber(header.number + 1);
+      const parts = [encodeBodyTransaction(transaction)];
+      const block = buildBlock({
+        crypto: nodeCrypto,
+        signer,
+        header: { ...header, number },
+        parts,
+      });
+      const head = toBase64(block.bytes.subarray(0, original.length));
+      const forged = { ...entry, ...jsonOfTransaction(transaction), block: number, head };
+      return { ...reply, entries: [forged] };
+    };
+    return connect(cluster, { forge }).newest();
+  };
+  const unsigned = { id: parseTxId('account@1'), payload: utf8('forged') };
+  const { channelId } = cluster.channelOf('orderer1');
+  const signed = signTransaction(nodeCrypto, writer, channelId, unsigned);
+
+  // The forged block is otherwise valid.
+  expect(await newestIfForged(signed)).toMatchObject({ version: 1, certified: false });
+  for (const [transaction, reason] of [
+    [unsigned, 'is not signed'],
+    [signTransaction(nodeCrypto, outsider, channelId, unsigned), 'not among the writers'],
+    [{ ...signed, payload: utf8('altered') }, 'invalid author signature'],
+  ] as const) {
+    await expect(newestIfForged(transaction)).rejects.toMatchObject({
+      code: 'VERIFICATION_FAILED',
+      message: expect.stringContaining(reason),
+    });
+  }
 });
 
 test('reads pruned versions, and needs no archive for a recent time range', async () => {
