@@ -102,6 +102,11 @@ newest version \`after\` which to append. The response has \`receipts\`, or a si
 curl --data '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches
 \`\`\`
 
+To [sign an atomic batch](../guides/writers.md#sign-an-atomic-batch), give each transaction an \`author\` (a public key) and a
+\`signature\` (in hexadecimal). This route rejects the \`Cairn-Author\` and \`Cairn-Signature\` headers.
+
+Both kinds of batch are rejected if an object in the body repeats a field with another value.
+
 These commands read a transaction with its payload, and the blocks of one day. To append conditionally, see
 [Keys](../guides/keys.md).
 
@@ -120,6 +125,9 @@ of blocks, \`order=desc\` on a list, or \`after\` on a plain submission. The sam
 
 Other unknown query parameters, such as cache busters, have no effect. A successful response lists their names in the
 \`Cairn-Ignored-Parameters\` header.
+
+**A gateway of release 0.6 ignores \`reverse\`, \`before\`, \`since\` and \`until\` on a key's history**, and returns the oldest
+versions with status 200. [Upgrade](../operations/upgrade.md#perform-a-rolling-upgrade) every gateway before you use them.
 
 ## Export without gaps
 
