@@ -130,10 +130,22 @@ function pageSizeOf(path: string, file: number): number {
     PAGE_SIZES.find((size) => isMetaPage(first, size));
   if (pageBytes !== undefined) return pageBytes;
   if (u32(first, 24) === SWAPPED_MAGIC) throw unusable(path, 'its format has another byte order');
-  if (u32(first, 24) !== MAGIC) throw damagedFile(path, 'it does not begin like a data file');
+  if (u32(first, 24) !== MAGIC) {
+    // Another application's file must never be moved, so only a former data file counts as damaged.
+    const wasDataFile = first.every((byte) => byte === 0) || hasNumberedPage(file);
+    throw (wasDataFile ? damagedFile : unusable)(path, 'it does not begin like a data file');
+  }
   const version = u32(first, 28) & 0xffff;
   if (version !== DATA_VERSION) throw unusable(path, `its LMDB format is ${version}, not 2`);
   throw damagedFile(path, 'both of its headers are invalid');
+}
+
+/** Returns whether one of the first pages after the headers starts with its own page number. */
+function hasNumberedPage(file: number): boolean {
+  const numbers = Array.from({ length: 64 }, (_, at) => at + 2);
+  return PAGE_SIZES.some((size) =>
+    numbers.some((number) => readAt(file, number * size, 8)?.readBigUInt64LE() === BigInt(number)),
+  );
 }
 
 function readMetaPage(path: string, file: number, offset: number): Buffer {

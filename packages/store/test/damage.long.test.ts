@@ -103,7 +103,7 @@ describe("another application's file", () => {
     writeFileSync(`${place}/data.mdb`, bytes);
     const opened = openLmdbDisk({ directory: place, mapBytes: 2 ** 30, fatal });
     await expect(opened).rejects.toBeInstanceOf(StoreError);
-    const code = name.includes('database') ? 'DATA_FILE_UNUSABLE' : 'DATA_FILE_DAMAGED';
+    const code = name === 'zeros' ? 'DATA_FILE_DAMAGED' : 'DATA_FILE_UNUSABLE';
     await expect(opened).rejects.toMatchObject({ code });
     await expect(opened).rejects.toThrow(/: it.* (format|begin like a data file)/);
     expect(Buffer.compare(readFileSync(`${place}/data.mdb`), bytes)).toBe(0);
