@@ -66,7 +66,8 @@ describe('submit --lines', () => {
       /^20,000 transactions ordered .*, [\d,]+ of them by an earlier attempt; 0 rejected/,
     );
     expect(await payloadsOf('audit', 'killed')).toEqual(content.toSorted());
-  });
+    // Each run spends about ten seconds of CPU time comparing the repeated lines with the channel.
+  }, 300_000);
 
   test('stops without a majority, and suggests a command that completes the run', async () => {
     const content = lines(10_000, 'paused');

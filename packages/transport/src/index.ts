@@ -11,7 +11,7 @@ export * from './nats/connect.ts';
 export * from './nats/credentials.ts';
 export * from './nats/expiry.ts';
 export * from './nats/nats-bus.ts';
-export * from './nats/tls.ts';
+export * from './nats/tls-settings.ts';
 export * from './pieces.ts';
 export * from './protocol/batch-frame.ts';
 export * from './protocol/conditions.ts';

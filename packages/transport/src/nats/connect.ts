@@ -6,7 +6,7 @@ import { errorRow } from '../protocol/error-table.ts';
 import { type CairnError, cairnError } from '../protocol/refusals.ts';
 import type { NatsCredentials } from './credentials.ts';
 import { whatHasExpired } from './expiry.ts';
-import type { NatsTls } from './tls.ts';
+import type { NatsTls } from './tls-settings.ts';
 
 export interface NatsConnectOptions {
   /** URLs of the form `nats://host:port`, `tls://...` or `host:port`, optionally with a login. */

@@ -7,3 +7,7 @@ export type NatsCredentials =
   | { readonly kind: 'jwt'; readonly jwt: string }
   | { readonly kind: 'password'; readonly user: string; readonly password: string }
   | { readonly kind: 'token'; readonly token: string };
+
+/** Extracts the reason from a message such as "ENOENT: no such file or directory, open '/x'". */
+export const systemReasonOf = ({ message }: Error): string =>
+  /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message.replace(/\.$/, '');

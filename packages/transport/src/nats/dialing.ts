@@ -20,10 +20,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Server } from 'nats/lib/nats-base-client/core.js';
 import { ProtocolHandler } from 'nats/lib/nats-base-client/protocol.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
-import { endGracefully } from './end-socket.ts';
 import { type NatsProtocol, protocolOf } from './internals.ts';
 import { connectByName, lookUp } from './name-lookup.ts';
-import { readPemFile } from './tls.ts';
+import { endGracefully, readPemFile } from './tls.ts';
 
 let isPatched = false;
 

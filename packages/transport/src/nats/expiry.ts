@@ -5,9 +5,9 @@ import { isIP, type Socket } from 'node:net';
 import { type DetailedPeerCertificate, connect as startTls, type TLSSocket } from 'node:tls';
 import { readInput, wasReplaced } from '@cairn/platform';
 import type { NatsCredentials } from './credentials.ts';
-import { endGracefully } from './end-socket.ts';
 import { connectByName, lookUp } from './name-lookup.ts';
-import { hostOf, type NatsTls } from './tls.ts';
+import { endGracefully, hostOf } from './tls.ts';
+import type { NatsTls } from './tls-settings.ts';
 
 /** Warnings start this many days before expiry. */
 export const EXPIRY_DAYS_WANTED = 14;

@@ -1,19 +1,12 @@
 /** Validates the certificate files and builds the TLS options for connecting to NATS. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import { checkServerIdentity } from 'node:tls';
 import { readInput, shownPath } from '@cairn/platform';
 import { cairnError } from '../protocol/refusals.ts';
-
-/** Paths of PEM files. Setting any of them makes TLS mandatory. */
-export interface NatsTls {
-  /** The CAs that are trusted to sign the server's certificate. Defaults to those of Node.js. */
-  readonly caFile?: string | undefined;
-  readonly certFile?: string | undefined;
-  readonly keyFile?: string | undefined;
-  /** Starts with the TLS handshake, for servers configured with `handshake_first`. */
-  readonly handshakeFirst?: boolean | undefined;
-}
+import { systemReasonOf } from './credentials.ts';
+import type { NatsTls } from './tls-settings.ts';
 
 type CheckIdentity = (host: string, certificate: never) => Error | undefined;
 
@@ -42,6 +35,15 @@ export function tlsOptionsOf(servers: readonly string[], tls: NatsTls = {}): Tls
     ...identityCheck(servers.map(hostOf).filter((host) => isIP(host) !== 0)),
   };
 }
+
+const END_TIMEOUT_MS = 500;
+
+/**
+ * Lets the server finish a probe's TLS handshake, because the server logs an error if the handshake
+ * is interrupted.
+ */
+export const endGracefully = (socket: Socket): Promise<void> =>
+  finished(socket.end().resume(), { signal: AbortSignal.timeout(END_TIMEOUT_MS) }).catch(() => {});
 
 /** The host in an address, without scheme, login and port. */
 export const hostOf = (server: string): string =>
@@ -99,9 +101,5 @@ export function readPemFile(path: string): Buffer {
     throw invalid(`Cannot read ${shownPath(path)}: ${systemReasonOf(error as Error)}.`);
   }
 }
-
-/** Extracts the reason from a message such as "ENOENT: no such file or directory, open '/x'". */
-export const systemReasonOf = ({ message }: Error): string =>
-  /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message.replace(/\.$/, '');
 
 const invalid = (message: string) => cairnError('CREDENTIALS_INVALID', { message });
