@@ -130,6 +130,8 @@ test.skipIf(!canTrace)(
 );
 
 test.skipIf(!canTrace)('copy syncs the blocks before it reports success', async () => {
+  // The adapter creates the Fabric channel some time after it has become a writer.
+  await expect.poll(pay).toMatchObject(accepted);
   const [root, trace] = [realpathSync(cluster.directory), inside('copy.log')];
   writeFileSync(inside('ca.crt'), tlsRoot.pem);
   await promisify(execFile)('strace', [
