@@ -1,5 +1,6 @@
 /** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
 import { type Bench, say } from './bench.ts';
+import { callsBench } from './calls/calls.ts';
 import { certifiedBench } from './certified.ts';
 import { consoleBench } from './console/console.ts';
 import { distanceBench } from './distance.ts';
@@ -21,6 +22,7 @@ import { storeBench } from './store.ts';
 import { transfersBench } from './transfers.ts';
 
 const benches: readonly Bench[] = [
+  callsBench,
   peersBench,
   lightBench,
   distanceBench,

@@ -13,7 +13,7 @@ import { freePorts } from '../support/free-ports.ts';
 import type { Cluster } from './cairn-cluster.ts';
 
 export const SUBJECT = 'bench.transactions';
-const STREAM = 'bench';
+export const STREAM = 'bench';
 const NAMES = ['server1', 'server2', 'server3'];
 const START_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;

@@ -32,7 +32,7 @@ export class Orderer {
   #process: GuardedProcess | null = null;
   #longestStallMs = 0;
 
-  constructor(name: string, folder: string, natsUrl: string, ports: readonly number[]) {
+  constructor(name: string, { folder, broker, usersFile }: ScaleCluster, ports: readonly number[]) {
     this.name = name;
     this.directory = join(folder, name);
     this.http = `http://127.0.0.1:${ports[0]}`;
@@ -44,9 +44,9 @@ export class Orderer {
     const config = {
       name,
       directory: this.directory,
-      nats: { servers: [natsUrl] },
+      nats: { servers: [broker.url] },
       keys: { signingSeedFile },
-      http: { port: ports[0] },
+      http: { port: ports[0], usersFile },
       operations: { port: ports[1] },
     };
     writeFileSync(this.#configFile, JSON.stringify(config));
@@ -133,23 +133,35 @@ export class ScaleCluster {
   readonly orderers: Orderer[] = [];
   readonly folder: string;
   readonly broker: TestNatsServer;
+  /** The REST API users file of every orderer, if any. */
+  readonly usersFile: string | undefined;
   #checkout: string;
   #created = 0;
 
-  private constructor(folder: string, broker: TestNatsServer, checkout: string) {
+  private constructor(
+    folder: string,
+    broker: TestNatsServer,
+    checkout: string,
+    usersFile?: string,
+  ) {
     this.folder = folder;
     this.broker = broker;
+    this.usersFile = usersFile;
     this.#checkout = checkout;
   }
 
   /** Runs `use` on a new cluster of three orderers without channels, and then kills the cluster. */
   static async run(
-    { folder, checkout = thisCheckout }: { folder: string; checkout?: string },
+    {
+      folder,
+      checkout = thisCheckout,
+      usersFile,
+    }: { folder: string; checkout?: string; usersFile?: string },
     use: (cluster: ScaleCluster) => Promise<void>,
   ): Promise<void> {
     mkdirSync(folder, { recursive: true });
     const broker = await startNatsServer({ environment: natsServerEnvironment(process.env) });
-    const cluster = new ScaleCluster(folder, broker, checkout);
+    const cluster = new ScaleCluster(folder, broker, checkout, usersFile);
     try {
       await cluster.addOrderers(3);
       await use(cluster);
@@ -163,7 +175,7 @@ export class ScaleCluster {
     const ports = await freePorts(2 * count);
     const added = Array.from({ length: count }, () => {
       const name = `orderer${++this.#created}`;
-      return new Orderer(name, this.folder, this.broker.url, ports.splice(0, 2));
+      return new Orderer(name, this, ports.splice(0, 2));
     });
     this.orderers.push(...added);
     await Promise.all(added.map((orderer) => orderer.start(this.#checkout)));

@@ -1,0 +1,94 @@
+/** Calls each system through the Node.js client that an application would use. */
+import { randomInt, randomUUID } from 'node:crypto';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { connect } from 'nats';
+import { SUBJECT } from '../peers/jetstream-cluster.ts';
+import { payloadOf } from '../peers/payload.ts';
+
+export const INSTALL_ETCD3 = 'npm install --no-save --ignore-scripts etcd3@1.1.2';
+
+interface CairnPlan {
+  readonly checkout: string;
+  readonly channel: string;
+}
+
+export type ClientPlan = { readonly url: string; readonly sizeBytes: number } & (
+  | ({ readonly call: 'submit' } & CairnPlan)
+  | ({ readonly call: 'block'; readonly blocks: number } & CairnPlan)
+  | { readonly call: 'etcd' | 'jetstream' }
+);
+
+/** Makes one call, and rejects unless the call had its full effect. */
+export type Call = () => Promise<void>;
+
+/** The part of the optional `etcd3` package that the benchmark uses. */
+interface Etcd3Package {
+  readonly Etcd3: new (options: {
+    hosts: string;
+  }) => {
+    put(key: string): { value(value: Buffer): unknown };
+    if(
+      key: string,
+      column: 'Create',
+      comparison: '==',
+      revision: number,
+    ): {
+      then(operation: unknown): { commit(): Promise<{ succeeded: boolean }> };
+    };
+  };
+}
+
+const require = createRequire(import.meta.url);
+
+/** Returns null if `etcd3` is not installed. */
+export function etcd3Version(): string | null {
+  try {
+    return `etcd3 ${(require('etcd3/package.json') as { version: string }).version}`;
+  } catch {
+    return null;
+  }
+}
+
+export async function connectClient(plan: ClientPlan): Promise<Call> {
+  const payload = Buffer.from(payloadOf(plan.sizeBytes));
+  switch (plan.call) {
+    case 'submit': {
+      const channel = await openChannel(plan.url, plan);
+      return async () => {
+        const { duplicate } = await channel.submit(payload, { id: randomUUID() });
+        if (duplicate) throw new Error('Cairn reported a new id as a duplicate.');
+      };
+    }
+    case 'block': {
+      const channel = await openChannel(plan.url, plan);
+      return async () => {
+        await channel.block(1 + randomInt(plan.blocks));
+      };
+    }
+    case 'etcd': {
+      const { Etcd3 }: Etcd3Package = require('etcd3');
+      const client = new Etcd3({ hosts: plan.url });
+      return async () => {
+        const key = randomUUID();
+        const put = client.put(key).value(payload);
+        const { succeeded } = await client.if(key, 'Create', '==', 0).then(put).commit();
+        if (!succeeded) throw new Error('etcd reported that a new key exists.');
+      };
+    }
+    case 'jetstream': {
+      const stream = (await connect({ servers: plan.url, noAsyncTraces: true })).jetstream();
+      return async () => {
+        const { duplicate } = await stream.publish(SUBJECT, payload, { msgID: randomUUID() });
+        if (duplicate) throw new Error('JetStream reported a new id as a duplicate.');
+      };
+    }
+  }
+}
+
+async function openChannel(url: string, { checkout, channel }: CairnPlan) {
+  const entry = pathToFileURL(join(checkout, 'packages/client/dist/index.js'));
+  const library: typeof import('@cairn/client') = await import(entry.href);
+  return (await library.connect({ servers: url })).channel(channel);
+}

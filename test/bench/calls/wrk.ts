@@ -1,0 +1,105 @@
+/** Generates REST load with wrk: one thread, and one keep-alive connection for each caller. */
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { payloadOf } from '../peers/payload.ts';
+import { hasEnded, startGuarded } from '../support/guarded-process.ts';
+import type { Part } from './flags.ts';
+import type { LoadGenerator, LoadReport } from './load.ts';
+
+const POLL_MS = 20;
+/** wrk omits slower responses from its latencies, so this exceeds the gateway's own timeout. */
+const TIMEOUT = '30s';
+
+/** wrk itself only counts statuses from 400 up, and cannot know that a receipt is a duplicate. */
+const SCRIPT = `
+local threads = {}
+function setup(thread) table.insert(threads, thread) end
+
+function init(args)
+  math.randomseed(tonumber(args[1]))
+  part, blocks = args[2], tonumber(args[3])
+  payload = args[4]:gsub("..", function(hex) return string.char(tonumber(hex, 16)) end)
+  failures, firstFailure = 0, ""
+end
+
+local function uuid()
+  local random = math.random
+  return string.format("%04x%04x-%04x-4%03x-%04x-%06x%06x",
+    random(0, 0xffff), random(0, 0xffff), random(0, 0xffff), random(0, 0xfff),
+    random(0x8000, 0xbfff), random(0, 0xffffff), random(0, 0xffffff))
+end
+
+function request()
+  if part == "read" then return wrk.format("GET", wrk.path .. "/blocks/" .. math.random(blocks)) end
+  wrk.headers["Idempotency-Key"] = uuid()
+  return wrk.format("POST", wrk.path .. "/transactions", nil, payload)
+end
+
+function response(status, headers, body)
+  if status < 200 or status > 299 or body:find('"duplicate":true', 1, true) then
+    if failures == 0 then firstFailure = status .. " " .. body end
+    failures = failures + 1
+  end
+end
+
+function done(summary, latency)
+  local errors, failures = summary.errors, threads[1]:get("failures")
+  if failures > 0 then print("First failed response: " .. threads[1]:get("firstFailure")) end
+  print(string.format(
+    '\\nRESULT {"calls":%d,"seconds":%f,"p50Ms":%f,"p99Ms":%f,"failures":%d,"socketErrors":%d}',
+    summary.requests, summary.duration / 1e6, latency:percentile(50) / 1e3,
+    latency:percentile(99) / 1e3, failures,
+    errors.connect + errors.read + errors.write + errors.timeout))
+end
+`;
+
+export interface WrkPlan {
+  readonly part: Part;
+  readonly channelUrl: string;
+  readonly token: string | null;
+  readonly blocks: number;
+  readonly sizeBytes: number;
+  readonly folder: string;
+}
+
+type WrkResult = Omit<LoadReport, 'cpuUs'> & { failures: number; socketErrors: number };
+
+/** Returns null if wrk is not installed. */
+export function wrkVersion(): string | null {
+  const { stdout, error } = spawnSync('wrk', ['--version'], { encoding: 'utf8' });
+  return error === undefined ? stdout.split(' ', 2).join(' ') : null;
+}
+
+export function prepareWrk(plan: WrkPlan): LoadGenerator {
+  const { part, channelUrl, token, blocks, folder } = plan;
+  const script = join(folder, 'calls.lua');
+  writeFileSync(script, SCRIPT);
+  const payload = Buffer.from(payloadOf(plan.sizeBytes)).toString('hex');
+  return {
+    async run({ callers, seconds }) {
+      const words = [
+        ...['wrk', '-t1', `-c${callers}`, `-d${seconds}s`, '--timeout', TIMEOUT, '-s', script],
+        ...(token === null ? [] : ['-H', `Authorization: Bearer ${token}`]),
+        ...[channelUrl, '--', String(randomInt(2 ** 47)), part, String(blocks), payload],
+      ];
+      const wrk = await startGuarded({ name: 'wrk', words, outputFile: join(folder, 'wrk.log') });
+      await sleep(seconds * 1_000);
+      while (!hasEnded(wrk.pid)) await sleep(POLL_MS);
+      await wrk.kill();
+      return parseOutput(wrk.output());
+    },
+    stop() {},
+  };
+}
+
+function parseOutput(output: string): LoadReport {
+  const json = /^RESULT (.*)$/m.exec(output)?.[1];
+  if (json === undefined) throw new Error(`wrk failed:\n${output}`);
+  const { failures, socketErrors, ...report } = JSON.parse(json) as WrkResult;
+  if (failures === 0 && socketErrors === 0 && report.calls > 0) return { ...report, cpuUs: null };
+  const counts = `${report.calls} responses, ${failures} failures and ${socketErrors} socket errors`;
+  throw new Error(`wrk received ${counts}:\n${output}`);
+}
