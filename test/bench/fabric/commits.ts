@@ -2,27 +2,22 @@
  * `fabric-peer`: measures the time from an endorsement to its commit on a real peer, with etcdraft
  * and with Cairn as the ordering service.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../../support/until.ts';
 import { type Bench, say } from '../bench.ts';
 import { readFlags, type Values } from '../options.ts';
-import { cpuSecondsOf, type NamedProcess, spentBetween } from '../support/cpu-time.ts';
-import { latencyReportOf } from '../support/statistics.ts';
-import { type Figures, networkFlags, report, type Side, withServices } from './comparison.ts';
+import { networkFlags, report, runRounds, type Side, withServices } from './comparison.ts';
 import { Gateway } from './gateway.ts';
-import { startPeer } from './peer.ts';
+import { type Peer, startPeer } from './peer.ts';
+import { measureLone, measureRate, rateFlags } from './rate.ts';
 
 const flags = {
   ...networkFlags,
-  rounds: { value: 3, meaning: 'measured rounds, after one for warming up' },
-  lone: { value: 5, meaning: 'isolated transactions in a round' },
+  rounds: { value: 3, meaning: 'measured rounds' },
   rates: { value: '100,300', meaning: 'transactions per second, separated by commas' },
-  seconds: { value: 10, meaning: 'duration of each rate in a round' },
+  ...rateFlags,
   failover: { value: 0, meaning: "finally commit this many transactions, and kill Cairn's leader" },
 };
 
-/** Long enough for both services to consider themselves idle. */
-const IDLE_MS = 300;
 const FAILOVER_CLIENTS = 100;
 
 export const fabricPeerBench: Bench = {
@@ -34,84 +29,40 @@ export const fabricPeerBench: Bench = {
 
 async function runCommits(values: Values<typeof flags>): Promise<void> {
   await withServices(values, async (network, sides) => {
-    const members = [];
+    const members = new Map<Side, { peer: Peer; gateway: Gateway }>();
     for (const side of sides) {
       const peer = await startPeer(network, side.service);
       const gateway = new Gateway(network, peer.address);
       await until('the peer has discovered the chaincode', () =>
         gateway.commit().catch(() => null),
       );
-      members.push({ side, peer, gateway });
+      members.set(side, { peer, gateway });
     }
-    for (let round = 0; values.rounds > 0 && round <= values.rounds; round++) {
-      say(round === 0 ? 'warming up' : `round ${round} of ${values.rounds}`);
-      for (const { side, peer, gateway } of members) {
-        const figures: Figures = { 'isolated, p50 ms': await measureLone(gateway, values.lone) };
-        for (const rate of values.rates.split(',').map(Number)) {
-          const others = [
-            { name: 'peer', pid: peer.pid },
-            { name: 'client and chaincode', pid: process.pid },
-          ];
-          const load = { gateway, rate, count: rate * values.seconds };
-          for (const [key, value] of await measureRate(load, side.service.processes, others)) {
-            figures[`${rate} tx/s, ${key}`] = value;
-          }
-        }
-        if (round > 0) side.rounds.push(figures);
+    const rates = values.rates.split(',').map(Number);
+    for (const [{ name }, { gateway }] of values.rounds > 0 ? members : []) {
+      say(`warming up ${name}`);
+      await measureRate(gateway, { rate: rates[0]!, seconds: values['warm-up'] }, []);
+    }
+    await runRounds(sides, values.rounds, async (side) => {
+      const { peer, gateway } = members.get(side)!;
+      const others = [
+        { name: 'peer', pid: peer.pid },
+        { name: 'client and chaincode', pid: process.pid },
+      ];
+      const figures = await measureLone(gateway, values.lone);
+      for (const rate of rates) {
+        const load = { rate, seconds: values.seconds };
+        Object.assign(figures, await measureRate(gateway, load, side.service.processes, others));
       }
-    }
-    for (const { side, peer, gateway } of members) {
+      return figures;
+    });
+    for (const [side, { peer, gateway }] of members) {
       report(side);
       if (values.failover > 0) await commitDuringFailover(side, gateway, values.failover);
       gateway.close();
       await peer.close();
     }
   });
-}
-
-async function measureLone(gateway: Gateway, count: number): Promise<number> {
-  const latenciesMs = new Float64Array(count);
-  for (let index = 0; index < count; index++) {
-    await sleep(IDLE_MS);
-    const startMs = performance.now();
-    await gateway.commit();
-    latenciesMs[index] = performance.now() - startMs;
-  }
-  return latencyReportOf(latenciesMs).p50;
-}
-
-/** Latency starts at the scheduled time, so that it includes any queueing in the client. */
-async function measureRate(
-  { gateway, rate, count }: { gateway: Gateway; rate: number; count: number },
-  service: readonly NamedProcess[],
-  others: readonly NamedProcess[],
-): Promise<Map<string, number>> {
-  const latenciesMs = new Float64Array(count);
-  const blocks = new Set<number>();
-  const before = cpuSecondsOf([...service, ...others]);
-  const startMs = performance.now();
-  await Promise.all(
-    Array.from({ length: count }, async (_, index) => {
-      const dueMs = startMs + (index * 1_000) / rate;
-      await sleep(Math.max(0, dueMs - performance.now()));
-      blocks.add(await gateway.commit());
-      latenciesMs[index] = performance.now() - dueMs;
-    }),
-  );
-  const { p50, p99 } = latencyReportOf(latenciesMs);
-  const figures = new Map([
-    ['p50 ms', p50],
-    ['p99 ms', p99],
-    ['tx per block', count / blocks.size],
-  ]);
-  for (const [name, seconds] of spentBetween(before, cpuSecondsOf([...service, ...others]))) {
-    const isOther = others.some((each) => each.name === name);
-    for (const part of isOther ? [name] : ['ordering service', name.replace(/\d$/, 's')]) {
-      const key = `CPU µs per tx, ${part}`;
-      figures.set(key, (figures.get(key) ?? 0) + (seconds * 1e6) / count);
-    }
-  }
-  return figures;
 }
 
 /** Fails unless every transaction is committed as valid, without a retry by the client. */

@@ -1,8 +1,9 @@
 /**
- * `fabric`: measures throughput from the submission of signed envelopes to their delivery in
- * blocks, with etcdraft and with Cairn. No peer takes part, so all CPU time is spent on ordering.
+ * `fabric`: measures throughput, or latency at a fixed rate, from the submission of signed
+ * envelopes to their delivery in blocks, with etcdraft and with Cairn. No peer takes part, so all
+ * CPU time is spent on ordering.
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BlockSigner } from '@cairn/fabric';
@@ -10,17 +11,28 @@ import { common, type orderer } from '@hyperledger/fabric-protos';
 import { type Bench, say } from '../bench.ts';
 import { readFlags, type Values } from '../options.ts';
 import { cpuSecondsOf, spentBetween } from '../support/cpu-time.ts';
-import { type Figures, networkFlags, report, withServices } from './comparison.ts';
+import {
+  cpuFigures,
+  type Figures,
+  networkFlags,
+  report,
+  runRounds,
+  type Side,
+  withServices,
+} from './comparison.ts';
 import type { Service } from './network.ts';
 import { type Client, connect, envelopeOf, follow } from './orderer-client.ts';
+import { type Committer, measureLone, measureRate, rateFlags } from './rate.ts';
 import { message } from './wire.ts';
 
 const flags = {
   ...networkFlags,
-  rounds: { value: 4, meaning: 'measured rounds, after one for warming up' },
+  rounds: { value: 4, meaning: 'measured rounds, after a warm-up' },
   transactions: { value: 10_000, meaning: 'transactions of 3 kB in a round' },
   streams: { value: 3, meaning: 'streams of the application, spread over the three addresses' },
   open: { value: 500, meaning: 'unanswered transactions per stream' },
+  rate: { value: 0, meaning: 'send this many transactions per second, each on its own stream' },
+  ...rateFlags,
 };
 
 export const fabricBench: Bench = {
@@ -79,26 +91,53 @@ async function measure(
   const perSecond = (transactions * 1_000) / (performance.now() - startMs);
   blocks.cancel();
   await sleep(SETTLE_MS);
-  const figures: Figures = { 'tx/s': perSecond, 'tx per block': transactions / count };
-  for (const [name, seconds] of spentBetween(before, cpuSecondsOf(processes))) {
-    for (const part of ['all', name.replace(/\d$/, 's')]) {
-      const key = `CPU µs per tx, ${part}`;
-      figures[key] = (figures[key] ?? 0) + (seconds * 1e6) / transactions;
+  const cpu = cpuFigures(spentBetween(before, cpuSecondsOf(processes)), transactions);
+  return { 'tx/s': perSecond, 'tx per block': transactions / count, ...cpu };
+}
+
+/** Acts like a peer's Gateway: sends each transaction to a random orderer, and follows just one. */
+function createCommitter(clients: readonly Client[], signer: BlockSigner): Committer {
+  const waiting = new Map<string, (block: number) => void>();
+  follow(clients[0]!, signer).on('data', (answer: orderer.DeliverResponse) => {
+    const block = answer.getBlock();
+    for (const bytes of block?.getData()?.getDataList_asU8() ?? []) {
+      const signature = common.Envelope.deserializeBinary(bytes).getSignature_asB64();
+      waiting.get(signature)?.(block!.getHeader()!.getNumber());
+      waiting.delete(signature);
     }
-  }
-  return figures;
+  });
+  return {
+    async commit() {
+      const envelope = transactionOf(signer);
+      const block = new Promise<number>((done) => waiting.set(envelope.getSignature_asB64(), done));
+      await broadcast(clients[randomInt(clients.length)]!, [envelope], 1);
+      const acceptedAtMs = performance.now();
+      return { block: await block, acceptedAtMs };
+    },
+  };
 }
 
 async function runFabricBench(values: Values<typeof flags>): Promise<void> {
   await withServices(values, async (network, sides) => {
-    const clients = sides.map(({ service }) => connect(network, service));
-    for (let round = 0; round <= values.rounds; round++) {
-      say(round === 0 ? 'warming up' : `round ${round} of ${values.rounds}`);
-      for (const [index, { service, rounds }] of sides.entries()) {
-        const figures = await measure(service, clients[index]!, network.signer, values);
-        if (round > 0) rounds.push(figures);
-      }
+    const { signer } = network;
+    const clients = new Map(sides.map((side) => [side, connect(network, side.service)]));
+    say('warming up');
+    if (values.rate === 0) {
+      const saturate = (side: Side) => measure(side.service, clients.get(side)!, signer, values);
+      for (const side of sides) await saturate(side);
+      await runRounds(sides, values.rounds, saturate);
+    } else {
+      const committers = new Map(
+        sides.map((side) => [side, createCommitter(clients.get(side)!, signer)]),
+      );
+      const warmUp = { rate: values.rate, seconds: values['warm-up'] };
+      await Promise.all([...committers.values()].map((each) => measureRate(each, warmUp, [])));
+      await runRounds(sides, values.rounds, async (side) => ({
+        ...(await measureLone(committers.get(side)!, values.lone)),
+        ...(await measureRate(committers.get(side)!, values, side.service.processes)),
+      }));
     }
     for (const side of sides) report(side);
+    for (const client of [...clients.values()].flat()) client.close();
   });
 }

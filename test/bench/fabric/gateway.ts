@@ -6,6 +6,7 @@ import { Client, credentials } from '@grpc/grpc-js';
 import { common, gateway, peer } from '@hyperledger/fabric-protos';
 import type { Network } from './network.ts';
 import { CHAINCODE } from './peer.ts';
+import type { Commit } from './rate.ts';
 import { CHANNEL, createHeader, message, signed } from './wire.ts';
 
 const chaincodeId = message({ 2: CHAINCODE });
@@ -25,8 +26,8 @@ export class Gateway {
     this.#signer = network.signer;
   }
 
-  /** Endorses and submits one transaction, and returns its block number. Throws if it is invalid. */
-  async commit(): Promise<number> {
+  /** Endorses and submits one transaction, and waits for its commit. Throws if it is invalid. */
+  async commit(): Promise<Commit> {
     const signer = this.#signer;
     const { id, header } = createHeader(signer, common.HeaderType.ENDORSER_TRANSACTION, extension);
     const request = (body: Buffer) => message({ 1: id, 2: CHANNEL, 3: body });
@@ -34,10 +35,13 @@ export class Gateway {
     const endorsed = await this.#call('Endorse', request(proposal));
     const prepared = gateway.EndorseResponse.deserializeBinary(endorsed).getPreparedTransaction()!;
     await this.#call('Submit', request(signed(signer, Buffer.from(prepared.getPayload_asU8()))));
+    const acceptedAtMs = performance.now();
     const status = gateway.CommitStatusResponse.deserializeBinary(
       await this.#call('CommitStatus', signed(signer, request(signer.creator))),
     );
-    if (status.getResult() === peer.TxValidationCode.VALID) return status.getBlockNumber();
+    if (status.getResult() === peer.TxValidationCode.VALID) {
+      return { block: status.getBlockNumber(), acceptedAtMs };
+    }
     throw new Error(`The transaction ${id} has the validation code ${status.getResult()}.`);
   }
 
