@@ -170,6 +170,7 @@ function clientPackage() {
 
 function commandPackage() {
   const { lmdb } = manifestOf('store').dependencies;
+  const { optionalDependencies } = manifestOf('platform');
   return {
     workspace: 'cli',
     files: [
@@ -179,7 +180,11 @@ function commandPackage() {
       ...['packages/cli/dist/bundle/LICENSES.txt', 'deploy/local/sample.txt'],
       ...filesIn('channels'),
     ],
-    manifest: { bin: { cairn: 'packages/cli/bin/cairn.js' }, dependencies: { lmdb } },
+    manifest: {
+      bin: { cairn: 'packages/cli/bin/cairn.js' },
+      dependencies: { lmdb },
+      optionalDependencies,
+    },
   };
 }
 

@@ -1,4 +1,4 @@
-/** Both implementations must give the expected verdict on every Ed25519 edge case. */
+/** Every implementation must give the expected verdict on every Ed25519 edge case. */
 import { readFileSync } from 'node:fs';
 import {
   type Crypto,
@@ -9,6 +9,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { fastestCrypto } from '@cairn/platform/sodium';
 import { describe, expect, test } from 'vitest';
 
 interface Ed25519Vectors {
@@ -29,6 +30,7 @@ const signerKey = fromHex(vectors.keys[0]!.publicKey);
 const implementations: [string, Crypto][] = [
   ['noble', nobleCrypto],
   ['node:crypto', nodeCrypto],
+  ['libsodium', fastestCrypto()],
 ];
 
 describe.each(implementations)('%s', (_, crypto) => {

@@ -32,6 +32,7 @@ import {
   realRandom,
 } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
+import { fastestCrypto } from '@cairn/platform/sodium';
 import { version } from '@cairn/platform/version';
 import { readSeedFile } from '@cairn/settings';
 import {
@@ -117,7 +118,7 @@ export async function runOrderer(
   let gateway: RunningServer | null = null;
   const signatures = new SignatureThreads();
   const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
-  const signer = nodeCrypto.createSigner(seed);
+  const signer = fastestCrypto().createSigner(seed);
   const context: ProcessContext = {
     config,
     metrics: new Metrics(),
@@ -274,7 +275,7 @@ function createOrderer(
       name: config.name,
       prefix: config.prefix,
       version,
-      crypto: nodeCrypto,
+      crypto: fastestCrypto(),
       signer,
       dataLostMs: dataSetAsideMs(config.directory),
       backUp: backupsOf(config.directory, limits.diskReserveBytes, disk, log.channelLog(null)),
