@@ -12,19 +12,21 @@ const namePattern = /^[!-9;-~]+$/;
 const versionLine = 'NATS/1.0';
 const lineEnd = '\r\n';
 
-/** Returns the encoded size of the headers. Throws if one would corrupt the header block. */
-export function headerBytesOf(headers: HeaderRecord | undefined): number {
-  if (headers === undefined) return 0;
-  let bytes = 0;
+/** Returns the header block, or '' if there are no headers. Throws if one would corrupt it. */
+export function encodeHeaders(headers: HeaderRecord = {}): string {
+  let lines = '';
   for (const name of Object.keys(headers)) {
     const value = headers[name]!;
     if (!namePattern.test(name) || /[\r\n]/.test(value)) {
       throw new RangeError(`${JSON.stringify(name)} cannot be sent as a header`);
     }
-    bytes += name.length + ': '.length + Buffer.byteLength(value) + lineEnd.length;
+    lines += `${name}: ${value.trim()}${lineEnd}`;
   }
-  return bytes === 0 ? 0 : bytes + versionLine.length + 2 * lineEnd.length;
+  return lines === '' ? '' : `${versionLine}${lineEnd}${lines}${lineEnd}`;
 }
+
+export const headerBytesOf = (headers: HeaderRecord | undefined): number =>
+  Buffer.byteLength(encodeHeaders(headers));
 
 /**
  * A received message that has not passed through the `ArrivalGate` yet.

@@ -7,6 +7,7 @@
  * - It does not report how many bytes are waiting in the socket.
  * - It requires a message in a single buffer, and copies a large message once more when sending it
  *   and several times when reading it.
+ * - It creates several promises for each read from the socket and for each write.
  * - It considers a connection dead if a flood of messages delays the pong.
  *
  * The version is pinned, so that the compiler and the tests catch any change in an upgrade.
@@ -36,14 +37,15 @@ const largeBytes = 32 * 1024;
 const messageBytesMax = 64 * 1024 * 1024;
 const readingMsMax = 10;
 
-/**
- * Patches the library's methods on this connection. Only orderers use this, because they forward a
- * hundred megabytes per second. Applications run without these patches. For the measured
- * gain, see docs/bench.md.
- */
-export function patchNatsLibrary(protocol: NatsProtocol): void {
-  sendLargeBuffersUncopied(protocol);
-  readWithShortcuts(protocol);
+/** Bypasses the library's promises and copies between the socket and the protocol. */
+export function useSocketDirectly(protocol: NatsProtocol): void {
+  protocol.flushPending = () => writePending(protocol);
+  if (protocol.connected) parseOnArrival(protocol);
+  const dial = protocol.dial.bind(protocol);
+  protocol.dial = async (server) => {
+    await dial(server);
+    parseOnArrival(protocol);
+  };
 }
 
 /** Enables the discovery of other cluster servers, which is disabled while first connecting. */
@@ -70,24 +72,29 @@ export function watchDials(
   };
 }
 
-/**
- * Sends large buffers directly, whereas the library would copy all pending data into one buffer.
- */
-function sendLargeBuffersUncopied(protocol: NatsProtocol): void {
-  const flushPending = protocol.flushPending.bind(protocol);
-  protocol.flushPending = () => {
-    const { connected, infoReceived, outbound, transport } = protocol;
-    const { socket } = transport;
-    if (!connected || !infoReceived || !socket || !outbound.buffers.some(isLarge)) {
-      flushPending();
-      return;
+/** Call this after the handshake, when the library's read loop has parsed all earlier chunks. */
+function parseOnArrival(protocol: NatsProtocol): void {
+  const { socket } = protocol.transport;
+  socket?.removeAllListeners('data').on('data', (chunk: Uint8Array) => {
+    try {
+      protocol.parser.parse(chunk);
+    } catch (error) {
+      // The server has violated the protocol, so reconnect.
+      socket.destroy(error as Error);
     }
-    const pieces = packSmallBuffers(outbound.buffers);
-    outbound.reset();
-    socket.cork();
-    for (const piece of pieces) transport.send(piece);
-    socket.uncork();
-  };
+  });
+}
+
+/** A failed write closes the socket, which the library handles as a lost connection. */
+function writePending({ connected, infoReceived, outbound, transport }: NatsProtocol): void {
+  if (!connected || !infoReceived || outbound.byteLength === 0) return;
+  const pieces = packSmallBuffers(outbound.buffers);
+  outbound.reset();
+  const { socket, isClosed } = transport;
+  if (socket === undefined || isClosed) return;
+  if (pieces.length > 1) socket.cork();
+  for (const piece of pieces) socket.write(piece);
+  if (pieces.length > 1) socket.uncork();
 }
 
 function isLarge(buffer: Uint8Array): boolean {
@@ -110,8 +117,11 @@ function packSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[]
   return pieces;
 }
 
-/** Patches the parser. `resetOutbound` creates a new one per connection, so it is patched too. */
-function readWithShortcuts(protocol: NatsProtocol): void {
+/**
+ * Patches the parser for floods of messages. Only orderers use this, because they receive a hundred
+ * megabytes per second. `resetOutbound` creates a new parser per connection, so it is patched too.
+ */
+export function patchNatsLibrary(protocol: NatsProtocol): void {
   const takeTurn = createReadLimiter(protocol);
   const prepareParser = (): void => {
     const { parser } = protocol;

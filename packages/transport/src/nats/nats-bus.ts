@@ -11,16 +11,15 @@
  * - A payload is a view of a freshly read chunk or of its own buffer, and that memory is never
  *   reused.
  */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SecureContextOptions } from 'node:tls';
-import { asBytes, decodeSeed, encodeKey, orThrow, utf8 } from '@cairn/ledger';
+import { decodeSeed, encodeKey, orThrow, utf8 } from '@cairn/ledger';
 import { type Cancellable, nodeCrypto, realClock, seedIn } from '@cairn/platform';
 import {
   type Authenticator,
   type ConnectionOptions,
   connect,
-  headers as createHeaders,
   credsAuthenticator,
   ErrorCode,
   Events,
@@ -37,19 +36,18 @@ import {
 } from 'nats';
 import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
 import { ArrivalGate, assertSubject, type DropReason } from '../bus/arrival-gate.ts';
-import { headerBytesOf, ReceivedMessage } from '../bus/headers.ts';
+import { encodeHeaders, ReceivedMessage } from '../bus/headers.ts';
 import { type BusCore, type CoreSubscription, RequestMux } from '../bus/request-mux.ts';
 import { startService } from '../bus/services.ts';
 import type {
   Bus,
   BusMessage,
-  HeaderRecord,
   PublishOptions,
   ServiceDefinition,
   SubscribeOptions,
   Subscription,
 } from '../bus.ts';
-import { bytesIn, isPieces, type Payload, whole } from '../pieces.ts';
+import { bytesIn, isPieces, type Payload } from '../pieces.ts';
 import { cairnError } from '../protocol/refusals.ts';
 import {
   connectError,
@@ -67,6 +65,7 @@ import {
   type NatsProtocol,
   patchNatsLibrary,
   protocolOf,
+  useSocketDirectly,
   watchDials,
 } from './internals.ts';
 import { tlsOptionsOf } from './tls.ts';
@@ -95,7 +94,7 @@ const reconnectJitterMs = 150;
 const pingIntervalMs = 2000;
 const pingsOutMax = 2;
 /** Returns a random subject token that cannot be predicted from earlier tokens. */
-const uniqueToken = (): string => randomBytes(15).toString('base64url');
+const uniqueToken = (): string => randomUUID();
 /** How long `close` waits for the last messages to reach the server. */
 const closeFlushMs = 500;
 
@@ -238,6 +237,7 @@ class NatsBus implements Bus, BusCore {
     this.options = options;
     this.connection = connection;
     this.protocol = protocolOf(connection);
+    useSocketDirectly(this.protocol);
     if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
     this.gate = new ArrivalGate({
       publish: (subject, payload, publishing) => this.publish(subject, payload, publishing),
@@ -264,23 +264,23 @@ class NatsBus implements Bus, BusCore {
 
   publish(subject: string, payload: Payload, options: PublishOptions = {}): boolean {
     assertSubject(subject);
-    const headerBytes = headerBytesOf(options.headers);
-    const bytes = bytesIn(payload);
-    const obstacle = this.obstacleTo(bytes + headerBytes);
+    const headerBlock = encodeHeaders(options.headers);
+    const headerBytes = Buffer.byteLength(headerBlock);
+    const bytes = headerBytes + bytesIn(payload);
+    const obstacle = this.obstacleTo(bytes);
     if (obstacle !== null) {
       this.options.onDropped?.(obstacle);
       return false;
     }
-    if (!isPieces(payload) || options.reply !== undefined || headerBytes > 0) {
-      // The library accepts only a `Uint8Array` from its own realm.
-      this.connection.publish(subject, asBytes(whole(payload))!, {
-        ...(options.reply !== undefined && { reply: options.reply }),
-        ...(headerBytes > 0 && { headers: natsHeaders(options.headers) }),
-      });
-    } else {
-      // This is the same command that the library sends for a contiguous payload.
-      this.protocol.sendCommand(`PUB ${subject} ${bytes}\r\n`, ...payload, lineEnd);
-    }
+    // This is the command that the library would send, but its `publish` needs a contiguous
+    // payload, and allocates several buffers for the command and the headers.
+    const subjects = options.reply ? `${subject} ${options.reply}` : subject;
+    const command =
+      headerBytes === 0
+        ? `PUB ${subjects} ${bytes}\r\n`
+        : `HPUB ${subjects} ${headerBytes} ${bytes}\r\n${headerBlock}`;
+    const pieces = isPieces(payload) ? payload : [payload];
+    this.protocol.sendCommand(Buffer.from(command), ...pieces, lineEnd);
     return true;
   }
 
@@ -382,12 +382,6 @@ function receivedOf(native: MsgImpl): ReceivedMessage {
   const { subject, data: payload, reply, _msg, _rdata } = native;
   const headerBlock = _msg.hdr > 0 ? _rdata.subarray(0, _msg.hdr) : null;
   return new ReceivedMessage({ subject, payload, reply: reply || null }, headerBlock);
-}
-
-function natsHeaders(record: HeaderRecord = {}) {
-  const headers = createHeaders();
-  for (const [name, value] of Object.entries(record)) headers.set(name, value);
-  return headers;
 }
 
 function errorTextOf(status: Status): string {

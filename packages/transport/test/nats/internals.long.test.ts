@@ -69,6 +69,28 @@ test('messages published while the connection closes are dropped', async () => {
   expect(await published).toBeUndefined();
 });
 
+test('reconnects if the server sends bytes that are not valid NATS', async () => {
+  const server = await startNatsServer();
+  cleanups.push(() => server.stop());
+  const login = { servers: [server.url], credentials: { kind: 'none' }, name: 'garbled' } as const;
+  const bus = await connectNatsBus(login);
+  cleanups.push(() => bus.close());
+  const states: boolean[] = [];
+  bus.onConnectionChange((connected) => states.push(connected));
+  const received: string[] = [];
+  bus.subscribe('news', ({ payload }) => received.push(Buffer.from(payload).toString()));
+  const { protocol } = bus as unknown as { readonly protocol: NatsProtocol };
+  // The second round exercises the listener that is installed after a reconnection.
+  for (const round of [1, 2]) {
+    protocol.transport.socket!.emit('data', Buffer.from('garbage\r\n'));
+    await eventually(() => states.length === 2 * round);
+    bus.publish('news', Buffer.from(`round ${round}`));
+    await eventually(() => received.length === round);
+  }
+  expect(states).toEqual([false, true, false, true]);
+  expect(received).toEqual(['round 1', 'round 2']);
+});
+
 test('a connection that is still receiving messages is not considered dead', async () => {
   const server = await startNatsServer();
   cleanups.push(() => server.stop());
