@@ -66,7 +66,7 @@ export function buildBlock({ crypto, signer, header: fields, parts }: BuildOptio
   const leaves = merkleLeaves(crypto, bytes, body);
   const transactionsRoot = merkleRoot(crypto, leaves, count);
   const bodyBytes = bytes.length - BODY_OFFSET;
-  bytes.set(encodeHeader({ ...fields, transactionsRoot, transactionCount: count, bodyBytes }));
+  bytes.set(encodeHeader({ transactionsRoot, transactionCount: count, bodyBytes, ...fields }));
   const headerBytes = viewOf(bytes, 0, HEADER_BYTES);
   const header = orThrow(decodeHeader(headerBytes));
   const hash = blockHash(crypto, headerBytes);
@@ -91,7 +91,8 @@ export function decodeBlockHead(crypto: Crypto, bytes: Uint8Array): BlockHead | 
 
 /** Decodes the body of `head`. `bytes` must be the buffer that `head` was decoded from. */
 export function decodeBlockBody(head: BlockHead, bytes: Uint8Array): Block | LedgerError {
-  const { bodyBytes, transactionCount } = head.header;
+  const { header, hash, signature } = head;
+  const { bodyBytes, transactionCount } = header;
   if (bodyBytes !== bytes.length - BODY_OFFSET) {
     const found = bytes.length - BODY_OFFSET;
     return new LedgerError(
@@ -101,7 +102,7 @@ export function decodeBlockBody(head: BlockHead, bytes: Uint8Array): Block | Led
   }
   const body = scanBody(bytes, BODY_OFFSET, bytes.length, transactionCount);
   if (body instanceof LedgerError) return body;
-  return { ...head, bytes, body, leaves: undefined };
+  return { header, hash, signature, bytes, body, leaves: undefined };
 }
 
 /** Validates only the structure. The block references `bytes`, which must not be modified. */
@@ -144,7 +145,7 @@ function tooLarge(length: number): LedgerError {
  */
 
 export const HEADER_VERSION = 0x01;
-const BLOCK_HASH_PREFIX = Uint8Array.of(0x02);
+const BLOCK_HASH_PREFIX = 0x02;
 const SIGNING_DOMAIN = utf8('cairn-block-v1\0');
 
 export type BlockKind = 'data' | 'config';
@@ -266,7 +267,8 @@ function readHash(bytes: Uint8Array, offset: number): Hash {
 /** hash(0x02 | header). */
 export function blockHash(crypto: Crypto, headerBytes: Uint8Array): Hash {
   assert(headerBytes.length === HEADER_BYTES, 'blockHash() requires exactly one header');
-  return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
+  const input = new ByteWriter(1 + HEADER_BYTES).u8(BLOCK_HASH_PREFIX).put(headerBytes);
+  return asHash(crypto.sha256(input.finish()));
 }
 
 /** Returns the bytes that the proposer signs: domain | blockHash. */

@@ -20,6 +20,7 @@ import {
   type VerifierOf,
   verifyBlock,
 } from './verify.ts';
+import type { IsAuthentic } from './write-rules.ts';
 
 export type ChainFault = BlockFault | 'GENESIS' | 'MALFORMED';
 
@@ -52,6 +53,7 @@ export function expectationsOf(
   crypto: Crypto,
   state: ChainState,
   entryTerm?: number,
+  isAuthentic?: IsAuthentic,
 ): BlockExpectations {
   const { config } = state.config;
   const proposerOf: VerifierOf = (proposer, kind) => {
@@ -61,7 +63,7 @@ export function expectationsOf(
     const node = nodes.find(({ id }) => id === proposer);
     return node && verifierOf(crypto, node.key);
   };
-  return { crypto, state, verifierOf: proposerOf, entryTerm };
+  return { crypto, state, verifierOf: proposerOf, entryTerm, isAuthentic };
 }
 
 export function advanceChain(crypto: Crypto, state: ChainState, block: Block): ChainVerdict {
@@ -78,7 +80,7 @@ export function stepOver(state: ChainState, block: Block): ChainState {
     return resumeChain(state.channelId, block, config);
   }
   const { number, timestampMs, term } = header;
-  return { ...state, number, hash, timestampMs, term };
+  return { channelId: state.channelId, number, hash, timestampMs, term, config: state.config };
 }
 
 /** Returns the active configuration after a verified or trusted config block. */

@@ -7,6 +7,7 @@
  * same tree as the RFC's split at the largest power of two.
  */
 import type { BodyIndex } from './body.ts';
+import { ByteWriter } from './byte-writer.ts';
 import { concatBytes, equalBytes } from './bytes.ts';
 import type { Crypto } from './crypto.ts';
 import { assert, LedgerError } from './errors.ts';
@@ -58,7 +59,8 @@ function halve(crypto: Crypto, buffer: Uint8Array, input: Uint8Array, width: num
 
 export function nodeHash(crypto: Crypto, left: Uint8Array, right: Uint8Array): Hash {
   assert(left.length === HASH_BYTES && right.length === HASH_BYTES, 'tree nodes must be hashes');
-  return asHash(crypto.sha256(concatBytes(Uint8Array.of(NODE_PREFIX), left, right)));
+  const input = new ByteWriter(NODE_INPUT_BYTES).u8(NODE_PREFIX).put(left).put(right);
+  return asHash(crypto.sha256(input.finish()));
 }
 
 /**

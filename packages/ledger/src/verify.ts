@@ -99,7 +99,7 @@ export interface BlockExpectations {
   /** The term of the Raft entry that carries the block, if any. */
   readonly entryTerm?: number | undefined;
   /** Checks an author's signature. By default, each signature is verified on demand. */
-  readonly isAuthentic?: IsAuthentic;
+  readonly isAuthentic?: IsAuthentic | undefined;
 }
 
 const OK: Verdict = { ok: true };

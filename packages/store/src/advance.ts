@@ -90,8 +90,9 @@ function appended(state: ChannelState, hard: HardState, { entries }: ChannelUpda
     newestTerm = term;
   }
   return {
-    ...state,
     hard,
+    first: state.first,
+    legacyIndex: state.legacyIndex,
     terms: terms.length === 0 ? state.terms : [...state.terms, ...terms],
     last,
     newestNumber,

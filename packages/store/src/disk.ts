@@ -65,3 +65,10 @@ export function checkedBytes(operations: readonly DiskOperation[]): number {
   }
   return bytes;
 }
+
+/** Concatenates lists of operations. There is usually only one, and `flatMap` is slow. */
+export function operationsOf(
+  parts: readonly { readonly operations: readonly DiskOperation[] }[],
+): readonly DiskOperation[] {
+  return parts.length === 1 ? parts[0]!.operations : parts.flatMap(({ operations }) => operations);
+}

@@ -38,6 +38,7 @@ import {
   type DiskOperation,
   type DiskRange,
   type DiskRecord,
+  operationsOf,
 } from './disk.ts';
 import { assert, StoreError } from './errors.ts';
 import {
@@ -149,6 +150,8 @@ class LmdbDisk implements FileDisk {
   readonly #file: number;
   readonly #pageBytes: number;
   #fileBytes: number;
+  /** An upper bound on the allocated pages, because asking LMDB for every commit is slow. */
+  #pagesMax = Number.POSITIVE_INFINITY;
   #waiting: PendingCommit[] = [];
   #running = false;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
@@ -313,7 +316,7 @@ class LmdbDisk implements FileDisk {
     if (this.#running || this.#hasFailed() || this.#waiting.length === 0) return;
     this.#running = true;
     const group = this.#takeGroup();
-    const operations = group.flatMap(({ operations }) => operations);
+    const operations = operationsOf(group);
     const { stallMs = 30_000 } = this.#options;
     const cancelTimeout = startWriteTimeout(stallMs, () => this.#fail(writeStalledError(stallMs)));
     this.#write(operations).then(
@@ -372,13 +375,16 @@ class LmdbDisk implements FileDisk {
    */
   #extendFile(operations: readonly DiskOperation[]): void {
     const pageBytes = this.#pageBytes;
-    let pages = lastPageOf(this.#database) + 1 + PAGES_PER_TRANSACTION;
+    let newPages = PAGES_PER_TRANSACTION;
     for (const operation of operations) {
-      pages += PAGES_PER_OPERATION;
-      if (operation.type === 'put') pages += Math.ceil(operation.value.length / pageBytes);
+      newPages += PAGES_PER_OPERATION;
+      if (operation.type === 'put') newPages += Math.ceil(operation.value.length / pageBytes);
     }
-    if (pages * pageBytes <= this.#fileBytes) return;
-    const bytes = Math.ceil((pages * pageBytes) / EXTENSION_BYTES) * EXTENSION_BYTES;
+    this.#pagesMax += newPages;
+    if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
+    this.#pagesMax = lastPageOf(this.#database) + 1 + newPages;
+    if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
+    const bytes = Math.ceil((this.#pagesMax * pageBytes) / EXTENSION_BYTES) * EXTENSION_BYTES;
     ftruncateSync(this.#file, bytes);
     this.#fileBytes = bytes;
   }

@@ -42,8 +42,10 @@ export function operationsFor(
 }
 
 export function putState(slot: number, state: ChannelState): DiskOperation {
+  const { hard, first, last, newestNumber, legacyIndex } = state;
   const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
-  return put(soleKey(slot, TABLES.state), FORMS.state, { ...state, termCount, configCount });
+  const record = { hard, first, last, newestNumber, legacyIndex, termCount, configCount };
+  return put(soleKey(slot, TABLES.state), FORMS.state, record);
 }
 
 /** Returns the first log index that the update removes, or `last + 1` if it removes none. */
@@ -97,9 +99,10 @@ export function putsForBlock(
   index: Index,
 ): DiskOperation[] {
   const blockKey = numberedKey(slot, TABLES.block, number);
-  const record = { index, length: bytes.length, checksum: blockChecksum(blockKey, bytes) };
+  const checksum = blockChecksum(blockKey, bytes);
+  const record = { index, length: bytes.length, checksum, hash: hash ?? null };
   return [
-    put(numberedKey(slot, TABLES.number, number), FORMS.number, { ...record, hash: hash ?? null }),
+    put(numberedKey(slot, TABLES.number, number), FORMS.number, record),
     { type: 'put', key: blockKey, value: bytes },
   ];
 }

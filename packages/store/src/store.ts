@@ -20,7 +20,7 @@ import type { HardState, Index, MemberId, Term } from '@cairn/raft';
 import { type Catalog, currentFormatView, readCatalog, readStoreRecord } from './catalog.ts';
 import { type ChannelStore, StoredChannel } from './channel-store.ts';
 import { removalsIn } from './clearing.ts';
-import type { Disk, DiskOperation } from './disk.ts';
+import { type Disk, type DiskOperation, operationsOf } from './disk.ts';
 import { assert, isDamage, StoreError } from './errors.ts';
 import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
@@ -385,7 +385,7 @@ export class Store {
     assert(new Set(channels).size === turn.length, 'a channel may be written only once per turn');
     const prepared = turn.map((update, at) => channels[at]!.prepare(update));
     prepared.forEach((update, at) => void channels[at]!.issue(update));
-    const operations = prepared.flatMap((update) => update.operations);
+    const operations = operationsOf(prepared);
     this.#disk.commit(operations, () => {
       channels.forEach((channel, at) => {
         channel.persisted();

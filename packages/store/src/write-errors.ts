@@ -56,7 +56,8 @@ export function startWriteTimeout(allowedMs: number, onStall: () => void): () =>
   const tick = (): void => {
     if (remaining === 0) return onStall();
     remaining -= 1;
-    timer = setTimeout(tick, allowedMs / TICKS);
+    // The write keeps the process alive. Node.js can reuse its list of unreferenced timers.
+    timer = setTimeout(tick, allowedMs / TICKS).unref();
   };
   tick();
   return () => clearTimeout(timer);

@@ -69,7 +69,8 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
     case 'reply': {
       const orderer = event.isRefused ? null : route.orderer;
       const slowestMs = Math.max(event.tookMs, route.slowestMs * LATENCY_DECAY);
-      return { route: { ...route, orderer, slowestMs }, timeouts: 0, pause: 'asked' };
+      const { transactionsMax } = route;
+      return { route: { orderer, transactionsMax, slowestMs }, timeouts: 0, pause: 'asked' };
     }
     case 'tooLarge': {
       const half = Math.max(1, Math.floor(event.transactions / 2));

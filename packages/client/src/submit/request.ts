@@ -115,7 +115,7 @@ export function requestOf(
     };
   }
   const subject = orderer === null ? subjects.batch(channel) : subjects.batchTo(channel, orderer);
-  const headers = { ...common, [headerNames.accept]: contentTypes.ranges };
+  const headers = { [headerNames.accept]: contentTypes.ranges, ...common };
   return { subject, payload: first?.batch?.frame ?? encodeBatch(members), headers };
 }
 

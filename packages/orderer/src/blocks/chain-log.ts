@@ -311,10 +311,12 @@ export class ChainLog {
     }
     const head = decodeBlockHead(this.#crypto, entry.data);
     if (head instanceof LedgerError) return { kind: 'drop', reason: 'MALFORMED' };
-    const expectations = {
-      ...expectationsOf(this.#crypto, previous.state, entry.term),
-      isAuthentic: this.#isAuthentic,
-    };
+    const expectations = expectationsOf(
+      this.#crypto,
+      previous.state,
+      entry.term,
+      this.#isAuthentic,
+    );
     const proposer = expectations.verifierOf(head.header.proposer, head.header.kind);
     if (proposer === undefined || !this.#isSignedBy(entry.data, proposer.publicKey)) {
       const signed = verifyProposer(head, expectations.verifierOf);

@@ -94,7 +94,7 @@ export class Certification {
   #sendToAll(head: SignedHead): void {
     const { channelId, orderer, link } = this.#channel;
     for (const name of this.#orderers) {
-      if (name !== orderer.ordererName) link.sendHead(name, { ...head, channelId });
+      if (name !== orderer.ordererName) link.sendHead(name, { channelId, ...head });
     }
     this.advance();
   }

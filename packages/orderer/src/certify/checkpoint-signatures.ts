@@ -130,7 +130,7 @@ export class CheckpointSignatures {
     const { size, root } = collected.checkpoint;
     const name = cosignerName(orderer.ordererName);
     const own = cosign(host.signer, name, collected.checkpoint, timeS);
-    keep(collected, { ...own, isVerified: true });
+    keep(collected, { isVerified: true, ...own });
     return { size, root, time: timeS, signature: own.signature };
   }
 

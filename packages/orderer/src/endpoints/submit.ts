@@ -125,7 +125,7 @@ export function readBatch(
     } else respondAll(channel, request, form, outcome);
     answered(outcome);
   };
-  return () => channel.submit({ ...frame, sentWithinMs }, timeoutMs!, reply, user);
+  return () => channel.submit({ sentWithinMs, ...frame }, timeoutMs!, reply, user);
 }
 
 /**

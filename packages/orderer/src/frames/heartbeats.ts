@@ -189,7 +189,7 @@ export function decodeHeartbeats(frame: Frame, countMax = beatsMax): HeartbeatFr
   reader.end();
   const { directory } = frame;
   const sender = { directory, wallMs, isBelowDiskReserve, leads, isDrained, own, known };
-  return reader.fault ?? { ...sender, asksForClock, heartbeats };
+  return reader.fault ?? { asksForClock, heartbeats, ...sender };
 }
 
 function readStart(reader: FrameReader): StartMark {

@@ -114,6 +114,7 @@ function readMessage(
   kind: FrameKind,
   heading: MessageAddress & { readonly term: Term },
 ): FramedMessage | null {
+  const { from, to, term } = heading;
   switch (kind) {
     case 'vote': {
       const place = { lastIndex: readIndex(reader), lastTerm: readTerm(reader) };
@@ -128,10 +129,10 @@ function readMessage(
       const [prevIndex, prevTerm] = [readIndex(reader), readTerm(reader)];
       const commit = readIndex(reader);
       const entries = readEntries(reader, prevIndex);
-      return { ...heading, type: 'append', prevIndex, prevTerm, commit, entries };
+      return { from, to, term, type: 'append', prevIndex, prevTerm, commit, entries };
     }
     case 'appendAccepted':
-      return { ...heading, type: 'appendResponse', reject: false, index: readIndex(reader) };
+      return { from, to, term, type: 'appendResponse', reject: false, index: readIndex(reader) };
     case 'appendRejected': {
       const [index, hintIndex] = [readIndex(reader), readIndex(reader)];
       const hintTerm = readTerm(reader);

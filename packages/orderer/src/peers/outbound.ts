@@ -78,7 +78,7 @@ export class Outbound {
       if (isVote(message)) this.#heldVotes.add(to, channel, message);
     } else if (message.type === 'heartbeat' || message.type === 'heartbeatResponse') {
       const { channelId, membership } = channel;
-      this.heartbeats.add(to, channel, { ...message, channelId, node: membership.idInFrames });
+      this.heartbeats.add(to, channel, { channelId, node: membership.idInFrames, ...message });
     } else if (message.type === 'append') {
       this.#appends.add(channel, message);
     } else {
@@ -212,7 +212,9 @@ export class Outbound {
     const frame = version === null ? encodeRaftMessage(origin, message) : null;
     for (let at = 0; at < members.length; at += frameMembersMax) {
       const group = members.slice(at, at + frameMembersMax);
-      const receivers = group.flatMap((member) => this.#peerOf(channel, member) ?? []);
+      const receivers = group
+        .map((member) => this.#peerOf(channel, member))
+        .filter((peer) => peer !== null);
       if (version === null || receivers.length < group.length) {
         const own = frame ?? encodeRaftMessage(origin, message);
         for (const peer of receivers) this.#publisher.toMember(peer, channel, message.type, own);

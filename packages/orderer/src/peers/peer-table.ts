@@ -88,9 +88,9 @@ export class PeerTable {
   /** Returns the channel's peers with the given names, excluding this orderer. */
   othersIn(channel: Channel, named: readonly { readonly name: string }[]): readonly Peer[] {
     const { ordererName } = this.#orderer;
-    return named.flatMap(({ name }) =>
-      name === ordererName ? [] : (this.of(channel, name) ?? []),
-    );
+    return named
+      .map(({ name }) => (name === ordererName ? null : this.of(channel, name)))
+      .filter((peer) => peer !== null);
   }
 
   /** Returns an orderer's id in the tables that all channels share. */
