@@ -340,7 +340,7 @@ test('the next reply subject cannot be guessed from earlier ones', async () => {
   await settled(service!);
   for (let round = 0; round < 3; round++) expect(await ask()).toBe('the truth');
   expect(new Set(replySubjects).size).toBe(3);
-  for (const subject of replySubjects) expect(subject.split('.').at(-1)).toMatch(/^[\w-]{20}$/);
+  for (const subject of replySubjects) expect(subject.split('.').at(-1)).toMatch(/^[\w-]{36}$/);
 });
 
 test("a plain client discovers the services with its library's tools", async () => {
