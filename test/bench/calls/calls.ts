@@ -28,6 +28,7 @@ import {
 import { wrkVersion } from './wrk.ts';
 
 const WARM_UP_CALLERS = 64;
+const LONE_WARM_UP_STEP: Load = { callers: 1, processes: 1, seconds: 3 };
 /** Work that the servers finish after the last response still counts toward their CPU time. */
 const DRAIN_MS = 100;
 
@@ -58,6 +59,7 @@ async function measureAll(requested: CallsOptions): Promise<Results> {
     const setup = [...describeMachine(options.folder), ...versions, describeSettings(options)];
     let cells: Cell[] = [];
     await withTargets(providers, [], async (targets) => {
+      await warmUp(targets, options);
       cells = await runRounds(targets, options);
     });
     return { setup, sizeBytes: options.size, cells };
@@ -90,6 +92,9 @@ function describeSettings(options: CallsOptions): string {
   const { rounds, seconds, size, blocks, token, against } = options;
   return [
     `${rounds} rounds of ${seconds} s after ${options['warm-up']} s of warm-up`,
+    ...(options.callers.includes(1)
+      ? [`${format(options['lone-warm-up'])} lone warm-up calls`]
+      : []),
     `${size}-byte payloads`,
     `${format(blocks)} small blocks`,
     `REST through the ${options['rest-server']}, ${token ? 'with' : 'without'} a token`,
@@ -121,16 +126,28 @@ function withTargets(
   return provider((targets) => withTargets(remaining, [...started, ...targets], use));
 }
 
+async function warmUp(targets: readonly Target[], options: CallsOptions): Promise<void> {
+  const { 'warm-up': seconds, 'lone-warm-up': loneCalls } = options;
+  const processes = Math.max(...options.processes);
+  for (const target of seconds > 0 ? targets : []) {
+    say(`Warming up: ${target.part}, ${titleOf(target)}`);
+    await target.generator.run({ callers: WARM_UP_CALLERS, processes, seconds });
+  }
+  if (!options.callers.includes(1)) return;
+  // Concurrent calls share commits, so they rarely run the code that dominates a lone call.
+  const writers = targets.filter(({ part }) => part === 'write');
+  await Promise.all(
+    writers.map(async (target) => {
+      for (let calls = 0; calls < loneCalls; ) {
+        say(`Warming up: ${titleOf(target)}, ${format(calls)} of ${format(loneCalls)} lone calls`);
+        calls += (await target.generator.run(LONE_WARM_UP_STEP)).calls;
+      }
+    }),
+  );
+}
+
 async function runRounds(targets: readonly Target[], options: CallsOptions): Promise<Cell[]> {
   const { rounds, seconds } = options;
-  if (options['warm-up'] > 0) {
-    const processes = Math.max(...options.processes);
-    const load = { callers: WARM_UP_CALLERS, processes, seconds: options['warm-up'] };
-    for (const target of targets) {
-      say(`Warming up: ${target.part}, ${titleOf(target)}`);
-      await target.generator.run(load);
-    }
-  }
   const turns = planTurns(targets, options);
   for (let round = 1; round <= rounds; round++) {
     for (const [at, { target, cell }] of alternate(turns, round).entries()) {

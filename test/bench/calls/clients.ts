@@ -45,6 +45,7 @@ const require = createRequire(import.meta.url);
 /** Returns null if `etcd3` is not installed. */
 export function etcd3Version(): string | null {
   try {
+    // biome-ignore lint/correctness/noUndeclaredDependencies: optional, like wrk and etcd itself
     return `etcd3 ${(require('etcd3/package.json') as { version: string }).version}`;
   } catch {
     return null;
@@ -68,6 +69,7 @@ export async function connectClient(plan: ClientPlan): Promise<Call> {
       };
     }
     case 'etcd': {
+      // biome-ignore lint/correctness/noUndeclaredDependencies: optional, like wrk and etcd itself
       const { Etcd3 }: Etcd3Package = require('etcd3');
       const client = new Etcd3({ hosts: plan.url });
       return async () => {

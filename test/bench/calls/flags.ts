@@ -21,6 +21,10 @@ export const flags = {
   rounds: { value: 5, meaning: 'measurements of each cell' },
   seconds: { value: 2, meaning: 'duration of one measurement' },
   'warm-up': { value: 4, meaning: 'unmeasured seconds of load from each client before round 1' },
+  'lone-warm-up': {
+    value: 3_000,
+    meaning: 'unmeasured sequential writes, if --callers includes 1',
+  },
   blocks: { value: 10_000, meaning: 'one-transaction blocks to read; writing them warms up V8' },
   size: { value: 256, meaning: 'payload size in bytes' },
   'rest-server': {

@@ -19,6 +19,7 @@ import { type LoadGenerator, startCallers } from './load.ts';
 import { prepareWrk } from './wrk.ts';
 
 const CHANNELS = { write: CHANNEL, read: 'small-blocks' } as const;
+const FILL_STEP_BLOCKS = 2_500;
 
 /** One kind of call to one cluster. */
 export interface Target {
@@ -97,10 +98,7 @@ function writeUsersFile(path: string, token: string | null): void {
   writeFileSync(path, JSON.stringify({ tokensRequired: token !== null, users }));
 }
 
-/**
- * The small blocks are written even if nothing reads them. Callers cut only a few hundred blocks
- * per second, so V8 would otherwise need a minute to optimize the code that runs once per block.
- */
+/** The small blocks are written even if nothing reads them, to warm up the per-block code. */
 async function createChannels(
   cluster: ScaleCluster,
   { blocks, size }: CallsOptions,
@@ -108,9 +106,14 @@ async function createChannels(
   await addChannel(cluster, CHANNELS.write);
   await addChannel(cluster, CHANNELS.read, { batch: { maxTransactions: 1 } });
   const client = await cluster.connect();
-  const seconds = await timeSeconds(() => submitAll(client.channel(CHANNELS.read), blocks, size));
+  const channel = client.channel(CHANNELS.read);
+  for (let written = 0; written < blocks; ) {
+    const count = Math.min(FILL_STEP_BLOCKS, blocks - written);
+    const seconds = await timeSeconds(() => submitAll(channel, count, size));
+    written += count;
+    say(`  ${format(written)} blocks, ${format(count / seconds)} per second`);
+  }
   await client.close();
-  say(`  written in ${format(seconds, 1)} s`);
   await waitUntilQuiet(cluster.orderers);
 }
 
