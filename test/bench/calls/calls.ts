@@ -13,7 +13,6 @@ import { cpuSecondsOf } from '../support/cpu-time.ts';
 import { makeFolder } from '../support/folder.ts';
 import { describeMachine, isMemory, settleDisk } from '../support/machine.ts';
 import { drawChart } from './chart.ts';
-import { etcd3Version, INSTALL_ETCD3 } from './clients.ts';
 import { type CallsOptions, flags, parseOptions, type System } from './flags.ts';
 import type { Load } from './load.ts';
 import { describeMeasurement, describeResults } from './report.ts';
@@ -72,7 +71,6 @@ function findInstalled(requested: readonly System[]) {
   const tools = [
     { system: 'rest', name: 'wrk', find: wrkVersion, install: 'apt-get install wrk' },
     { system: 'etcd', name: 'etcd', find: etcdVersion, install: 'apt-get install etcd-server' },
-    { system: 'etcd', name: 'etcd3', find: etcd3Version, install: INSTALL_ETCD3 },
   ] as const;
   const systems = new Set(requested);
   const versions: string[] = [];

@@ -1,13 +1,10 @@
 /** Calls each system through the Node.js client that an application would use. */
 import { randomInt, randomUUID } from 'node:crypto';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { connect } from 'nats';
 import { SUBJECT } from '../peers/jetstream-cluster.ts';
 import { payloadOf } from '../peers/payload.ts';
-
-export const INSTALL_ETCD3 = 'npm install --no-save --ignore-scripts etcd3@1.1.2';
 
 interface CairnPlan {
   readonly checkout: string;
@@ -22,35 +19,6 @@ export type ClientPlan = { readonly url: string; readonly sizeBytes: number } & 
 
 /** Makes one call, and rejects unless the call had its full effect. */
 export type Call = () => Promise<void>;
-
-/** The part of the optional `etcd3` package that the benchmark uses. */
-interface Etcd3Package {
-  readonly Etcd3: new (options: {
-    hosts: string;
-  }) => {
-    put(key: string): { value(value: Buffer): unknown };
-    if(
-      key: string,
-      column: 'Create',
-      comparison: '==',
-      revision: number,
-    ): {
-      then(operation: unknown): { commit(): Promise<{ succeeded: boolean }> };
-    };
-  };
-}
-
-const require = createRequire(import.meta.url);
-
-/** Returns null if `etcd3` is not installed. */
-export function etcd3Version(): string | null {
-  try {
-    // biome-ignore lint/correctness/noUndeclaredDependencies: optional, like wrk and etcd itself
-    return `etcd3 ${(require('etcd3/package.json') as { version: string }).version}`;
-  } catch {
-    return null;
-  }
-}
 
 export async function connectClient(plan: ClientPlan): Promise<Call> {
   const payload = Buffer.from(payloadOf(plan.sizeBytes));
@@ -69,8 +37,7 @@ export async function connectClient(plan: ClientPlan): Promise<Call> {
       };
     }
     case 'etcd': {
-      // biome-ignore lint/correctness/noUndeclaredDependencies: optional, like wrk and etcd itself
-      const { Etcd3 }: Etcd3Package = require('etcd3');
+      const { Etcd3 } = await import('etcd3');
       const client = new Etcd3({ hosts: plan.url });
       return async () => {
         const key = randomUUID();
