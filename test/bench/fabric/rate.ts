@@ -22,6 +22,8 @@ export const rateFlags = {
 
 /** Long enough for both services to consider themselves idle. */
 const IDLE_MS = 300;
+/** The unmeasured start of each load, in which a service adapts its batching to the rate. */
+const LEAD_IN_SECONDS = 2;
 
 export async function measureLone(committer: Committer, count: number): Promise<Figures> {
   const latenciesMs = new Float64Array(count);
@@ -44,18 +46,23 @@ export async function measureRate(
   const count = rate * seconds;
   const [committedMs, acceptedMs] = [new Float64Array(count), new Float64Array(count)];
   const blocks = new Set<number>();
-  const [before, othersBefore] = [cpuSecondsOf(service), cpuSecondsOf(others)];
-  const startMs = performance.now();
-  await Promise.all(
-    Array.from({ length: count }, async (_, index) => {
-      const dueMs = startMs + (index * 1_000) / rate;
-      await sleep(Math.max(0, dueMs - performance.now()));
-      const { block, acceptedAtMs } = await committer.commit();
-      blocks.add(block);
-      acceptedMs[index] = acceptedAtMs - dueMs;
-      committedMs[index] = performance.now() - dueMs;
-    }),
-  );
+  const startMs = performance.now() + LEAD_IN_SECONDS * 1_000;
+  const send = async (index: number): Promise<void> => {
+    const dueMs = startMs + (index * 1_000) / rate;
+    await sleep(Math.max(0, dueMs - performance.now()));
+    const { block, acceptedAtMs } = await committer.commit();
+    if (index < 0) return;
+    blocks.add(block);
+    acceptedMs[index] = acceptedAtMs - dueMs;
+    committedMs[index] = performance.now() - dueMs;
+  };
+  const leadIn = rate * LEAD_IN_SECONDS;
+  const [[before, othersBefore]] = await Promise.all([
+    sleep(LEAD_IN_SECONDS * 1_000).then(
+      () => [cpuSecondsOf(service), cpuSecondsOf(others)] as const,
+    ),
+    ...Array.from({ length: leadIn + count }, (_, index) => send(index - leadIn)),
+  ]);
   const { p50, p99 } = latencyReportOf(committedMs);
   const figures: Figures = {
     'commit p50 ms': p50,
