@@ -192,6 +192,25 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, transactions[0]!), 'again').toEqual([200]);
   });
 
+  test('submits the cut for a lone transaction without waiting until it is ordered', async () => {
+    const adapter = await startJoined();
+    const bytes = makeTransaction(client, 'trial');
+    log.isStalled = true;
+    const answered = broadcast(adapter, bytes);
+    await expect.poll(() => log.ids.slice(1)).toEqual([readEnvelope(bytes).transactionId, 'cut-1']);
+    log.isStalled = false;
+    expect(await answered).toEqual([200]);
+  });
+
+  test('cuts a block whose first cut was ordered before its transactions', async () => {
+    const adapter = await startJoined();
+    await log.client().channel('trial').submit('{"cut":1}', { id: 'cut-1' });
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([200]);
+    const { blocks } = await deliver(adapter, seek(peer, 1n, 1n));
+    expect(blocks[0]?.data?.dataList).toHaveLength(1);
+    expect(log.ids.slice(3)).toEqual([expect.stringMatching(/^cut-1-/)]);
+  });
+
   test('logs once when it has caught up with a channel', async () => {
     await broadcast(await startJoined(), makeTransaction(client, 'trial'));
     expect(lines.filter((line) => line.startsWith('Serving the channel'))).toHaveLength(1);

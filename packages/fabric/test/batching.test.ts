@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Batcher, blockEndMs } from '../src/adapter/batching.ts';
+import { Batcher, blockEndMs, cutDelayMs } from '../src/adapter/batching.ts';
 
 describe('the batcher', () => {
   let gathering: Batcher;
@@ -9,7 +9,7 @@ describe('the batcher', () => {
 
   beforeEach(() => {
     vi.useFakeTimers({ now: 0 });
-    [gathering, left, count] = [new Batcher(), new Map(), 0];
+    [gathering, left, count] = [new Batcher(() => {}), new Map(), 0];
   });
   afterEach(() => vi.useRealTimers());
 
@@ -43,7 +43,14 @@ describe('the batcher', () => {
     add(400);
     vi.advanceTimersByTime(250);
     add(0);
+    vi.advanceTimersByTime(0);
     expect([...left.keys()]).toEqual([100, 250]);
+  });
+
+  test('sends a burst as one batch', () => {
+    for (const others of [0, 1, 2]) add(others);
+    vi.advanceTimersByTime(0);
+    expect([...left]).toEqual([[0, [0, 1, 2]]]);
   });
 
   test('does not delay transactions that fill a Cairn block', () => {
@@ -60,14 +67,24 @@ describe('a block is cut', () => {
     const everyMs = 1_000 / perSecond;
     for (let transactions = 1; ; transactions++) {
       const lastAtMs = transactions * everyMs;
-      const block = { transactions, previousAtMs: 0, firstAtMs: everyMs, lastAtMs };
+      const block = {
+        transactions,
+        previousAtMs: 0,
+        firstAtMs: everyMs,
+        lastAtMs,
+      };
       const endMs = blockEndMs(block, batchTimeoutMs);
       if (endMs < lastAtMs + everyMs) return Math.max(lastAtMs, endMs);
     }
   }
 
   test('immediately for a lone transaction', () => {
-    const block = { transactions: 1, previousAtMs: 0, firstAtMs: 400, lastAtMs: 400 };
+    const block = {
+      transactions: 1,
+      previousAtMs: 0,
+      firstAtMs: 400,
+      lastAtMs: 400,
+    };
     expect(blockEndMs(block, 2_000)).toBeLessThanOrEqual(400);
   });
 
@@ -81,7 +98,25 @@ describe('a block is cut', () => {
   });
 
   test('early if all clients are waiting for it', () => {
-    const block = { transactions: 400, previousAtMs: 0, firstAtMs: 50, lastAtMs: 100 };
+    const block = {
+      transactions: 400,
+      previousAtMs: 0,
+      firstAtMs: 50,
+      lastAtMs: 100,
+    };
     expect(blockEndMs(block, 2_000)).toBe(225);
+  });
+});
+
+describe('a cut', () => {
+  const batch = { transactions: 1, previousAtMs: 0, firstAtMs: 20, lastAtMs: 20 };
+
+  test('is sent with a lone transaction', () => {
+    expect(cutDelayMs({ ...batch, firstAtMs: 400, lastAtMs: 400 }, 2_000)).toBe(0);
+  });
+
+  test('is not sent with a batch soon after the previous block, unless BatchTimeout is short', () => {
+    expect(cutDelayMs(batch, 2_000)).toBeNull();
+    expect(cutDelayMs(batch, 10)).toBe(0);
   });
 });

@@ -22,9 +22,12 @@ const BLOCK_PAUSE_MS = 50;
  * exceeds the longest batching delay of any adapter.
  */
 const QUIET_MS = DELAY_MS_MAX + 25;
+/** A cut that is due this soon is sent with the batch, because ordering it separately is no faster. */
+const EARLY_CUT_MS = 10;
 
 /** Collects transactions and submits them together, in arrival order. */
 export class Batcher {
+  readonly #onRelease: (count: number) => void;
   #waiting: (() => void)[] = [];
   #bytes = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -35,6 +38,11 @@ export class Batcher {
    */
   #others = 0;
 
+  /** `onRelease` is called after a batch has been submitted, with its number of transactions. */
+  constructor(onRelease: (count: number) => void) {
+    this.#onRelease = onRelease;
+  }
+
   /** Adds a transaction. `others` is the number of other transactions that await a response. */
   add(bytes: number, others: number, submit: () => void): void {
     this.#waiting.push(submit);
@@ -42,7 +50,9 @@ export class Batcher {
     const wasIdle = performance.now() - this.#releasedAtMs > DELAY_MS_MAX;
     this.#others = Math.max(wasIdle ? 0 : this.#others, others);
     const pauseMs = Math.min(DELAY_MS_MAX, DELAY_PER_PENDING_MS * this.#others);
-    if (pauseMs === 0 || this.#bytes >= BATCH_BYTES_MAX) this.release();
+    if (this.#bytes >= BATCH_BYTES_MAX) this.release();
+    // Finish reading the socket first, so that a burst is not split by the cut that follows.
+    else if (pauseMs === 0) setImmediate(() => this.release());
     // Align to the wall clock, so that busy adapters submit at the same moment and share blocks.
     else this.#timer ??= setTimeout(() => this.release(), pauseMs - (Date.now() % pauseMs));
   }
@@ -57,6 +67,7 @@ export class Batcher {
     this.#releasedAtMs = performance.now();
     this.#others = Math.floor(this.#others / 2);
     for (const submit of waiting) submit();
+    this.#onRelease(waiting.length);
   }
 }
 
@@ -75,9 +86,15 @@ export interface OpenBlock {
  */
 export function blockEndMs(block: OpenBlock, batchTimeoutMs: number): number {
   const { transactions, previousAtMs, firstAtMs, lastAtMs } = block;
-  return Math.min(
-    previousAtMs + BLOCK_PAUSE_MS * Math.sqrt(transactions),
-    lastAtMs + QUIET_MS,
-    firstAtMs + batchTimeoutMs,
-  );
+  const timeoutAtMs = Math.min(lastAtMs + QUIET_MS, firstAtMs + batchTimeoutMs);
+  return Math.min(timeoutAtMs, previousAtMs + BLOCK_PAUSE_MS * Math.sqrt(transactions));
+}
+
+/**
+ * Returns how long after a batch to submit a cut, without waiting until the batch is ordered, so
+ * that the cut needs no Cairn block of its own. Returns null if the Fabric block stays open. `block`
+ * includes the batch, which was sent at `lastAtMs`.
+ */
+export function cutDelayMs(block: OpenBlock, batchTimeoutMs: number): number | null {
+  return blockEndMs(block, batchTimeoutMs) <= block.lastAtMs + EARLY_CUT_MS ? 0 : null;
 }

@@ -5,6 +5,7 @@
  * It can resume from any point, because blocks that are missing on disk are derived again.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CairnError,
   type ChannelClient,
@@ -31,7 +32,7 @@ import {
 import { type ReadEnvelope, readEnvelope } from '../envelopes.ts';
 import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
-import { Batcher, blockEndMs } from './batching.ts';
+import { Batcher, blockEndMs, cutDelayMs } from './batching.ts';
 import type { BlockStore, CairnPlace } from './block-store.ts';
 import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
@@ -56,7 +57,7 @@ interface ConfigDocument {
   readonly config?: Configuration['config'];
 }
 
-/** A cut request that arrived too early to end a block is retried after this delay. */
+/** A cut request that has failed, or has not appeared in a Cairn block, is retried after this delay. */
 const CUT_RETRY_MS = 500;
 /**
  * After this long without a connection, streams are closed so that peers try another adapter. A
@@ -92,7 +93,7 @@ export class FollowedChannel {
   /** Aborting this controller restarts the Cairn block stream from the store's last block. */
   #round = new AbortController();
   readonly #orders = new Map<string, Order>();
-  readonly #batcher = new Batcher();
+  readonly #batcher = new Batcher((count) => this.#cutAfterBatch(count));
   #state: Derivation | null = null;
   /** The number of Cairn blocks processed so far. */
   #cairnHeight = 0;
@@ -227,7 +228,7 @@ export class FollowedChannel {
         const what = isFull ? 'No disk space for the next block' : 'Cannot reach Cairn';
         this.#options.log.warn({ reason: (error as Error).message }, what);
         if (isFull) this.#waitForCairn();
-        await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+        await sleep(RETRY_MS);
       }
     }
   }
@@ -414,26 +415,46 @@ export class FollowedChannel {
     clearTimeout(this.#cut);
     const state = this.#state;
     if (state === null || this.#isCutting || !this.#isPending(state.next)) return;
-    const block = { ...this.#times, transactions: state.pending.length };
+    const block = {
+      ...this.#times,
+      transactions: state.pending.length,
+    };
     const leftMs = blockEndMs(block, state.configuration.batchTimeoutMs) - performance.now();
-    this.#cut = setTimeout(() => this.#submitCut(), Math.max(0, leftMs));
+    this.#cut = setTimeout(() => this.#submitCut(0), Math.max(0, leftMs));
   }
 
-  async #submitCut(): Promise<void> {
-    const { orders } = this.#options;
-    const next = this.#state?.next ?? 0n;
+  #cutAfterBatch(count: number): void {
+    const state = this.#state;
+    if (state === null || this.#isCutting || this.failure !== null) return;
+    const lastAtMs = performance.now();
+    const block = {
+      previousAtMs: this.#times.previousAtMs,
+      firstAtMs: state.pending.length === 0 ? lastAtMs : this.#times.firstAtMs,
+      lastAtMs,
+      transactions: state.pending.length + count,
+    };
+    const delayMs = cutDelayMs(block, state.configuration.batchTimeoutMs);
+    if (delayMs !== null) void this.#submitCut(delayMs);
+  }
+
+  async #submitCut(delayMs: number): Promise<void> {
+    clearTimeout(this.#cut);
     this.#isCutting = true;
+    const next = this.#state?.next ?? 0n;
+    if (delayMs > 0) await sleep(delayMs);
     // Flush the batched transactions, so that they share a message with the cut and enter this
     // block.
-    this.#batcher.release();
+    else this.#batcher.release();
     // All adapters use the same id for the first attempt, so that only one cut is ordered.
-    for (let attempt = 0; this.#isPending(next); attempt++) {
-      const id =
-        attempt === 0 ? `cut-${next}` : `cut-${next}-${Math.random().toString(36).slice(2)}`;
-      await orders.submit(writeCut(next), { id }).catch(() => {}); // The loop retries.
+    let id = `cut-${next}`;
+    do {
+      const receipt = await this.#options.orders.submit(writeCut(next), { id }).catch(() => null);
+      // If the block is still open after this cut was processed, the cut was ordered too early.
+      const isProcessed = () => receipt !== null && receipt.block < this.#cairnHeight;
       const signal = AbortSignal.timeout(CUT_RETRY_MS);
-      while (this.#isPending(next) && !signal.aborted) await this.changed(signal);
-    }
+      while (this.#isPending(next) && !isProcessed() && !signal.aborted) await this.changed(signal);
+      id = `cut-${next}-${Math.random().toString(36).slice(2)}`;
+    } while (this.#isPending(next));
     this.#isCutting = false;
     this.#scheduleCut();
   }

@@ -25,6 +25,8 @@ export class OrderedLog {
   readonly #listeners: ConnectionListener[] = [];
   /** Makes submissions fail as if there were no leader. */
   isDown = false;
+  /** Withholds new blocks from followers. */
+  isStalled = false;
 
   get ids(): string[] {
     return [...this.#places.keys()];
@@ -87,7 +89,7 @@ export class OrderedLog {
     if (onConnectionChange) this.#listeners.push(onConnectionChange);
     let number = typeof from === 'object' ? from.number + 1 : Number(from);
     while (until?.aborted !== true) {
-      if (number < this.#blocks.length) yield this.#blockAt(number++);
+      if (number < this.#blocks.length && !this.isStalled) yield this.#blockAt(number++);
       else await setImmediate();
     }
   }
