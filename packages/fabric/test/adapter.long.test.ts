@@ -211,6 +211,24 @@ describe('an adapter', () => {
     expect(log.ids.slice(3)).toEqual([expect.stringMatching(/^cut-1-/)]);
   });
 
+  test('delivers the paced transactions of two adapters in identical blocks', async () => {
+    const adapters = [await startJoined('one'), await startJoined('two')];
+    for (const second of [1, 2, 3]) {
+      log.timestampMs = second * 1_000;
+      const send = (adapter: RunningAdapter) =>
+        broadcast(adapter, ...Array.from({ length: 20 }, () => makeTransaction(client, 'trial')));
+      expect((await Promise.all(adapters.map(send))).flat()).toEqual(Array(40).fill(200));
+    }
+    const read = async (adapter: RunningAdapter) => {
+      const { blocks } = await deliver(adapter, seek(peer, 1n, 'newest'));
+      return blocks.map(({ header, data }) => ({ header, data }));
+    };
+    const count = async () =>
+      (await read(adapters[0]!)).flatMap(({ data }) => data!.dataList).length;
+    await expect.poll(count, { timeout: 10_000 }).toBe(120);
+    await expect.poll(() => read(adapters[1]!)).toEqual(await read(adapters[0]!));
+  });
+
   test('logs once when it has caught up with a channel', async () => {
     await broadcast(await startJoined(), makeTransaction(client, 'trial'));
     expect(lines.filter((line) => line.startsWith('Serving the channel'))).toHaveLength(1);

@@ -13,9 +13,9 @@ describe('the batcher', () => {
   });
   afterEach(() => vi.useRealTimers());
 
-  function add(others: number, bytes = 3_000): void {
+  function add(others: number, bytes = 3_000, isPaced = false): void {
     const number = count++;
-    gathering.add(bytes, others, () => {
+    gathering.add(bytes, others, isPaced, () => {
       left.set(Date.now(), [...(left.get(Date.now()) ?? []), number]);
     });
   }
@@ -53,6 +53,15 @@ describe('the batcher', () => {
     expect([...left]).toEqual([[0, [0, 1, 2]]]);
   });
 
+  test('holds paced transactions until the next tenth of a second', () => {
+    for (let round = 0; round < 6; round++) {
+      vi.advanceTimersByTime(30);
+      add(0, 3_000, true);
+    }
+    vi.advanceTimersByTime(100);
+    expect(Object.fromEntries(left)).toEqual({ 100: [0, 1, 2], 200: [3, 4, 5] });
+  });
+
   test('does not delay transactions that fill a Cairn block', () => {
     add(50, 300_000);
     expect(left.size).toBe(0);
@@ -72,6 +81,7 @@ describe('a block is cut', () => {
         previousAtMs: 0,
         firstAtMs: everyMs,
         lastAtMs,
+        pacedRate: null,
       };
       const endMs = blockEndMs(block, batchTimeoutMs);
       if (endMs < lastAtMs + everyMs) return Math.max(lastAtMs, endMs);
@@ -84,6 +94,7 @@ describe('a block is cut', () => {
       previousAtMs: 0,
       firstAtMs: 400,
       lastAtMs: 400,
+      pacedRate: null,
     };
     expect(blockEndMs(block, 2_000)).toBeLessThanOrEqual(400);
   });
@@ -103,13 +114,14 @@ describe('a block is cut', () => {
       previousAtMs: 0,
       firstAtMs: 50,
       lastAtMs: 100,
+      pacedRate: null,
     };
     expect(blockEndMs(block, 2_000)).toBe(225);
   });
 });
 
 describe('a cut', () => {
-  const batch = { transactions: 1, previousAtMs: 0, firstAtMs: 20, lastAtMs: 20 };
+  const batch = { transactions: 1, previousAtMs: 0, firstAtMs: 20, lastAtMs: 20, pacedRate: null };
 
   test('is sent with a lone transaction', () => {
     expect(cutDelayMs({ ...batch, firstAtMs: 400, lastAtMs: 400 }, 2_000)).toBe(0);
@@ -118,5 +130,23 @@ describe('a cut', () => {
   test('is not sent with a batch soon after the previous block, unless BatchTimeout is short', () => {
     expect(cutDelayMs(batch, 2_000)).toBeNull();
     expect(cutDelayMs(batch, 10)).toBe(0);
+  });
+
+  test.each([
+    [40, 100],
+    [100, 200],
+    [400, 1_000],
+  ])('follows paced batches at %i transactions per second every %i ms', (pacedRate, intervalMs) => {
+    // The previous block arrived 20 ms after its batch was sent.
+    const delayAt = (lastAtMs: number) =>
+      cutDelayMs({ ...batch, previousAtMs: 20, lastAtMs, pacedRate }, 2_000);
+    const times = Array.from({ length: 20 }, (_, at) => 100 * (at + 1));
+    expect(times.find((each) => delayAt(each) !== null)).toBe(intervalMs);
+    expect(delayAt(intervalMs)).toBeGreaterThan(0);
+  });
+
+  test('is sent after a timeout if no further paced batch follows', () => {
+    expect(blockEndMs({ ...batch, pacedRate: 400 }, 2_000)).toBe(145);
+    expect(blockEndMs({ ...batch, pacedRate: 400 }, 100)).toBe(120);
   });
 });

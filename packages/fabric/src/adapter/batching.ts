@@ -11,7 +11,7 @@
  * counting the new one. A lone client that waits for each response is therefore never delayed.
  */
 const DELAY_PER_PENDING_MS = 10;
-const DELAY_MS_MAX = 100;
+export const DELAY_MS_MAX = 100;
 /** This many bytes fill a Cairn block, so waiting longer gains nothing. */
 const BATCH_BYTES_MAX = 2 ** 19;
 
@@ -24,6 +24,8 @@ const BLOCK_PAUSE_MS = 50;
 const QUIET_MS = DELAY_MS_MAX + 25;
 /** A cut that is due this soon is sent with the batch, because ordering it separately is no faster. */
 const EARLY_CUT_MS = 10;
+/** A paced batch is followed by its cut after this delay, so that other adapters' batches go first. */
+const PACED_CUT_DELAY_MS = 5;
 
 /** Collects transactions and submits them together, in arrival order. */
 export class Batcher {
@@ -44,12 +46,14 @@ export class Batcher {
   }
 
   /** Adds a transaction. `others` is the number of other transactions that await a response. */
-  add(bytes: number, others: number, submit: () => void): void {
+  add(bytes: number, others: number, isPaced: boolean, submit: () => void): void {
     this.#waiting.push(submit);
     this.#bytes += bytes;
     const wasIdle = performance.now() - this.#releasedAtMs > DELAY_MS_MAX;
     this.#others = Math.max(wasIdle ? 0 : this.#others, others);
-    const pauseMs = Math.min(DELAY_MS_MAX, DELAY_PER_PENDING_MS * this.#others);
+    const pauseMs = isPaced
+      ? DELAY_MS_MAX
+      : Math.min(DELAY_MS_MAX, DELAY_PER_PENDING_MS * this.#others);
     if (this.#bytes >= BATCH_BYTES_MAX) this.release();
     // Finish reading the socket first, so that a burst is not split by the cut that follows.
     else if (pauseMs === 0) setImmediate(() => this.release());
@@ -77,16 +81,19 @@ export interface OpenBlock {
   readonly previousAtMs: number;
   readonly firstAtMs: number;
   readonly lastAtMs: number;
+  /** The transactions per second if the adapters send paced batches, or else null. */
+  readonly pacedRate: number | null;
 }
 
 /**
  * Returns the time at which to cut a block that has not reached `BatchSize`. The square root makes
  * the block interval grow with the load but converge at a constant load: 0.25 s at 100 transactions
- * per second, and 1 s at 400.
+ * per second, and 1 s at 400. Paced batches bring their own cuts, so only the timeouts apply to them.
  */
 export function blockEndMs(block: OpenBlock, batchTimeoutMs: number): number {
-  const { transactions, previousAtMs, firstAtMs, lastAtMs } = block;
+  const { transactions, previousAtMs, firstAtMs, lastAtMs, pacedRate } = block;
   const timeoutAtMs = Math.min(lastAtMs + QUIET_MS, firstAtMs + batchTimeoutMs);
+  if (pacedRate !== null) return timeoutAtMs;
   return Math.min(timeoutAtMs, previousAtMs + BLOCK_PAUSE_MS * Math.sqrt(transactions));
 }
 
@@ -96,5 +103,11 @@ export function blockEndMs(block: OpenBlock, batchTimeoutMs: number): number {
  * includes the batch, which was sent at `lastAtMs`.
  */
 export function cutDelayMs(block: OpenBlock, batchTimeoutMs: number): number | null {
-  return blockEndMs(block, batchTimeoutMs) <= block.lastAtMs + EARLY_CUT_MS ? 0 : null;
+  const { previousAtMs, lastAtMs, pacedRate } = block;
+  if (pacedRate === null) {
+    return blockEndMs(block, batchTimeoutMs) <= lastAtMs + EARLY_CUT_MS ? 0 : null;
+  }
+  // The interval to which `blockEndMs` converges at this rate without pacing.
+  const intervalMs = (BLOCK_PAUSE_MS ** 2 * pacedRate) / 1_000;
+  return previousAtMs + intervalMs <= lastAtMs + DELAY_MS_MAX ? PACED_CUT_DELAY_MS : null;
 }

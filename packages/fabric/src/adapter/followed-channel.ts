@@ -32,10 +32,11 @@ import {
 import { type ReadEnvelope, readEnvelope } from '../envelopes.ts';
 import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
-import { Batcher, blockEndMs, cutDelayMs } from './batching.ts';
+import { Batcher, blockEndMs, cutDelayMs, DELAY_MS_MAX } from './batching.ts';
 import type { BlockStore, CairnPlace } from './block-store.ts';
 import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
+import { Pacer } from './pacer.ts';
 
 export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'info' | 'transaction' | 'block'>;
 
@@ -94,6 +95,7 @@ export class FollowedChannel {
   #round = new AbortController();
   readonly #orders = new Map<string, Order>();
   readonly #batcher = new Batcher((count) => this.#cutAfterBatch(count));
+  readonly #pacer = new Pacer();
   #state: Derivation | null = null;
   /** The number of Cairn blocks processed so far. */
   #cairnHeight = 0;
@@ -182,8 +184,9 @@ export class FollowedChannel {
     const others = this.#orders.size;
     this.#orders.set(id, order);
     try {
+      const isPaced = this.#pacedRate !== null;
       const { block: number = 0, index = 0 } = await new Promise<Place>((resolve) =>
-        this.#batcher.add(bytes.length, others, () => resolve(this.#submit(id, bytes))),
+        this.#batcher.add(bytes.length, others, isPaced, () => resolve(this.#submit(id, bytes))),
       );
       while (order.outcome === undefined && this.#cairnHeight <= number) {
         if (!this.isServing) throw new ContactLost(UNKNOWN);
@@ -382,6 +385,7 @@ export class FollowedChannel {
       if (step.refusal === null) {
         if (this.#state.pending.length === 1) this.#times.firstAtMs = nowMs;
         this.#times.lastAtMs = nowMs;
+        if (!id.startsWith('cut-')) this.#pacer.record(cairn.timestampMs);
       } else if (!id.startsWith('cut-')) {
         this.#options.log.warn(
           { transaction: id, reason: step.refusal },
@@ -411,6 +415,12 @@ export class FollowedChannel {
     }
   }
 
+  /** Null unless batches are paced. A short `BatchTimeout` leaves no time to hold transactions. */
+  get #pacedRate(): number | null {
+    const hasTime = (this.configuration?.batchTimeoutMs ?? 0) >= DELAY_MS_MAX;
+    return hasTime && this.#pacer.isPacing ? this.#pacer.rate : null;
+  }
+
   #scheduleCut(): void {
     clearTimeout(this.#cut);
     const state = this.#state;
@@ -418,6 +428,7 @@ export class FollowedChannel {
     const block = {
       ...this.#times,
       transactions: state.pending.length,
+      pacedRate: this.#pacedRate,
     };
     const leftMs = blockEndMs(block, state.configuration.batchTimeoutMs) - performance.now();
     this.#cut = setTimeout(() => this.#submitCut(0), Math.max(0, leftMs));
@@ -432,6 +443,7 @@ export class FollowedChannel {
       firstAtMs: state.pending.length === 0 ? lastAtMs : this.#times.firstAtMs,
       lastAtMs,
       transactions: state.pending.length + count,
+      pacedRate: this.#pacedRate,
     };
     const delayMs = cutDelayMs(block, state.configuration.batchTimeoutMs);
     if (delayMs !== null) void this.#submitCut(delayMs);

@@ -27,6 +27,8 @@ export class OrderedLog {
   isDown = false;
   /** Withholds new blocks from followers. */
   isStalled = false;
+  /** The timestamp of every block that is read from now on. */
+  timestampMs = 0;
 
   get ids(): string[] {
     return [...this.#places.keys()];
@@ -100,6 +102,7 @@ export class OrderedLog {
     return {
       configNumber: this.#blocks.findLastIndex((each, at) => at <= number && !Array.isArray(each)),
       number,
+      timestampMs: this.timestampMs,
       hash: hashAt(number),
       previousHash: hashAt(number - 1),
       kind: isData ? 'data' : 'config',
