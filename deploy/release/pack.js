@@ -234,12 +234,12 @@ function repository() {
  *
  * npm's `--omit=dev` would also drop libraries that any other workspace uses for development.
  */
-function billOfMaterials(workspace, libraries) {
+function billOfMaterials(workspace, libraries, optional) {
   const words = ['sbom', '--sbom-format=cyclonedx', '--workspace', `packages/${workspace}`];
   const options = { cwd: checkout, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
   const bill = JSON.parse(execFileSync(...npmCommand(...words), options));
   const workspaces = [...workspacesOf(workspace)];
-  const direct = libraries ?? Object.assign({}, ...workspaces.map(dependenciesOf));
+  const direct = libraries ?? Object.assign({}, optional, ...workspaces.map(dependenciesOf));
   const used = new Set([
     ...workspaces.map((each) => `@cairn/${each}@${manifestOf(each).version}`),
     ...Object.entries(direct).map(([name, version]) => `${name}@${version}`),
@@ -284,7 +284,8 @@ function pack({ workspace, files, written = {}, manifest, libraries }, target) {
     if (status !== 0) throw new Error(stderr);
     // Derive the file name as npm does, because npm's output differs between versions.
     const path = join(target, `${name.slice(1).replace('/', '-')}-${version}.tgz`);
-    writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), billOfMaterials(workspace, libraries));
+    const bill = billOfMaterials(workspace, libraries, manifest.optionalDependencies);
+    writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), bill);
     return path;
   } finally {
     rmSync(folder, { recursive: true });

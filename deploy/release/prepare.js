@@ -3,7 +3,7 @@
  * local clone. npm also runs this script for installs inside the clone, where it does nothing.
  *
  *   npm install --allow-git=all git+https://...    install the library and the CLI as one package
- *   npm install --omit=optional ...                omit LMDB, which only orderers need
+ *   npm install --omit=optional ...                omit the native code that only servers use
  *   npm run prepare                                do nothing
  */
 import { spawnSync } from 'node:child_process';
