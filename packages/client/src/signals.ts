@@ -65,22 +65,22 @@ export async function* endingWith<T>(
   }
 }
 
-/** Resolves when `begin` calls `done`. Aborting the signal cancels the operation. */
+/** Resolves when `begin` calls `done`. Aborting any of the signals cancels the operation. */
 export function untilDoneOrAborted(
-  signal: AbortSignal,
+  signals: readonly AbortSignal[],
   begin: (done: () => void) => Cancellable,
 ): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
+  if (signals.some(({ aborted }) => aborted)) return Promise.resolve();
   return new Promise((resolve) => {
     const finish = () => {
-      signal.removeEventListener('abort', abort);
+      for (const signal of signals) signal.removeEventListener('abort', abort);
       resolve();
     };
     const abort = () => {
       begun.cancel();
       finish();
     };
-    signal.addEventListener('abort', abort);
+    for (const signal of signals) withManyListeners(signal).addEventListener('abort', abort);
     const begun = begin(finish);
   });
 }

@@ -88,9 +88,10 @@ export function jsonOfBlock(block: Block, naming: BlockNaming): BlockJson {
   return { ...jsonOfHeader(block, naming), transactions };
 }
 
-export function jsonOfTransaction(transaction: Transaction): TransactionJson {
+/** Callers in Node.js can pass its native base64 encoder, which is much faster. */
+export function jsonOfTransaction(transaction: Transaction, encode = toBase64): TransactionJson {
   const { id, payload, author, signature } = transaction;
-  const json = { id, payload: toBase64(payload) };
+  const json = { id, payload: encode(payload) };
   if (author === undefined || signature === undefined) return json;
   return { ...json, author: encodeKey(author), signature: toHex(signature) };
 }

@@ -21,7 +21,7 @@ import { type BusMessage, isReceipt, type Receipt, refusal } from '@cairn/transp
 import { checkOptions, readChecks } from '../checks.ts';
 import type { Author, ConfigureOptions, ReadOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
-import { type AskingPorts, ask } from '../read/asking.ts';
+import { type AskingPorts, ask, signalsOf } from '../read/asking.ts';
 import { countDown } from '../read/deadline.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import { badReply, fieldsIn } from '../read/replies.ts';
@@ -112,7 +112,7 @@ async function sendChange(
     read: (reply: BusMessage) => outcomeIn(reply, pin),
     timeoutMs,
   };
-  return await ask(ports, question, options.signal);
+  return await ask(ports, { ...question, signals: signalsOf(ports, options.signal) });
 }
 
 function outcomeIn(message: BusMessage, pin: ChannelPin): Receipt | null {

@@ -27,7 +27,7 @@ import {
   TIMEOUT_MS_DEFAULT,
 } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import { eitherSignal, untilDoneOrAborted } from '../signals.ts';
+import { throwIfAborted, untilDoneOrAborted } from '../signals.ts';
 import { explainAbsence, noAnswer as noOrdererAnswers } from './presence.ts';
 
 export interface Question<T> {
@@ -55,7 +55,8 @@ export interface Question<T> {
    * the request is retried.
    */
   readonly isKnown?: boolean | undefined;
-  readonly signal: AbortSignal;
+  /** Any of these cancels the request. Combining them would cost an `AbortSignal` per request. */
+  readonly signals: readonly AbortSignal[];
 }
 
 export interface AskingPorts {
@@ -74,21 +75,14 @@ type Attempt<T> =
   | { readonly kind: 'refused'; readonly refusal: Refusal }
   | { readonly kind: 'unexpected'; readonly refusal: Refusal };
 
-/** Rejects with a `CairnError`: either the orderer's error or the failure of the last attempt. */
-export async function ask<T>(
-  ports: AskingPorts,
-  question: Omit<Question<T>, 'signal'>,
-  callerSignal: AbortSignal | undefined,
-): Promise<T> {
-  const { signal, release } = eitherSignal(ports.closed, callerSignal);
-  try {
-    return await requestWithRetries(ports, { ...question, signal });
-  } finally {
-    release();
-  }
-}
+/** Returns the signals that cancel a request: the client's, and the caller's if it has one. */
+export const signalsOf = (
+  { closed }: AskingPorts,
+  signal: AbortSignal | undefined,
+): AbortSignal[] => (signal === undefined ? [closed] : [closed, signal]);
 
-async function requestWithRetries<T>(ports: AskingPorts, question: Question<T>): Promise<T> {
+/** Rejects with a `CairnError`: either the orderer's error or the failure of the last attempt. */
+export async function ask<T>(ports: AskingPorts, question: Question<T>): Promise<T> {
   const { clock, random, timeoutMs = TIMEOUT_MS_DEFAULT } = ports;
   const deadlineMs = clock.monotonicMs() + (question.timeoutMs ?? timeoutMs);
   const remainingMs = () => Math.max(1, deadlineMs - clock.monotonicMs());
@@ -96,7 +90,7 @@ async function requestWithRetries<T>(ports: AskingPorts, question: Question<T>):
   for (let attempt = 1; ; attempt++) {
     const longestMs = attemptTimeoutMs(question, attempt);
     const result = await attemptOnce(ports, question, remainingMs, longestMs);
-    question.signal.throwIfAborted();
+    question.signals.forEach(throwIfAborted);
     if (result.kind === 'answer') return result.value;
     if (result.kind === 'unexpected' && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
     const { error } = result.refusal;
@@ -110,8 +104,8 @@ async function requestWithRetries<T>(ports: AskingPorts, question: Question<T>):
       if (error.code === 'CHANNEL_MISMATCH') question.pin.giveUpFor(result.refusal.channelId);
       throw new CairnError(result.refusal);
     }
-    await untilDoneOrAborted(question.signal, (done) => clock.after(pauseMs, done));
-    question.signal.throwIfAborted();
+    await untilDoneOrAborted(question.signals, (done) => clock.after(pauseMs, done));
+    question.signals.forEach(throwIfAborted);
   }
 }
 
@@ -128,7 +122,7 @@ async function attemptOnce<T>(
   remainingMs: () => number,
   longestMs: number,
 ): Promise<Attempt<T>> {
-  await waitForConnection(ports, remainingMs(), question.signal);
+  if (!ports.connection.connected) await waitForConnection(ports, remainingMs(), question.signals);
   if (!ports.connection.connected) return refused(notConnected(ports.connection));
   const outcome = await requestOnce(ports.bus, question, Math.min(longestMs, remainingMs()));
   switch (outcome.kind) {
@@ -152,10 +146,10 @@ async function explainNoResponders(
   question: Question<unknown>,
   timeoutMs: number,
 ): Promise<Refusal> {
-  const { unserved, signal, pin } = question;
+  const { unserved, signals, pin } = question;
   if (unserved.error.code !== 'CHANNEL_NOT_FOUND') return unserved;
   let why = noOrdererAnswers(pin.channel);
-  await waitAtMost(ports.clock, timeoutMs, signal, (done) =>
+  await waitAtMost(ports.clock, timeoutMs, signals, (done) =>
     explainAbsence(ports, pin.channel, (answer) => {
       why = answer;
       done();
@@ -169,9 +163,9 @@ async function requestOnce(
   question: Question<unknown>,
   timeoutMs: number,
 ): Promise<RequestOutcome> {
-  const { subject, payload, headers = {}, signal } = question;
+  const { subject, payload, headers = {}, signals } = question;
   let outcome: RequestOutcome = { kind: 'disconnected' };
-  await untilDoneOrAborted(signal, (done) => {
+  await untilDoneOrAborted(signals, (done) => {
     const request = bus.request(subject, payload, { timeoutMs, headers }, (received) => {
       outcome = received;
       done();
@@ -185,20 +179,20 @@ async function requestOnce(
 export function waitForConnection(
   { clock, connection }: AskingPorts,
   timeoutMs: number | null,
-  signal: AbortSignal,
+  signals: readonly AbortSignal[],
 ): Promise<void> {
-  return waitAtMost(clock, timeoutMs, signal, (done) => connection.whenConnected(done));
+  return waitAtMost(clock, timeoutMs, signals, (done) => connection.whenConnected(done));
 }
 
-/** Resolves when `begin` calls `done`, or cancels it at the signal or the optional timeout. */
+/** Resolves when `begin` calls `done`, or cancels it at a signal or the optional timeout. */
 function waitAtMost(
   clock: Clock,
   timeoutMs: number | null,
-  signal: AbortSignal,
+  signals: readonly AbortSignal[],
   begin: (done: () => void) => Cancellable,
 ): Promise<void> {
-  if (timeoutMs === null) return untilDoneOrAborted(signal, begin);
-  return untilDoneOrAborted(signal, (done) => {
+  if (timeoutMs === null) return untilDoneOrAborted(signals, begin);
+  return untilDoneOrAborted(signals, (done) => {
     const timer = clock.after(timeoutMs, () => {
       waiting.cancel();
       done();

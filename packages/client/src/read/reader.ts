@@ -48,7 +48,7 @@ import {
 import type { BlockOptions, FollowOptions, Place, ProveOptions, ReadOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { eitherSignal, throwIfAborted } from '../signals.ts';
-import { type AskingPorts, ask, type Question } from './asking.ts';
+import { type AskingPorts, ask, type Question, signalsOf } from './asking.ts';
 import { splitBatch } from './block-batch.ts';
 import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
 import { ChannelVerifier, type Verification, type VerifiedExcerpt } from './channel-verifier.ts';
@@ -513,11 +513,12 @@ export class ChannelReader {
 
   #ask<T>(
     source: Source,
-    question: Omit<Question<T>, keyof Source | 'pin' | 'signal' | 'timeoutMs'>,
+    question: Omit<Question<T>, keyof Source | 'pin' | 'signals' | 'timeoutMs'>,
     { timeoutMs, signal }: ReadOptions,
   ): Promise<T> {
     const { pin } = this.#options;
-    return ask(this.#ports, { ...source, ...question, pin, timeoutMs }, signal);
+    const signals = signalsOf(this.#ports, signal);
+    return ask(this.#ports, { pin, timeoutMs, signals, ...source, ...question });
   }
 
   #source(verb: 'fetch' | 'info', orderer?: string): Source {

@@ -78,7 +78,7 @@ export async function* streamBlocks<T>(
     mismatches: 0,
   };
   while (to === null || progress.next <= to) {
-    await waitForConnection(ports, stallTimeoutMs, signal);
+    await waitForConnection(ports, stallTimeoutMs, [signal]);
     signal.throwIfAborted();
     if (stallTimeoutMs !== null && !connection.connected) {
       throw new CairnError(notConnected(connection));
@@ -205,7 +205,7 @@ async function pause(
   // Retry the first interruption immediately, because another orderer can take over.
   if (failures === 1) return;
   const delayMs = backoffMs(random, failures, why.error.retryAfterMs ?? null);
-  await untilDoneOrAborted(signal, (done) => clock.after(delayMs, done));
+  await untilDoneOrAborted([signal], (done) => clock.after(delayMs, done));
 }
 
 /**

@@ -9,8 +9,8 @@ import {
   type BlockJson,
   type BlockNaming,
   type HeaderJson,
-  jsonOfBlock,
   jsonOfHeader,
+  jsonOfTransaction,
   type Transaction,
   transactionAt,
 } from '@cairn/ledger';
@@ -67,7 +67,10 @@ export function createVerifiedBlock(
       decoded ??= decodeTransactions(block);
       return decoded;
     },
-    toJSON: () => jsonOfBlock(afterCheck(block), naming),
+    toJSON: () => ({
+      ...afterCheck(header),
+      transactions: decodeTransactions(block).map((each) => jsonOfTransaction(each, toBase64)),
+    }),
   };
   if (checkSignature === undefined) return verified;
   return Object.defineProperties(verified, {
@@ -75,6 +78,9 @@ export function createVerifiedBlock(
     bytes: { get: () => afterCheck(bytes) },
   });
 }
+
+/** `decodeTransactions` returns payloads as `Buffer` views. */
+const toBase64 = (payload: Uint8Array): string => (payload as Buffer).toString('base64');
 
 function decodeTransactions(block: Block): Transaction[] {
   const body = { ...block.body, bytes: asBuffer(block.body.bytes) };
