@@ -27,7 +27,7 @@ export const expected = (kind: string, ifMissing = 'is missing') => ({
 const base64Schema = z
   .string(expected('string'))
   // Many encoders wrap lines. Spaces are not removed, because plain text could then pass as base64.
-  .overwrite((text) => text.replace(/[\r\n]/g, ''))
+  .overwrite((text) => text.replace(/[\r\n]+/g, ''))
   .regex(
     /^[\w+/=-]*$/,
     'has a space or another character that is not base64; use "text" for plain text',
@@ -80,8 +80,10 @@ export async function readBody(request: RouteRequest): Promise<Uint8Array> {
 const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
 /** Matches a field name with its value if that is a scalar, any other string, or a brace. */
 const TOKENS = new RegExp(String.raw`(${STRING})\s*:\s*(${STRING}|[\w.+-]+)?|${STRING}|[{}]`, 'g');
-/** About twice as many as a valid batch has without repeated names. */
-const TOKENS_MAX = 20 * COUNT_MAX;
+/** Without repeated names, a valid batch has at most 8 values per transaction. */
+const VALUES_MAX = 10 * COUNT_MAX;
+/** zod describes every fault, which is slow, so validation stops after the first faulty chunk. */
+const CHUNK_ITEMS = 50;
 
 /**
  * Describes a field that is repeated with another value, of which `JSON.parse` keeps only the last.
@@ -90,9 +92,7 @@ const TOKENS_MAX = 20 * COUNT_MAX;
 function describeRepeatedField(text: string, source: string): string | null {
   const open: Map<string, string | undefined>[] = [];
   let item = -1;
-  let count = 0;
   for (const [token, quoted, value] of text.matchAll(TOKENS)) {
-    if (++count > TOKENS_MAX) return `${source} repeats field names. Specify each field once.`;
     if (token === '{' && open.length === 1) item++;
     if (token === '{') open.push(new Map());
     if (token === '}') open.pop();
@@ -110,15 +110,53 @@ function describeRepeatedField(text: string, source: string): string | null {
   return null;
 }
 
+/**
+ * Counts the values in JSON text. If the text has only one field, also counts that array's items.
+ * Parsing takes time for each value, so this much cheaper scan bounds the parser's work.
+ */
+function measureJson(body: Uint8Array): { readonly values: number; readonly items: number } {
+  let [values, items, depth, isOneArray] = [0, 1, 0, true];
+  for (let at = 0; at < body.length; at++) {
+    const byte = body[at];
+    if (byte === QUOTE) {
+      while (++at < body.length && body[at] !== QUOTE) if (body[at] === BACKSLASH) at++;
+    } else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
+      values++;
+      if (++depth === 2 && byte === OPEN_OBJECT) isOneArray = false;
+    } else if (byte === COMMA) {
+      values++;
+      if (depth === 1) isOneArray = false;
+      if (depth === 2) items++;
+    } else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth--;
+  }
+  return { values, items: isOneArray ? items : 0 };
+}
+
+const [QUOTE, BACKSLASH, COMMA, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] =
+  Buffer.from('"\\,[]{}');
+
+function checkCount(count: number): void {
+  if (count <= COUNT_MAX) return;
+  const message = `The request has ${count} transactions; at most ${COUNT_MAX} are allowed.`;
+  throw cairnError('BATCH_TOO_LARGE', { message });
+}
+
 /** Error messages show `example`, which is a valid body, and call the input `source`. */
-export function parseBody<Body>(
+export function parseBody<Item>(
   body: Uint8Array,
-  schema: z.ZodType<Body>,
+  schema: z.ZodType<{ transactions: Item[] }>,
   example: string,
   source = 'The body',
-): Body {
+): { readonly transactions: Item[] } {
   const malformed = (message: string): CairnError =>
     cairnError('MALFORMED_REQUEST', { message: `${message} Example body: ${example}.` });
+  const { values, items } = measureJson(body);
+  if (values > VALUES_MAX) {
+    checkCount(items);
+    throw malformed(
+      `${source} repeats field names or has over ${VALUES_MAX} values. Specify each field once.`,
+    );
+  }
   let text: string;
   let value: unknown;
   try {
@@ -129,20 +167,23 @@ export function parseBody<Body>(
     const fault = error instanceof SyntaxError ? `JSON: ${error.message}` : 'UTF-8';
     throw malformed(`${source} is not valid ${fault}.`);
   }
-  // Check the count first, because validating a million entries would take too long.
   const { transactions } = Object(value) as { readonly transactions?: unknown };
   const length = Array.isArray(transactions) ? transactions.length : 0;
-  if (length > COUNT_MAX) {
-    const message = `The request has ${length} transactions; at most ${COUNT_MAX} are allowed.`;
-    throw cairnError('BATCH_TOO_LARGE', { message });
-  }
-  const read = schema.safeParse(value);
-  if (read.success) {
-    const repeated = describeRepeatedField(text, source);
-    if (repeated !== null) throw malformed(repeated);
-    return read.data;
-  }
-  const [issue] = read.error.issues;
-  const fault = issue?.message.slice(0, FAULT_LENGTH_MAX);
-  throw malformed(`${issue?.path.join('.') || source}: ${fault}.`);
+  checkCount(length);
+  const valid: Item[] = [];
+  do {
+    const first = valid.length;
+    const chunk =
+      length > CHUNK_ITEMS && (transactions as unknown[]).slice(first, first + CHUNK_ITEMS);
+    const read = schema.safeParse(chunk ? { ...(value as object), transactions: chunk } : value);
+    if (!read.success) {
+      const { message, path } = read.error.issues[0]!;
+      const place = path.map((step) => (typeof step === 'number' ? first + step : step)).join('.');
+      throw malformed(`${place || source}: ${message.slice(0, FAULT_LENGTH_MAX)}.`);
+    }
+    valid.push(...read.data.transactions);
+  } while (valid.length < length);
+  const repeated = describeRepeatedField(text, source);
+  if (repeated !== null) throw malformed(repeated);
+  return { transactions: valid };
 }
