@@ -80,7 +80,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   app.get('/version', () => json(200, release));
   app.get('/loglevel', () => json(200, { level: log.level }));
   app.put('/loglevel', async (context) => {
-    const level = readLevel(await readBody(context.req.raw, BODY_BYTES_MAX));
+    const level = readLevel(await readBody(context.env.incoming, BODY_BYTES_MAX));
     if (level === null) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
     log.level = level;
     return json(200, { level });

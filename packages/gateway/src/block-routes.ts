@@ -1,7 +1,8 @@
 /** Routes that read a single block or a page of blocks. */
 
+import { setImmediate } from 'node:timers/promises';
 import type { BlockName, ChannelClient } from '@cairn/client';
-import { bytesResponse, jsonText, revalidationHeaders, throttled, unchanged } from '@cairn/http';
+import { jsonText, respond, revalidationHeaders, throttled, unchanged } from '@cairn/http';
 import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes } from '@cairn/transport';
 import { parseAccept } from 'hono/utils/accept';
@@ -97,12 +98,26 @@ export const blockRoutes: readonly Route[] = [
   },
 ];
 
+let turn: Promise<void> | null = null;
+
+/**
+ * Resumes all callers together in the next turn of the event loop. Their NATS requests then share
+ * one write, and the orderers receive and answer them in batches.
+ */
+function nextTurn(): Promise<void> {
+  turn ??= setImmediate().then(() => {
+    turn = null;
+  });
+  return turn;
+}
+
 async function getBlock({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
   const waitMs = parseWaitMs(request);
   const selector = parseChannel(request);
   const name = parseBlockName(request.path('block'));
   const { reading } = request;
-  const options = { ...reading, waitMs, timeoutMs: reading.timeoutMs + waitMs };
+  const options = { signal: reading.signal, waitMs, timeoutMs: reading.timeoutMs + waitMs };
+  await nextTurn();
   const found = channels.use(selector, (channel) =>
     channel.block(name, options).catch(retryIfMissing),
   );
@@ -114,7 +129,7 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
   if (known !== null) return known;
   const fields = revalidationHeaders(tag);
   return isBytes
-    ? bytesResponse(block.bytes, { 'Content-Type': contentTypes.bytes, ...fields })
+    ? respond(block.bytes, { 'Content-Type': contentTypes.bytes, ...fields })
     : jsonText(200, `{"status":200,"block":${JSON.stringify(block)}}`, fields);
 }
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import type { ConsoleFile } from '@cairn/console';
 import type { ServerEnvironment } from '@cairn/http';
-import { forwardedPrefix, plainText, refuseWith, rootFrom } from '@cairn/http';
+import { forwardedPrefix, plainText, refuseWith, respond, rootFrom } from '@cairn/http';
 import type { Context, Hono } from 'hono';
 import { acceptsGzip, prefersHtml } from './negotiation.ts';
 
@@ -70,7 +70,7 @@ async function pageResponse({ req }: Context): Promise<Response> {
     'Content-Security-Policy': isFront ? frontPolicy : policy,
     'Referrer-Policy': 'no-referrer',
   };
-  return new Response(text, { headers });
+  return respond(text, headers);
 }
 
 function partResponse(
@@ -81,6 +81,6 @@ function partResponse(
   const compressed = Buffer.from(gzip, 'base64');
   const headers = { 'Content-Type': type, Vary: 'Accept-Encoding', ...fields };
   return isCompressed
-    ? new Response(compressed, { headers: { ...headers, 'Content-Encoding': 'gzip' } })
-    : new Response(gunzipSync(compressed), { headers });
+    ? respond(compressed, { ...headers, 'Content-Encoding': 'gzip' })
+    : respond(gunzipSync(compressed), headers);
 }

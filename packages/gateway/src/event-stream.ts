@@ -3,6 +3,7 @@
  * comments are sent between events to detect closed connections, and the response headers disable
  * proxy buffering.
  */
+import { respond } from '@cairn/http';
 import { type HeaderJson, utf8 } from '@cairn/ledger';
 import { CairnError, type ErrorCode } from '@cairn/transport';
 
@@ -41,7 +42,7 @@ export function eventStreamResponse(events: AsyncIterator<string>, ended: () => 
     },
     { highWaterMark: 1 },
   );
-  return new Response(body, { headers: { ...eventFields, 'X-Accel-Buffering': 'no' } });
+  return respond(body, { ...eventFields, 'X-Accel-Buffering': 'no' });
 }
 
 const eventFields = {
@@ -50,8 +51,7 @@ const eventFields = {
 };
 
 /** Returns a complete, non-streaming response with events that are already available. */
-export const eventsResponse = (events: string): Response =>
-  new Response(events, { headers: eventFields });
+export const eventsResponse = (events: string): Response => respond(events, eventFields);
 
 const endOfEvents = { done: true, value: undefined } as const;
 

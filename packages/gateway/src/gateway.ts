@@ -20,7 +20,7 @@ import {
   type UserAccess,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { type Context, Hono, type HonoRequest, type MiddlewareHandler } from 'hono';
+import { type Context, Hono, type HonoRequest } from 'hono';
 import { atomicRoute } from './atomic-route.ts';
 import { batchRoute } from './batch-route.ts';
 import { blockRoutes } from './block-routes.ts';
@@ -148,7 +148,6 @@ function createApp(
   context: RouteContext,
 ): Hono<ServerEnvironment> {
   const app = new Hono<ServerEnvironment>();
-  app.use(cancelHeadBody);
   const disconnected = () => (context.client.connected ? null : 'There is no connection to NATS.');
   // Health checks work without a token or a NATS connection.
   app.get('/livez', () => json(200, { live: true }));
@@ -172,14 +171,6 @@ function createApp(
   });
   return app;
 }
-
-/**
- * HEAD requests run the GET handler. Cancel the body so that no event stream waits for a reader.
- */
-const cancelHeadBody: MiddlewareHandler = async (context, next) => {
-  await next();
-  if (context.req.method === 'HEAD') await context.res.body?.cancel();
-};
 
 /**
  * Lets concurrent callers share one survey, since a survey queries every orderer of every channel.
@@ -216,11 +207,11 @@ function routerPath(path: string): string {
 
 function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteContext): void {
   app.on(route.method, routerPath(route.path), ({ req, env }) => {
-    const access = context.users.accessOf(req.header('Authorization'));
+    const access = context.users.accessOf(req.header('Authorization'), env.caller.arrivedAtMs);
     if ('error' in access) return refuse(access, { 'WWW-Authenticate': 'Bearer' });
     const refusal = refusalFor(access, route.method, req.param('channel'));
     if (refusal !== null) return refuse(refusal);
-    return handleRoute(route, context, routeRequest(req, env, access));
+    return handleRoute(route, context, routeRequest(req, env, access), req.method);
   });
 }
 
@@ -228,6 +219,7 @@ async function handleRoute(
   route: Route,
   context: RouteContext,
   request: RouteRequest,
+  method: string,
 ): Promise<Response> {
   try {
     const ignored = checkIgnoredInput(route, request);
@@ -235,6 +227,8 @@ async function handleRoute(
     if (!context.client.connected) return refuse(disconnected(route, request));
     const response = await route.handle(context, request);
     if (ignored !== '') response.headers.set(IGNORED_HEADER, ignored);
+    // HEAD requests run the GET handler. Cancel the body so that no event stream waits for a reader.
+    if (method === 'HEAD') await response.body?.cancel();
     return response;
   } catch (error) {
     if (request.signal.aborted) return new Response(null, { status: CALLER_GONE });
@@ -255,17 +249,19 @@ const CALLER_GONE = 499;
 
 function routeRequest(
   req: HonoRequest,
-  { caller }: ServerEnvironment['Bindings'],
+  { caller, incoming }: ServerEnvironment['Bindings'],
   access: UserAccess,
 ): RouteRequest {
-  const { signal } = req.raw;
+  const { signal } = caller;
+  // Use the headers that Node.js has parsed, because building web `Headers` validates them again.
+  const headers = incoming.headersDistinct;
   return {
     path: (name) => req.param(name) ?? '',
     query: (name) => soleValueOf(name, req.queries(name)),
     queryNames: () => Object.keys(req.query()),
-    header: (name) => req.header(name),
-    headerNames: () => [...req.raw.headers.keys()],
-    body: (bytesMax) => readBody(req.raw, bytesMax),
+    header: (name) => headers[name.toLowerCase()]?.join(', '),
+    headerNames: () => Object.keys(headers),
+    body: (bytesMax) => readBody(incoming, bytesMax),
     caller,
     access,
     signal,

@@ -1,8 +1,8 @@
 /**
  * REST API users. A bearer token identifies the caller, and a file lists each user's permissions.
  *
- * The file is checked for changes before each request, so removing a user takes effect immediately.
- * While the file is unusable, every request is rejected.
+ * The file is checked for changes after each request has arrived, so removing a user takes effect
+ * immediately. While the file is unusable, every request is rejected.
  */
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
@@ -38,6 +38,8 @@ export class HttpUsers {
   #version = '';
   #text: string | null = null;
   #wasLinked = false;
+  /** The value of `performance.now()` before the last check began. */
+  #checkedAtMs = 0;
   /** Null if tokens are not required. */
   #byToken: UsersByToken | null = null;
 
@@ -49,6 +51,7 @@ export class HttpUsers {
 
   refresh(): void {
     if (this.#path === null) return;
+    this.#checkedAtMs = performance.now();
     const { version, isRecent, isLinked } = stateOf(this.#path);
     const isChanged = version !== this.#version;
     if (!isChanged && !isRecent) return;
@@ -69,8 +72,15 @@ export class HttpUsers {
     this.#events.changed();
   }
 
-  accessOf(authorization: string | undefined): UserAccess | Refusal {
-    this.refresh();
+  /**
+   * A check costs a system call, so requests that arrived before a check began share its result.
+   * That check has seen every change that was complete when those requests were sent.
+   */
+  accessOf(
+    authorization: string | undefined,
+    arrivedAtMs = performance.now(),
+  ): UserAccess | Refusal {
+    if (arrivedAtMs >= this.#checkedAtMs) this.refresh();
     if (this.#byToken === null) return fullAccess;
     const token = parseBearerToken(authorization);
     if (token === null) {

@@ -1,5 +1,6 @@
 /** Ensures that a route never silently drops a condition or filter of a request. */
 import { nearestOf } from '@cairn/client';
+import { memoize } from '@cairn/http';
 import {
   headerNames,
   isConditionHeader,
@@ -30,22 +31,25 @@ const SIGNATURE_ADVICE =
 export function checkIgnoredInput(route: Route, request: RouteRequest): string {
   const { parameters = [], method, isList, isStrict } = route;
   const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
-  const listed = `Its query parameters are: ${known.join(', ') || 'none'}.`;
-  const advice = method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
+  const advice = (): string => {
+    const listed = `Its query parameters are: ${known.join(', ') || 'none'}.`;
+    return method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
+  };
   const header = request.headerNames().find((name) => isDroppedHeader(route, request, name));
   if (header !== undefined) {
     const isSignature = method === 'POST' && signatureHeaders.includes(header);
-    const remedy = isSignature ? SIGNATURE_ADVICE : advice;
+    const remedy = isSignature ? SIGNATURE_ADVICE : advice();
     throw badHeader(`This route does not support the header ${quote(header)}. ${remedy}`);
   }
   if (isList && Number(request.header('Content-Length')) > EMPTY_BODY_BYTES_MAX) {
-    throw malformed(`This route does not read filters from the request body. ${advice}`);
+    throw malformed(`This route does not read filters from the request body. ${advice()}`);
   }
   const repeatsPath = (name: string): boolean =>
     request.path(name) !== '' && request.path(name) === request.query(name);
   const unknown = request
     .queryNames()
     .filter((name) => !known.includes(name) && !repeatsPath(name));
+  if (unknown.length === 0) return '';
   // Cache busters such as `t` and `nonce` must not be taken for typos of `to` and `once`.
   const filters = known.filter((name) => name.length > 3 && isConditionName(name));
   const isDropped = (name: string): boolean =>
@@ -56,7 +60,9 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
     (isList === true && isListOptionName(name) && !/^asc/i.test(request.query(name) ?? ''));
   const dropped = unknown.find((name) => isStrict || isDropped(name));
   if (dropped !== undefined) {
-    throw malformed(`This route does not support the query parameter ${quote(dropped)}. ${advice}`);
+    throw malformed(
+      `This route does not support the query parameter ${quote(dropped)}. ${advice()}`,
+    );
   }
   return unknown.map(encodeURIComponent).join(', ').slice(0, IGNORED_CHARACTERS_MAX);
 }
@@ -67,9 +73,15 @@ function isDroppedHeader(route: Route, request: RouteRequest, name: string): boo
   if (route.method === 'POST' && signatureHeaders.includes(name)) {
     return !route.parameters?.some((each) => each.name.toLowerCase() === name);
   }
-  if (!isIdHeader(name)) return isConditionHeader(name) && name !== channelIdHeader;
+  const { isId, isCondition } = classifyHeader(name);
+  if (!isId) return isCondition && name !== channelIdHeader;
   return route.transactionIdOf !== undefined && route.transactionIdOf(request) === undefined;
 }
+
+const classifyHeader = memoize((name: string) => ({
+  isId: isIdHeader(name),
+  isCondition: isConditionHeader(name),
+}));
 
 const signatureHeaders = [headerNames.author.toLowerCase(), headerNames.signature.toLowerCase()];
 const channelIdHeader = headerNames.channelId.toLowerCase();

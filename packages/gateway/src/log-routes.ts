@@ -1,6 +1,6 @@
 /** Serves a channel as a transparency log (C2SP `tlog-tiles`). Clients verify every response. */
 
-import { bytesResponse, isPersonal, revalidationHeaders, unchanged } from '@cairn/http';
+import { isPersonal, respond, revalidationHeaders, unchanged } from '@cairn/http';
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError, contentTypes } from '@cairn/transport';
@@ -46,7 +46,7 @@ function textRoute(
     async handle(context, request) {
       const asked = number === undefined ? name : `${name} ${request.path(variable)}`;
       const bytes = await readLog(context, request, asked);
-      return bytesResponse(bytes, {
+      return respond(bytes, {
         'Content-Type': `${textType}; charset=utf-8`,
         'Cache-Control': `${isPersonal(request) ? 'private' : 'public'}, max-age=1`,
       });
@@ -113,7 +113,7 @@ export const logRoutes: readonly Route[] = [
       const bytes = await readLog(context, request, `tile/${request.path('tile')}`);
       const tag = `"${toHex(nodeCrypto.sha256(bytes))}"`;
       const fields = { 'Content-Type': contentTypes.bytes, ...revalidationHeaders(tag) };
-      return unchanged(request, tag) ?? bytesResponse(bytes, fields);
+      return unchanged(request, tag) ?? respond(bytes, fields);
     },
   },
 ];
@@ -162,7 +162,7 @@ async function getProof({ channels }: RouteContext, request: RouteRequest): Prom
     }
     const { block, index } = place;
     const proof = await channel.readTree(`proof ${block} ${index}`, proving);
-    return bytesResponse(proof, {
+    return respond(proof, {
       'Content-Type': `${textType}; charset=utf-8`,
       'Content-Disposition': `attachment; filename="${channel.name}-${block}-${index}.tlog-proof"`,
       'Cache-Control': 'no-store',

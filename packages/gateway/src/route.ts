@@ -25,7 +25,7 @@ export interface RouteRequest {
   body(bytesMax: number): Promise<Uint8Array | null>;
   readonly caller: Caller;
   readonly access: UserAccess;
-  /** Aborted when the caller has disconnected. */
+  /** Aborted when the caller has disconnected. It outlives the request, see `Caller.signal`. */
   readonly signal: AbortSignal;
   readonly reading: { readonly timeoutMs: number; readonly signal: AbortSignal };
 }

@@ -141,9 +141,14 @@ async function recentBlocks(
   request: RouteRequest,
 ): Promise<readonly string[]> {
   const late = AbortSignal.timeout(RECENT_TIMEOUT_MS);
-  const signal = AbortSignal.any([request.signal, late]);
+  // In Node.js 20, passing the connection's signal to `AbortSignal.any` would leak on every call.
+  const gone = new AbortController();
+  const abort = () => gone.abort();
+  request.signal.addEventListener('abort', abort);
+  const signal = AbortSignal.any([gone.signal, late]);
   const blocks: string[] = [];
   try {
+    request.signal.throwIfAborted();
     const { height } = await channel.info({ timeoutMs: RECENT_TIMEOUT_MS, signal });
     const first = Math.max((seen?.number ?? height - 1) + 1, height - RECENT_BLOCKS_MAX);
     if (first >= height) return blocks;
@@ -154,6 +159,8 @@ async function recentBlocks(
   } catch (error) {
     const isSilent = error instanceof CairnError && error.code === 'NO_ANSWER';
     if (!isSilent && !late.aborted) throw error;
+  } finally {
+    request.signal.removeEventListener('abort', abort);
   }
   return blocks;
 }

@@ -25,7 +25,7 @@ import {
   parseTimeoutMs,
   timeoutParameter,
 } from './parameters.ts';
-import { resolveQuotedId } from './quoted-ids.ts';
+import { isQuoted, resolveQuotedId } from './quoted-ids.ts';
 import type { Route, RouteContext, RouteParameter, RouteRequest } from './route.ts';
 import { jsonPayloadSchema, receiptSchema } from './schemas.ts';
 
@@ -114,14 +114,15 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
   try {
     const { timeoutMs } = given;
     const id =
-      key &&
-      (await channels.use(
-        selector,
-        (found) => resolveQuotedId(key, found, request.reading),
-        timeoutMs,
-      ));
+      key !== undefined && isQuoted(key)
+        ? await channels.use(
+            selector,
+            (found) => resolveQuotedId(key, found, request.reading),
+            timeoutMs,
+          )
+        : key;
     if (id === null) return refuse(badHeader(MALFORMED_KEY).refusal);
-    const submitTo = submissionOf(payload, { ...given, id });
+    const submitTo = submissionOf(payload, id, given);
     const run = (channel: ChannelClient): Promise<Receipt> => {
       isSubmitted = true;
       return submitTo(channel);
@@ -143,12 +144,13 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
 /** Returns a function that reuses the same id on every call, so that retries are idempotent. */
 function submissionOf(
   payload: Uint8Array,
+  givenId: string | undefined,
   options: SubmitOptions,
 ): (channel: ChannelClient) => Promise<Receipt> {
-  let { id } = options;
+  let id = givenId;
   return async (channel) => {
     try {
-      return await channel.submit(payload, { ...options, id });
+      return await channel.submit(payload, { id, ...options });
     } catch (error) {
       if (error instanceof CairnError) id ??= error.refusal.id;
       throw error;

@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { HttpUsers } from '../src/http-users.ts';
+import { serveGateway } from './support/served-gateway.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'cairn-http-users-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -87,6 +88,47 @@ test("a change takes effect even if the file's time and size stay the same", () 
   write(other);
   expect(users.accessOf('Bearer secret')).toHaveProperty('error');
   expect(users.accessOf('Bearer other')).not.toHaveProperty('error');
+});
+
+test('a request shares only a check that began after the request arrived', () => {
+  const path = join(folder, 'shared.json');
+  writeFileSync(path, usersWith(web));
+  const users = new HttpUsers(path, events);
+  const beforeCheckMs = performance.now();
+  expect(users.accessOf('Bearer secret', beforeCheckMs)).not.toHaveProperty('error');
+  writeFileSync(path, usersWith());
+  const afterRemovalMs = performance.now();
+  expect(users.accessOf('Bearer secret', beforeCheckMs)).not.toHaveProperty('error');
+  expect(users.accessOf('Bearer secret', afterRemovalMs)).toHaveProperty('error');
+});
+
+test('a busy gateway rejects the first request that is sent after a user was removed', async () => {
+  const usersFile = join(folder, 'busy.json');
+  writeFileSync(usersFile, usersWith(web));
+  const { url, close } = await serveGateway({ usersFile });
+  // An authenticated request for this invalid block gets 400 without an orderer.
+  const ask = async (): Promise<number> => {
+    const headers = { Authorization: 'Bearer secret' };
+    const response = await fetch(`${url}/payments/blocks/none`, { headers });
+    await response.arrayBuffer();
+    return response.status;
+  };
+  let isDone = false;
+  const load = Array.from({ length: 4 }, async () => {
+    while (!isDone) await ask();
+  });
+  try {
+    for (let round = 0; round < 15; round++) {
+      writeFileSync(usersFile, usersWith(web));
+      expect(await ask()).toBe(400);
+      writeFileSync(usersFile, usersWith());
+      expect(await ask()).toBe(401);
+    }
+  } finally {
+    isDone = true;
+    await Promise.all(load);
+    await close();
+  }
 });
 
 test.skipIf(process.platform !== 'linux')(

@@ -1,19 +1,24 @@
 /** Reads a request body up to a size limit, without trusting Content-Length. */
+import type { IncomingMessage } from 'node:http';
 
-/** Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. */
-export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array | null> {
-  if (Number(request.headers.get('Content-Length') ?? 0) > bytesMax) return null;
-  if (request.body === null) return new Uint8Array(0);
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  const reader = request.body.getReader();
-  for (;;) {
-    const part = await reader.read().catch(() => null);
-    if (part === null) return null;
-    const { done, value } = part;
-    if (done) return Buffer.concat(parts, bytes);
-    bytes += value.length;
-    if (bytes > bytesMax) return null;
-    parts.push(value);
-  }
+/**
+ * Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. Reads
+ * the Node.js stream, because wrapping it in a web stream costs more than the rest of a submission.
+ */
+export async function readBody(
+  request: IncomingMessage,
+  bytesMax: number,
+): Promise<Uint8Array | null> {
+  if (Number(request.headers['content-length'] ?? 0) > bytesMax || request.destroyed) return null;
+  return await new Promise((resolve) => {
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    request.on('data', (part: Uint8Array) => {
+      bytes += part.length;
+      if (bytes <= bytesMax) parts.push(part);
+      else resolve(null);
+    });
+    request.on('end', () => resolve(bytes > bytesMax ? null : Buffer.concat(parts.splice(0))));
+    request.on('close', () => resolve(null));
+  });
 }

@@ -3,7 +3,7 @@
  * them on each use: `cairn recover` can replace the last blocks of a channel, and a channel can be
  * re-created with the same name.
  */
-import { type HeaderFields, refuseWith } from './replies.ts';
+import { type HeaderFields, refuseWith, respond } from './replies.ts';
 
 interface RequestHeaders {
   header(name: string): string | undefined;
@@ -24,7 +24,7 @@ export const revalidationHeaders = (tag: string): HeaderFields => ({
 /** Returns a 304 response if the client already has this ETag, and null otherwise. */
 export function unchanged({ header }: RequestHeaders, tag: string): Response | null {
   if (!hasTag(header('If-None-Match'), tag)) return null;
-  return new Response(null, { status: 304, headers: revalidationHeaders(tag) });
+  return respond(null, revalidationHeaders(tag), 304);
 }
 
 /** Ignores the suffix that Apache adds when it compresses a response. */
@@ -33,7 +33,8 @@ const parseTags = (header: string): string[] =>
 
 /** Uses weak comparison (RFC 9110, 13.1.2). */
 export function hasTag(ifNoneMatch: string | undefined, tag: string): boolean {
-  return parseTags(ifNoneMatch ?? '').some((each) => [tag, `W/${tag}`, '*'].includes(each));
+  if (ifNoneMatch === undefined) return false;
+  return parseTags(ifNoneMatch).some((each) => [tag, `W/${tag}`, '*'].includes(each));
 }
 
 /**

@@ -26,6 +26,15 @@ export const PIPELINED_MAX = 32;
 export interface Caller {
   /** Callers with the same name share one quota. */
   readonly name: string;
+  /**
+   * Aborted when the connection closes, which is the only way to cancel an HTTP/1.1 request. Signals
+   * are expensive to create, so all requests of a connection share one: remove your listeners.
+   */
+  readonly signal: AbortSignal;
+  /** The value of `performance.now()` after the request's headers were received. */
+  readonly arrivedAtMs: number;
+  /** True for the first request of a connection. */
+  readonly isFirst: boolean;
   /** Reserves memory until the response has been read. Returns false if the quota is exhausted. */
   reserve(bytes: number): boolean;
 }

@@ -24,16 +24,19 @@ export interface ConnectionOptions {
   readonly isStopping: () => boolean;
 }
 
+interface Connection extends Pick<Caller, 'name' | 'signal'> {
+  isFirst: boolean;
+  /** The in-flight requests, each with a function that releases its resources. */
+  readonly requests: Map<ServerResponse, () => void>;
+}
+
 export class Connections {
   readonly #server: Server;
   readonly #connections: Shares;
   readonly #requests: Shares;
   readonly #memory: Shares;
   readonly #isStopping: () => boolean;
-  /**
-   * The in-flight requests of each connection, each with a function that releases its resources.
-   */
-  readonly #open = new Map<Socket, Map<ServerResponse, () => void>>();
+  readonly #open = new Map<Socket, Connection>();
   #isClosing = false;
 
   constructor(server: Server, { callerLimits, idleTimeoutMs, isStopping }: ConnectionOptions) {
@@ -57,10 +60,12 @@ export class Connections {
       return;
     }
     const requests = new Map<ServerResponse, () => void>();
-    this.#open.set(socket, requests);
+    const closed = new AbortController();
+    this.#open.set(socket, { name, signal: closed.signal, requests, isFirst: true });
     socket.once('close', () => {
       this.#open.delete(socket);
       this.#connections.giveBack(name);
+      closed.abort('The client closed the connection.');
       // Pipelined requests that are still unanswered never get their own `close` event.
       for (const end of requests.values()) end();
     });
@@ -68,14 +73,15 @@ export class Connections {
 
   /** Admits a request. Returns null if the connection was closed instead. */
   begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Refusal | null {
-    const requests = this.#open.get(socket);
-    if (requests === undefined || socket.destroyed) return null;
+    const connection = this.#open.get(socket);
+    if (connection === undefined || socket.destroyed) return null;
+    const { name, signal, requests, isFirst } = connection;
+    connection.isFirst = false;
     if (requests.size >= PIPELINED_MAX) {
       socket.destroy();
       return null;
     }
     if (this.#isClosing || this.#isStopping()) endAfter(response);
-    const name = callerName(socket.remoteAddress);
     if (!this.#requests.take(name)) return throttled();
     let reserved = 0;
     const end = (): void => {
@@ -84,13 +90,13 @@ export class Connections {
       if (reserved > 0) this.#memory.giveBack(name, reserved);
     };
     requests.set(response, end);
-    response.once('close', end);
+    response.on('close', end);
     const reserve = (bytes: number): boolean => {
       if (!requests.has(response) || !this.#memory.take(name, bytes)) return false;
       reserved += bytes;
       return true;
     };
-    return { name, reserve };
+    return { name, signal, isFirst, arrivedAtMs: performance.now(), reserve };
   }
 
   /** Called after the response is written. Buffered bytes count against the caller's quota. */
@@ -103,7 +109,7 @@ export class Connections {
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    for (const requests of this.#open.values()) [...requests.keys()].forEach(endAfter);
+    for (const { requests } of this.#open.values()) [...requests.keys()].forEach(endAfter);
     const server = this.#server;
     // Use the net.Server method, because http.Server.close() would also close idle connections.
     const closed = new Promise<void>((resolve) => {

@@ -9,7 +9,8 @@ const prefixPattern = /^(\/[\w.~-]+)+$/;
 
 /** Returns the path prefix without a trailing slash, or ''. Each proxy in a chain adds a part. */
 export function forwardedPrefix(header: string | undefined): string {
-  const parts = (header ?? '').split(',').map((part) => part.trim().replace(/\/+$/, ''));
+  if (header === undefined) return '';
+  const parts = header.split(',').map((part) => part.trim().replace(/\/+$/, ''));
   const prefix = parts.join('');
   return prefixPattern.test(prefix) ? prefix : '';
 }

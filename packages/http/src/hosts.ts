@@ -4,6 +4,7 @@
  * always allowed, because such a page always sends its host name.
  */
 import { isIP } from 'node:net';
+import { memoize } from './memoize.ts';
 
 /**
  * Allows host name, address and port characters, but none that a URL parser would strip or decode.
@@ -40,10 +41,10 @@ export class AllowedHosts {
   }
 
   /** Checks the value of a Host header, with or without a port. */
-  has(header: string): boolean {
+  readonly has = memoize((header: string): boolean => {
     const name = hostNameOf(header);
     if (name === null) return false;
     if (name.startsWith('[') || isIP(name) !== 0 || this.#names.has(name)) return true;
     return this.#suffixes.some((suffix) => name.endsWith(suffix) && name !== suffix);
-  }
+  });
 }

@@ -1,7 +1,7 @@
 /** Handles unsupported HTTP methods on a path. Call this after adding the path's routes. */
 import { refusal } from '@cairn/transport';
 import type { Hono } from 'hono';
-import { refuse } from './replies.ts';
+import { refuse, respond } from './replies.ts';
 import type { ServerEnvironment } from './server.ts';
 
 /** Responds to OPTIONS with the allowed methods, and rejects other methods with the same list. */
@@ -12,7 +12,7 @@ export function allowMethods(
 ): void {
   const allowed = [...methods, ...(methods.includes('GET') ? ['HEAD'] : []), 'OPTIONS'];
   const headers = { Allow: allowed.join(', ') };
-  app.on('OPTIONS', path, () => new Response(null, { status: 204, headers }));
+  app.on('OPTIONS', path, () => respond(null, headers, 204));
   app.all(path, ({ req }, next) => {
     // Another route with the same path may still handle the request.
     if (allowed.includes(req.method)) return next();

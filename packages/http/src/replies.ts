@@ -11,11 +11,23 @@ import {
 export type HeaderFields = Readonly<Record<string, string>>;
 
 /** Responses describe current state and must not be cached, unless a route overrides this. */
-const noStore: HeaderFields = { 'Cache-Control': 'no-store' };
+const NO_STORE = 'no-store';
+
+type Body = string | Uint8Array | ReadableStream<Uint8Array> | null;
+
+/** Header names are sent in lowercase, because scripts may search for them literally. */
+export function respond(body: Body, fields: HeaderFields, status = 200): Response {
+  const headers: Record<string, string> = {};
+  for (const name in fields) headers[name.toLowerCase()] = fields[name]!;
+  return new Response(body as Exclude<Body, Uint8Array>, { status, headers });
+}
 
 export function jsonText(status: number, text: string, headers: HeaderFields = {}): Response {
-  const fields = { 'Content-Type': contentTypes.json, ...noStore, ...headers };
-  return new Response(text, { status, headers: fields });
+  return respond(
+    text,
+    { 'Content-Type': contentTypes.json, 'Cache-Control': NO_STORE, ...headers },
+    status,
+  );
 }
 
 export function json(status: number, value: unknown, headers: HeaderFields = {}): Response {
@@ -65,9 +77,5 @@ export function refuseWith(code: ErrorCode, details: RefusalDetails = {}): Respo
 }
 
 export function plainText(text: string): Response {
-  return new Response(text, { headers: { 'Content-Type': 'text/plain; charset=utf-8' } });
-}
-
-export function bytesResponse(bytes: Uint8Array, headers: HeaderFields): Response {
-  return new Response(bytes as Uint8Array<ArrayBuffer>, { headers });
+  return respond(text, { 'Content-Type': 'text/plain; charset=utf-8' });
 }

@@ -1,7 +1,8 @@
 /**
  * Handles HTTP requests in time slices, so that a burst cannot delay heartbeats, disk I/O or NATS.
- * When a slice is used up, the remaining requests wait for a later turn of the event loop and are
- * served round-robin by caller.
+ * A slice starts after the event loop has read all ready sockets, so that its requests can share a
+ * check of the users file. Requests that do not fit into the slice wait for a later turn of the
+ * event loop. They are served round-robin by caller.
  *
  * The orderer's `RequestSlices` measures time per user, which only works for synchronous handlers.
  * Most of an HTTP route runs later, in promise callbacks.
@@ -17,37 +18,50 @@ export class RequestTurns {
     () => [],
     (requests) => requests.length === 0,
   );
-  #endsAtMs = 0;
   #isScheduled = false;
+  #scheduledAtMs = 0;
+  #hasAccepted = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  run(caller: string, handle: () => void): void {
-    const nowMs = this.#clock.monotonicMs();
-    if (!this.#isScheduled) this.#beginSlice(nowMs);
-    if (this.#waiting.size === 0 && nowMs < this.#endsAtMs) {
-      handle();
-      return;
-    }
-    this.#waiting.of(caller).push(handle);
+  /**
+   * The first request of a connection runs immediately if time remains. Simple clients close their
+   * side of the connection after sending it, and Node.js then discards an unanswered request.
+   */
+  run(caller: string, handle: () => void, isFirst = false): void {
+    if (!this.#isScheduled) this.#schedule();
+    if (isFirst && this.#clock.monotonicMs() < this.#scheduledAtMs + HTTP_SLICE_MS) handle();
+    else this.#waiting.of(caller).push(handle);
   }
 
-  #beginSlice(nowMs: number): void {
-    this.#endsAtMs = nowMs + HTTP_SLICE_MS;
+  /**
+   * Call this for each new connection. Node.js accepts only one connection per turn of the event
+   * loop, so with a slice in every turn, the last of 256 new connections would wait for seconds. The
+   * next slice is therefore postponed while connections arrive, for at most the length of a slice.
+   */
+  accepted(): void {
+    this.#hasAccepted = true;
+  }
+
+  #schedule(): void {
     this.#isScheduled = true;
-    this.#clock.soon(() => void this.#nextSlice());
+    this.#scheduledAtMs = this.#clock.monotonicMs();
+    this.#clock.soon(() => void this.#runSlice());
   }
 
-  async #nextSlice(): Promise<void> {
-    this.#isScheduled = false;
-    if (this.#waiting.size === 0) return;
-    this.#beginSlice(this.#clock.monotonicMs());
-    while (this.#waiting.size > 0 && this.#clock.monotonicMs() < this.#endsAtMs) {
+  async #runSlice(): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    const isPostponed = this.#hasAccepted && nowMs < this.#scheduledAtMs + HTTP_SLICE_MS;
+    this.#hasAccepted = false;
+    if (isPostponed) return this.#clock.soon(() => void this.#runSlice());
+    while (this.#waiting.size > 0 && this.#clock.monotonicMs() < nowMs + HTTP_SLICE_MS) {
       this.#handleNext();
       await promisesSettled();
     }
+    this.#isScheduled = false;
+    if (this.#waiting.size > 0) this.#schedule();
   }
 
   #handleNext(): void {

@@ -22,6 +22,7 @@ import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';
 import { Connections } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
 import type { AllowedHosts } from './hosts.ts';
+import { memoize } from './memoize.ts';
 import { refuseWith, retryFields } from './replies.ts';
 import { comparable, isProbe, refusalOf } from './request-guard.ts';
 import { RequestTurns } from './request-turns.ts';
@@ -79,30 +80,43 @@ export async function startServer(app: ServedApp, options: ServerOptions): Promi
     connectionsCheckingInterval: Math.min(TIMEOUTS_CHECKED_EVERY_MS, headersTimeoutMs),
   });
   const connections = new Connections(server, { callerLimits, idleTimeoutMs, isStopping });
-  server.on('request', guarded(app, hosts, connections));
+  // Each listener has its own queue, so that probes on the operations listener never wait behind
+  // API requests.
+  const turns = new RequestTurns(realClock);
+  server.on('connection', () => turns.accepted());
+  server.on('request', guarded(app, hosts, connections, turns));
   await listen(server, options);
   return { port: (server.address() as AddressInfo).port, close: () => connections.close() };
 }
 
 export interface ServerEnvironment {
-  Bindings: { readonly caller: Caller };
+  Bindings: { readonly caller: Caller; readonly incoming: IncomingMessage };
 }
 
 type ServedApp = Pick<Hono<ServerEnvironment>, 'fetch'>;
 
-function guarded(app: ServedApp, hosts: AllowedHosts, connections: Connections): RequestListener {
+function guarded(
+  app: ServedApp,
+  hosts: AllowedHosts,
+  connections: Connections,
+  turns: RequestTurns,
+): RequestListener {
   const callerOf = new WeakMap<object, Caller>();
   const fetch: Parameters<typeof getRequestListener>[0] = async (request, env) => {
-    const response = await app.fetch(request, { caller: callerOf.get(env.outgoing)! });
-    const ifMatch = env.incoming.headers['if-match'];
+    const incoming = env.incoming as IncomingMessage;
+    const response = await app.fetch(request, { caller: callerOf.get(env.outgoing)!, incoming });
+    const ifMatch = incoming.headers['if-match'];
     return ifMatch === undefined ? response : applyIfMatch(ifMatch, response);
   };
   const handle = getRequestListener(fetch, {
     // The default host for HTTP/1.0 requests without a Host header.
     hostname: 'localhost',
-    overrideGlobalObjects: false,
+    // Replaces the global `Response` with a compatible class that creates no web stream for a body
+    // that is already in memory. The results of `fetch` are then not `instanceof Response`.
+    overrideGlobalObjects: true,
     errorHandler: () => refuseWith('MALFORMED_REQUEST'),
   });
+  const canonicalHost = memoize((host: string | undefined) => comparable(host) ?? host);
   const answer = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
     // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;
@@ -117,22 +131,19 @@ function guarded(app: ServedApp, hosts: AllowedHosts, connections: Connections):
       return;
     }
     // The Hono adapter accepts IPv6 addresses only in their canonical form.
-    request.headers.host = comparable(request.headers.host) ?? request.headers.host;
+    request.headers.host = canonicalHost(request.headers.host);
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
     request.url = stripPrefix(request.url ?? '/', prefix);
     callerOf.set(response, caller);
     await handle(request, response);
     connections.answered(caller, request, response);
   };
-  // Each listener has its own queue, so that probes on the operations listener never wait behind
-  // API requests.
-  const turns = new RequestTurns(realClock);
   return (request, response) => {
     const caller = connections.begin(request, response);
     if (caller === null) return;
     response.setHeaders(securityHeaders);
     if ('error' in caller) rejectEarly(response, caller);
-    else turns.run(caller.name, () => void answer(caller, request, response));
+    else turns.run(caller.name, () => void answer(caller, request, response), caller.isFirst);
   };
 }
 

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import type { Clock } from '@cairn/platform';
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
@@ -25,13 +26,19 @@ class Loop {
   }
 
   /** A request that spends 1 ms in promise callbacks, as a route does. */
-  async ask(caller: string): Promise<void> {
-    this.#turns.run(caller, async () => {
+  async ask(caller: string, isFirst = false): Promise<void> {
+    const handle = async () => {
       for (let step = 0; step < 5; step++) await null;
       this.nowMs += 1;
       this.handled.push(caller);
-    });
+    };
+    this.#turns.run(caller, handle, isFirst);
     await eventLoopTurn();
+  }
+
+  accept(): void {
+    this.nowMs += 1;
+    this.#turns.accepted();
   }
 
   /** Returns the elapsed time. */
@@ -46,17 +53,45 @@ class Loop {
 const eventLoopTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('HTTP requests', () => {
-  test('are handled immediately while the time slice lasts', async () => {
+  test('that arrive together are handled in one slice', async () => {
     const loop = new Loop();
     for (let at = 0; at < 5; at++) await loop.ask('10.0.0.1');
+    await loop.turn();
     expect(loop.handled).toHaveLength(5);
+  });
+
+  test('on new connections are handled immediately while the time slice lasts', async () => {
+    const loop = new Loop();
+    for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1', true);
+    expect(loop.handled).toHaveLength(HTTP_SLICE_MS);
+  });
+
+  test('wait until the pending connections have been accepted', async () => {
+    const loop = new Loop();
+    await loop.ask('10.0.0.1');
+    for (let at = 0; at < 3; at++) {
+      loop.accept();
+      await loop.turn();
+    }
+    expect(loop.handled).toHaveLength(0);
+    await loop.turn();
+    expect(loop.handled).toHaveLength(1);
+  });
+
+  test('are not starved by an endless stream of new connections', async () => {
+    const loop = new Loop();
+    await loop.ask('10.0.0.1');
+    for (let at = 0; at < HTTP_SLICE_MS; at++) {
+      loop.accept();
+      await loop.turn();
+    }
+    expect(loop.handled).toHaveLength(1);
   });
 
   test('from many connections leave time for other work, and are all handled', async () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
-    expect(loop.nowMs).toBe(HTTP_SLICE_MS);
-    for (let turns = 1; turns < 10; turns++) expect(await loop.turn()).toBe(HTTP_SLICE_MS);
+    for (let turns = 0; turns < 10; turns++) expect(await loop.turn()).toBe(HTTP_SLICE_MS);
     expect(loop.handled).toHaveLength(100);
   });
 
@@ -65,8 +100,17 @@ describe('HTTP requests', () => {
     for (let at = 0; at < 100; at++) await loop.ask('10.0.0.1');
     await loop.ask('10.0.0.2');
     await loop.turn();
-    expect(loop.handled.indexOf('10.0.0.2')).toBe(HTTP_SLICE_MS + 1);
+    expect(loop.handled.indexOf('10.0.0.2')).toBe(1);
   });
+});
+
+test('a client that closes its side after the request still gets the response', async () => {
+  const app = new Hono<ServerEnvironment>().get('/', (context) => context.text('here'));
+  const address = { host: '127.0.0.1', port: 0, setting: 'http.' };
+  const server = await startServer(app, { ...address, hosts: new AllowedHosts([]) });
+  const socket = connect(server.port, '127.0.0.1').end('GET / HTTP/1.0\r\n\r\n');
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 200 .*here$/s);
+  await server.close();
 });
 
 test('one turn of the event loop does not serve every ready connection of a listener', async () => {
