@@ -48,9 +48,10 @@ export function createConnection(
   clusterDir: ClusterDirectory,
   { servers, subjects, cluster }: ConnectionTarget,
   timeoutMs = ANSWER_TIMEOUT_MS,
+  crypto = nodeCrypto,
 ): Connection {
   const { prefix, user } = subjects;
-  const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, timeoutMs };
+  const ports = { clock: realClock, random: realRandom, crypto, timeoutMs };
   return {
     bus,
     clusterDir,

@@ -113,7 +113,7 @@ async function answerTo(options: BroadcastOptions, message: Buffer): Promise<Ans
     const denial = error instanceof Rejection ? error.denial : null;
     log.warn({ ...labels, transaction, status, reason, ...denial }, 'Rejected a transaction');
   }
-  const all = { ...labels, status: statusNames[answer.status] };
+  const all = { channel: labels.channel, type: labels.type, status: statusNames[answer.status] };
   const endedMs = performance.now();
   metrics.add('broadcast_processed_count', all);
   metrics.add('broadcast_validate_duration', all, ((checkedMs ?? endedMs) - beganMs) / 1_000);

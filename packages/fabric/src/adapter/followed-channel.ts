@@ -425,11 +425,9 @@ export class FollowedChannel {
     clearTimeout(this.#cut);
     const state = this.#state;
     if (state === null || this.#isCutting || !this.#isPending(state.next)) return;
-    const block = {
-      ...this.#times,
-      transactions: state.pending.length,
-      pacedRate: this.#pacedRate,
-    };
+    const { previousAtMs, firstAtMs, lastAtMs } = this.#times;
+    const [transactions, pacedRate] = [state.pending.length, this.#pacedRate];
+    const block = { transactions, previousAtMs, firstAtMs, lastAtMs, pacedRate };
     const leftMs = blockEndMs(block, state.configuration.batchTimeoutMs) - performance.now();
     this.#cut = setTimeout(() => this.#submitCut(0), Math.max(0, leftMs));
   }
