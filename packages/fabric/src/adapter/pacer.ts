@@ -2,9 +2,9 @@
  * Decides whether the adapters hold transactions for a shared batch, ten times a second.
  *
  * At a steady load, a transaction waits for the end of its Fabric block anyway. If it waits in the
- * adapter instead of in a Cairn block of its own, it is delivered as early and costs far less. Only
- * the response to its client comes later. That delay would slow down clients that wait for each
- * response, so pacing is suspended if the rate drops when pacing starts.
+ * adapter instead of in a Cairn block of its own, it is delivered about as early and costs far less.
+ * However, the response to its client comes later. That delay would slow down clients that wait for
+ * each response, so pacing is suspended if the rate drops when pacing starts.
  *
  * The decision depends on the timestamps of the Cairn blocks, so all adapters reach the same one.
  */
