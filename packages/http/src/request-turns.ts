@@ -11,6 +11,8 @@ import type { Clock } from '@cairn/platform';
 import { Lanes } from '@cairn/transport';
 
 export const HTTP_SLICE_MS = 10;
+/** The longest time for which new connections can postpone a slice. */
+export const ACCEPT_MS_MAX = 50;
 
 export class RequestTurns {
   readonly #clock: Clock;
@@ -39,7 +41,7 @@ export class RequestTurns {
   /**
    * Call this for each new connection. Node.js accepts only one connection per turn of the event
    * loop, so with a slice in every turn, the last of 256 new connections would wait for seconds. The
-   * next slice is therefore postponed while connections arrive, for at most the length of a slice.
+   * next slice is therefore postponed while connections arrive.
    */
   accepted(): void {
     this.#hasAccepted = true;
@@ -51,11 +53,11 @@ export class RequestTurns {
     this.#clock.soon(() => void this.#runSlice());
   }
 
-  async #runSlice(): Promise<void> {
+  async #runSlice(dueAtMs = this.#clock.monotonicMs()): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const isPostponed = this.#hasAccepted && nowMs < this.#scheduledAtMs + HTTP_SLICE_MS;
+    const isPostponed = this.#hasAccepted && nowMs < dueAtMs + ACCEPT_MS_MAX;
     this.#hasAccepted = false;
-    if (isPostponed) return this.#clock.soon(() => void this.#runSlice());
+    if (isPostponed) return this.#clock.soon(() => void this.#runSlice(dueAtMs));
     while (this.#waiting.size > 0 && this.#clock.monotonicMs() < nowMs + HTTP_SLICE_MS) {
       this.#handleNext();
       await promisesSettled();
