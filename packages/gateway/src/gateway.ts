@@ -8,7 +8,8 @@
 import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
 import type { ServerEnvironment } from '@cairn/http';
 import { allowMethods, healthResponse, json, readBody, refuse, refuseWith } from '@cairn/http';
-import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { realClock, realRandom } from '@cairn/platform';
+import { fastestCrypto } from '@cairn/platform/sodium';
 import {
   type Bus,
   CairnError,
@@ -95,7 +96,7 @@ export class Gateway {
     });
     this.#usersTimer = setInterval(() => users.refresh(), USERS_CHECKED_EVERY_MS).unref();
     const { prefix, user } = subjects;
-    const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto };
+    const ports = { clock: realClock, random: realRandom, crypto: fastestCrypto() };
     const client = createClient(bus, { ...ports, prefix, user: user ?? undefined });
     this.#liveStates = new LiveStates(bus, subjects, realClock);
     this.app = createApp(options, {
