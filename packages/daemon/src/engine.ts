@@ -67,7 +67,7 @@ export function growingPercent(survivingBytes: number): number {
   return Math.min(PERCENT_MAX, Math.max(PERCENT_MIN, percent));
 }
 
-/** Call this once, before any load, in a process that is an orderer, a gateway or a Fabric adapter. */
+/** Call this once, before any load, in a process that runs only an orderer or a Fabric adapter. */
 export function tuneEngine(): void {
   for (const flag of engineFlags(process.versions.node)) setFlagsFromString(flag);
   const usedBytes: number[] = [];

@@ -56,21 +56,17 @@ const STREAMS_MAX = 1_000;
 
 async function serve(input: Input, session: Session): Promise<Result> {
   // Imported lazily, so that other commands do not load the HTTP server.
-  const [{ AllowedHosts, startServer }, { Gateway }, { createLog }, { tuneEngine }] =
-    await Promise.all([
-      import('@cairn/http'),
-      import('@cairn/gateway'),
-      import('@cairn/daemon/log'),
-      import('@cairn/daemon/engine'),
-    ]);
+  const [{ AllowedHosts, startServer }, { Gateway }, { createLog }] = await Promise.all([
+    import('@cairn/http'),
+    import('@cairn/gateway'),
+    import('@cairn/daemon/log'),
+  ]);
   const { host, port, idleTimeoutMs, hosts = [], logLevel, controls } = input;
   if (controls && !/^(127\.|::1$|localhost$)/.test(host)) {
     throw usageError(
       '--controls requires a loopback --host, so that the controls are available only on this machine.',
     );
   }
-  // With the default V8 settings, requests run unoptimized code for longer after a start.
-  tuneEngine();
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
   return withConnection(input, session, async (connection) => {
