@@ -66,7 +66,8 @@ export function buildBlock({ crypto, signer, header: fields, parts }: BuildOptio
   const leaves = merkleLeaves(crypto, bytes, body);
   const transactionsRoot = merkleRoot(crypto, leaves, count);
   const bodyBytes = bytes.length - BODY_OFFSET;
-  bytes.set(encodeHeader({ transactionsRoot, transactionCount: count, bodyBytes, ...fields }));
+  const computed = { transactionsRoot, transactionCount: count, bodyBytes };
+  bytes.set(encodeHeader(Object.assign({}, fields, computed)));
   const headerBytes = viewOf(bytes, 0, HEADER_BYTES);
   const header = orThrow(decodeHeader(headerBytes));
   const hash = blockHash(crypto, headerBytes);
