@@ -1,5 +1,6 @@
 /** Routes that read a single block or a page of blocks. */
 
+import { setImmediate } from 'node:timers/promises';
 import type { BlockName, ChannelClient } from '@cairn/client';
 import { jsonText, respond, revalidationHeaders, throttled, unchanged } from '@cairn/http';
 import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
@@ -97,12 +98,26 @@ export const blockRoutes: readonly Route[] = [
   },
 ];
 
+let turn: Promise<void> | null = null;
+
+/**
+ * Resumes all callers together in the next turn of the event loop. Their NATS requests then share
+ * one write, and the orderers receive and answer them in batches.
+ */
+function nextTurn(): Promise<void> {
+  turn ??= setImmediate().then(() => {
+    turn = null;
+  });
+  return turn;
+}
+
 async function getBlock({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
   const waitMs = parseWaitMs(request);
   const selector = parseChannel(request);
   const name = parseBlockName(request.path('block'));
   const { reading } = request;
   const options = { signal: reading.signal, waitMs, timeoutMs: reading.timeoutMs + waitMs };
+  await nextTurn();
   const found = channels.use(selector, (channel) =>
     channel.block(name, options).catch(retryIfMissing),
   );

@@ -107,7 +107,7 @@ async function sendChange(
     pin,
     subject: subjects.configure(channel),
     payload: utf8(JSON.stringify(request)),
-    unserved: refusal('NO_LEADER', { channel, leader: null, message }),
+    unserved: () => refusal('NO_LEADER', { channel, leader: null, message }),
     attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
     read: (reply: BusMessage) => outcomeIn(reply, pin),
     timeoutMs,

@@ -45,7 +45,7 @@ export interface Question<T> {
   readonly isPrompt?: boolean;
   /** Parses the reply. Throws a `CairnError` if it does not match the request. */
   readonly read: (message: BusMessage) => T;
-  readonly unserved: Refusal;
+  readonly unserved: () => Refusal;
   /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
   readonly isNamed?: boolean;
   /** An error code that is not retried, even if it is normally retryable. */
@@ -146,7 +146,8 @@ async function explainNoResponders(
   question: Question<unknown>,
   timeoutMs: number,
 ): Promise<Refusal> {
-  const { unserved, signals, pin } = question;
+  const { signals, pin } = question;
+  const unserved = question.unserved();
   if (unserved.error.code !== 'CHANNEL_NOT_FOUND') return unserved;
   let why = noOrdererAnswers(pin.channel);
   await waitAtMost(ports.clock, timeoutMs, signals, (done) =>

@@ -95,7 +95,7 @@ export interface ReaderOptions {
 
 interface Source {
   readonly subject: string;
-  readonly unserved: Refusal;
+  readonly unserved: () => Refusal;
   /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
   readonly isNamed?: boolean;
 }
@@ -198,7 +198,7 @@ export class ChannelReader {
         message: `An id must be a string, not ${kindOf(id)}.`,
       });
     }
-    const source = { subject: subjects.transaction(channel), unserved: notServed(pin) };
+    const source = { subject: subjects.transaction(channel), unserved: () => notServed(pin) };
     const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id));
     return this.#ask(source, { payload: utf8(id), id, read, isPrompt: true }, options);
   }
@@ -524,7 +524,7 @@ export class ChannelReader {
   #source(verb: 'fetch' | 'info', orderer?: string): Source {
     const { channel, subjects, pin } = this.#options;
     if (orderer === undefined) {
-      return { subject: subjects[verb](channel), unserved: notServed(pin) };
+      return { subject: subjects[verb](channel), unserved: () => notServed(pin) };
     }
     if (!isName(orderer)) {
       const message = `${JSON.stringify(orderer)} is not the name of an orderer.`;
@@ -533,7 +533,7 @@ export class ChannelReader {
     const subject =
       verb === 'fetch' ? subjects.fetchFrom(channel, orderer) : subjects.infoFrom(channel, orderer);
     const message = `Orderer ${orderer} does not serve ${channel}, or is not running. See \`cairn status\`.`;
-    return { subject, unserved: refusal('NOT_FOUND', { channel, message }), isNamed: true };
+    return { subject, unserved: () => refusal('NOT_FOUND', { channel, message }), isNamed: true };
   }
 }
 

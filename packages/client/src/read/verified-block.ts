@@ -67,10 +67,10 @@ export function createVerifiedBlock(
       decoded ??= decodeTransactions(block);
       return decoded;
     },
-    toJSON: () => ({
-      ...afterCheck(header),
-      transactions: decodeTransactions(block).map((each) => jsonOfTransaction(each, toBase64)),
-    }),
+    toJSON: () =>
+      Object.assign({}, afterCheck(header), {
+        transactions: decodeTransactions(block).map((each) => jsonOfTransaction(each, toBase64)),
+      }),
   };
   if (checkSignature === undefined) return verified;
   return Object.defineProperties(verified, {

@@ -31,5 +31,5 @@ const hidden = (value: unknown): PropertyDescriptor => ({
 });
 
 const TO_JSON = hidden(function toJSON(this: Receipt): object {
-  return { ...this, timestampMs: this.timestampMs };
+  return Object.assign({}, this, { timestampMs: this.timestampMs });
 });
