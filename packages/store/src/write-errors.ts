@@ -56,8 +56,7 @@ export function startWriteTimeout(allowedMs: number, onStall: () => void): () =>
   const tick = (): void => {
     if (remaining === 0) return onStall();
     remaining -= 1;
-    // The write keeps the process alive. Node.js can reuse its list of unreferenced timers.
-    timer = setTimeout(tick, allowedMs / TICKS).unref();
+    timer = setTimeout(tick, allowedMs / TICKS);
   };
   tick();
   return () => clearTimeout(timer);
