@@ -206,13 +206,26 @@ function routerPath(path: string): string {
     .replace(/:(id|tile)$/, ':$1{.+}');
 }
 
+/** Responses within this time share a check of the users file. No commit takes less time. */
+const RECHECK_SHARED_MS = 1;
+
 function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteContext): void {
-  app.on(route.method, routerPath(route.path), ({ req, env }) => {
-    const access = context.users.accessOf(req.header('Authorization'), env.caller.arrivedAtMs);
+  const authorize = (req: HonoRequest, sinceMs: number): UserAccess | Response => {
+    const access = context.users.accessOf(req.header('Authorization'), sinceMs);
     if ('error' in access) return refuse(access, { 'WWW-Authenticate': 'Bearer' });
     const refusal = refusalFor(access, route.method, req.param('channel'));
-    if (refusal !== null) return refuse(refusal);
-    return handleRoute(route, context, routeRequest(req, env, access), req.method);
+    return refusal === null ? access : refuse(refusal);
+  };
+  app.on(route.method, routerPath(route.path), async ({ req, env }) => {
+    const access = authorize(req, env.caller.arrivedAtMs);
+    if ('status' in access) return access;
+    const response = await handleRoute(route, context, routeRequest(req, env, access), req.method);
+    if (route.method !== 'GET') return response;
+    // A read can wait for a block that is committed after its user was removed.
+    const current = authorize(req, performance.now() - RECHECK_SHARED_MS);
+    if (!('status' in current)) return response;
+    await response.body?.cancel();
+    return current;
   });
 }
 

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { HttpUsers } from '../src/http-users.ts';
-import { serveGateway } from './support/served-gateway.ts';
+import { answerOn, infoOf, serveGateway, subjects } from './support/served-gateway.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'cairn-http-users-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -127,6 +127,27 @@ test('a busy gateway rejects the first request that is sent after a user was rem
   } finally {
     isDone = true;
     await Promise.all(load);
+    await close();
+  }
+});
+
+test('a read that is still waiting when its user is removed returns no data', async () => {
+  const usersFile = join(folder, 'waiting.json');
+  writeFileSync(usersFile, usersWith(web));
+  const { url, orderers, close } = await serveGateway({ usersFile });
+  let users = [web];
+  answerOn(orderers, subjects.info('payments'), () => {
+    writeFileSync(usersFile, usersWith(...users));
+    // Let the time pass that a commit would take.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    return infoOf('payments', 'ab'.repeat(32));
+  });
+  const read = () => fetch(`${url}/payments`, { headers: { Authorization: 'Bearer secret' } });
+  try {
+    expect(await (await read()).json()).toMatchObject({ status: 200, height: 5 });
+    users = [];
+    expect(await (await read()).json()).toMatchObject({ error: { code: 'NOT_AUTHENTICATED' } });
+  } finally {
     await close();
   }
 });
