@@ -20,7 +20,7 @@ export function encodeHeaders(headers: HeaderRecord = {}): string {
     if (!namePattern.test(name) || /[\r\n]/.test(value)) {
       throw new RangeError(`${JSON.stringify(name)} cannot be sent as a header`);
     }
-    lines += `${name}: ${value.trim()}${lineEnd}`;
+    lines += `${name}: ${value}${lineEnd}`;
   }
   return lines === '' ? '' : `${versionLine}${lineEnd}${lines}${lineEnd}`;
 }
