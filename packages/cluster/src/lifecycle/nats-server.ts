@@ -48,7 +48,7 @@ const GARBAGE_PERCENT = '1000';
 
 /**
  * Determines the default for GOMAXPROCS. On a machine shared with orderers and clients, additional
- * threads mostly wake each other (docs/bench.md). The user's value takes precedence.
+ * threads mostly wake each other (`npm run bench -- peers`). The user's value takes precedence.
  */
 const CORES_PER_THREAD = 4;
 
