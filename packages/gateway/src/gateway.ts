@@ -206,9 +206,6 @@ function routerPath(path: string): string {
     .replace(/:(id|tile)$/, ':$1{.+}');
 }
 
-/** Responses within this time share a check of the users file. No commit takes less time. */
-const RECHECK_SHARED_MS = 1;
-
 function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteContext): void {
   const authorize = (req: HonoRequest, sinceMs: number): UserAccess | Response => {
     const access = context.users.accessOf(req.header('Authorization'), sinceMs);
@@ -222,7 +219,7 @@ function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteCont
     const response = await handleRoute(route, context, routeRequest(req, env, access), req.method);
     if (route.method !== 'GET') return response;
     // A read can wait for a block that is committed after its user was removed.
-    const current = authorize(req, performance.now() - RECHECK_SHARED_MS);
+    const current = authorize(req, performance.now());
     if (!('status' in current)) return response;
     await response.body?.cancel();
     return current;

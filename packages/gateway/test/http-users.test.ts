@@ -138,8 +138,6 @@ test('a read that is still waiting when its user is removed returns no data', as
   let users = [web];
   answerOn(orderers, subjects.info('payments'), () => {
     writeFileSync(usersFile, usersWith(...users));
-    // Let the time pass that a commit would take.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
     return infoOf('payments', 'ab'.repeat(32));
   });
   const read = () => fetch(`${url}/payments`, { headers: { Authorization: 'Bearer secret' } });
