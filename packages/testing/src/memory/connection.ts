@@ -14,6 +14,7 @@ import {
   bytesIn,
   type CoreSubscription,
   type DropReason,
+  formatHeaders,
   type HeaderRecord,
   headerBytesOf,
   type Payload,
@@ -259,8 +260,8 @@ function rethrow(error: unknown): never {
 
 /** Encodes headers as a NATS header block. Returns null if there are no headers. */
 export function encodeHeaders(headers: HeaderRecord | undefined): Uint8Array | null {
-  const lines = Object.entries(headers ?? {}).map(([name, value]) => `${name}: ${value}\r\n`);
-  return lines.length === 0 ? null : Buffer.from(`NATS/1.0\r\n${lines.join('')}\r\n`);
+  const block = formatHeaders(headers);
+  return block === '' ? null : Buffer.from(block);
 }
 
 /**

@@ -13,7 +13,7 @@ const versionLine = 'NATS/1.0';
 const lineEnd = '\r\n';
 
 /** Returns the header block, or '' if there are no headers. Throws if one would corrupt it. */
-export function encodeHeaders(headers: HeaderRecord = {}): string {
+export function formatHeaders(headers: HeaderRecord = {}): string {
   let lines = '';
   for (const name of Object.keys(headers)) {
     const value = headers[name]!;
@@ -26,7 +26,7 @@ export function encodeHeaders(headers: HeaderRecord = {}): string {
 }
 
 export const headerBytesOf = (headers: HeaderRecord | undefined): number =>
-  Buffer.byteLength(encodeHeaders(headers));
+  Buffer.byteLength(formatHeaders(headers));
 
 /**
  * A received message that has not passed through the `ArrivalGate` yet.

@@ -36,7 +36,7 @@ import {
 } from 'nats';
 import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
 import { ArrivalGate, assertSubject, type DropReason } from '../bus/arrival-gate.ts';
-import { encodeHeaders, ReceivedMessage } from '../bus/headers.ts';
+import { formatHeaders, ReceivedMessage } from '../bus/headers.ts';
 import { type BusCore, type CoreSubscription, RequestMux } from '../bus/request-mux.ts';
 import { startService } from '../bus/services.ts';
 import type {
@@ -264,7 +264,7 @@ class NatsBus implements Bus, BusCore {
 
   publish(subject: string, payload: Payload, options: PublishOptions = {}): boolean {
     assertSubject(subject);
-    const headerBlock = encodeHeaders(options.headers);
+    const headerBlock = formatHeaders(options.headers);
     const headerBytes = Buffer.byteLength(headerBlock);
     const bytes = headerBytes + bytesIn(payload);
     const obstacle = this.obstacleTo(bytes);
