@@ -21,9 +21,8 @@ import {
   type SignedMessage,
   toHex,
 } from '@cairn/ledger';
-import { getOrCreate } from '@cairn/orderer';
 import type { Signatures } from '@cairn/orderer/ports';
-import { keyObjectOf, nodeCrypto } from '@cairn/platform';
+import { getOrCreate, keyObjectOf, nodeCrypto } from '@cairn/platform';
 
 interface Call {
   readonly isValid: boolean[];

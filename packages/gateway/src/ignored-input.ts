@@ -1,6 +1,6 @@
 /** Ensures that a route never silently drops a condition or filter of a request. */
 import { nearestOf } from '@cairn/client';
-import { memoize } from '@cairn/http';
+import { getOrCreate } from '@cairn/platform';
 import {
   headerNames,
   isConditionHeader,
@@ -73,15 +73,15 @@ function isDroppedHeader(route: Route, request: RouteRequest, name: string): boo
   if (route.method === 'POST' && signatureHeaders.includes(name)) {
     return !route.parameters?.some((each) => each.name.toLowerCase() === name);
   }
-  const { isId, isCondition } = classifyHeader(name);
+  const classify = () => ({ isId: isIdHeader(name), isCondition: isConditionHeader(name) });
+  const { isId, isCondition } = getOrCreate(headerKinds, name, classify, CACHED_HEADERS_MAX);
   if (!isId) return isCondition && name !== channelIdHeader;
   return route.transactionIdOf !== undefined && route.transactionIdOf(request) === undefined;
 }
 
-const classifyHeader = memoize((name: string) => ({
-  isId: isIdHeader(name),
-  isCondition: isConditionHeader(name),
-}));
+/** Clients repeat the same header names in every request, so their analysis is cached. */
+const CACHED_HEADERS_MAX = 64;
+const headerKinds = new Map<string, { readonly isId: boolean; readonly isCondition: boolean }>();
 
 const signatureHeaders = [headerNames.author.toLowerCase(), headerNames.signature.toLowerCase()];
 const channelIdHeader = headerNames.channelId.toLowerCase();

@@ -4,7 +4,10 @@
  * always allowed, because such a page always sends its host name.
  */
 import { isIP } from 'node:net';
-import { memoize } from './memoize.ts';
+import { getOrCreate } from '@cairn/platform';
+
+/** Clients repeat the same Host header in every request, so its analysis is cached. */
+export const CACHED_HOSTS_MAX = 64;
 
 /**
  * Allows host name, address and port characters, but none that a URL parser would strip or decode.
@@ -30,6 +33,7 @@ export function hostNameOf(header: string): string | null {
 }
 
 export class AllowedHosts {
+  readonly #verdicts = new Map<string, boolean>();
   readonly #names: ReadonlySet<string>;
   /** The suffixes of the wildcard entries, including the leading dot. */
   readonly #suffixes: readonly string[];
@@ -41,10 +45,14 @@ export class AllowedHosts {
   }
 
   /** Checks the value of a Host header, with or without a port. */
-  readonly has = memoize((header: string): boolean => {
+  has(header: string): boolean {
+    return getOrCreate(this.#verdicts, header, () => this.#isAllowed(header), CACHED_HOSTS_MAX);
+  }
+
+  #isAllowed(header: string): boolean {
     const name = hostNameOf(header);
     if (name === null) return false;
     if (name.startsWith('[') || isIP(name) !== 0 || this.#names.has(name)) return true;
     return this.#suffixes.some((suffix) => name.endsWith(suffix) && name !== suffix);
-  });
+  }
 }

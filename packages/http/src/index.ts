@@ -4,7 +4,6 @@ export * from './caching.ts';
 export * from './callers.ts';
 export * from './forwarded.ts';
 export * from './hosts.ts';
-export * from './memoize.ts';
 export * from './methods.ts';
 export * from './operations.ts';
 export * from './replies.ts';

@@ -13,7 +13,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { realClock } from '@cairn/platform';
+import { getOrCreate, realClock } from '@cairn/platform';
 import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
@@ -21,8 +21,7 @@ import { applyIfMatch } from './caching.ts';
 import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';
 import { Connections } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
-import type { AllowedHosts } from './hosts.ts';
-import { memoize } from './memoize.ts';
+import { type AllowedHosts, CACHED_HOSTS_MAX } from './hosts.ts';
 import { refuseWith, retryFields } from './replies.ts';
 import { comparable, isProbe, refusalOf } from './request-guard.ts';
 import { RequestTurns } from './request-turns.ts';
@@ -116,7 +115,9 @@ function guarded(
     overrideGlobalObjects: true,
     errorHandler: () => refuseWith('MALFORMED_REQUEST'),
   });
-  const canonicalHost = memoize((host: string | undefined) => comparable(host) ?? host);
+  const canonicalHosts = new Map<string | undefined, string | undefined>();
+  const canonicalHost = (host: string | undefined) =>
+    getOrCreate(canonicalHosts, host, () => comparable(host) ?? host, CACHED_HOSTS_MAX);
   const answer = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
     // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;

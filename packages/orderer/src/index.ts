@@ -6,7 +6,6 @@
 export { damageIn } from './blocks/damage.ts';
 export { toCreate } from './channel/bootstrap.ts';
 export type { BackupOutcome } from './endpoints/orderer-endpoints.ts';
-export { getOrCreate } from './get-or-create.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';
 export * from './readiness.ts';

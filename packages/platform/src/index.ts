@@ -8,6 +8,7 @@
 export * from './clock.ts';
 export * from './freed-memory.ts';
 export * from './genesis-file.ts';
+export * from './get-or-create.ts';
 export * from './key-files.ts';
 export * from './network.ts';
 export * from './node-crypto.ts';

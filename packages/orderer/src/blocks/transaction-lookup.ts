@@ -8,10 +8,10 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import type { Index, Term } from '@cairn/raft';
 import type { IndexStatistics } from '@cairn/store';
 import { assert } from '../errors.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { ChainRecord, ChannelBlocks } from './channel-blocks.ts';
 import { damageIn } from './damage.ts';
 import { type LeafMark, leafMarkIn } from './leaf-mark.ts';

@@ -4,6 +4,8 @@
  * Invariants: an unwatched channel costs nothing, a viewer costs at most ten messages a second
  * regardless of activity, and the channel never waits for a viewer.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { MemberId, RaftEvent } from '@cairn/raft';
 import {
   type BlockFill,
@@ -14,7 +16,6 @@ import {
   WATCHED_MS,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { stateOf } from './info.ts';
 

@@ -9,8 +9,9 @@
  * HTTP requests use `RequestTurns` in the gateway instead, because their routes run in promise
  * callbacks. The order of events in an orderer must never depend on promises.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import { Allowance } from '@cairn/transport';
-import { getOrCreate } from '../get-or-create.ts';
 import type { Clock } from '../ports.ts';
 
 /** After each slice, all other pending work gets to run. A single request may overrun the slice. */

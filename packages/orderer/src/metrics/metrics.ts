@@ -5,10 +5,11 @@
  * events happen, in histograms that accept a whole request or block in one call. All Cairn-specific
  * metrics are defined in `metrics/table.ts`.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { Bus, DropReason } from '@cairn/transport';
 import { type Metric, Registry } from 'prom-client';
 import { assert } from '../errors.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { Orderer } from '../orderer.ts';
 import type { ChannelObserver, ReasonCounts, StoreObserver } from '../telemetry.ts';
 import { EventLoopLag } from './event-loop-lag.ts';

@@ -6,10 +6,11 @@
  * index. The next append to the same members carries that index too, so the notification is held
  * briefly. If transactions arrive back to back, it is never sent.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { MemberId } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import { type AppendMessage, isSameAppend } from '../frames/index.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { Clock } from '../ports.ts';
 
 /** An append and its receivers. */

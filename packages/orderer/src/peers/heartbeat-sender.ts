@@ -6,9 +6,10 @@
  * record (`starts.ts`). A frame with no heartbeats is therefore used to send the clock, and to
  * challenge a process that has not completed the handshake yet.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import { type Heartbeat, HeartbeatFrameWriter, type SenderState } from '../frames/index.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { FrameVersion } from '../release.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';

@@ -6,9 +6,10 @@
  * Votes expire after two ticks, and pre-votes sooner. Otherwise, stale requests from several
  * orderers would arrive together and split the vote.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { Clock } from '../ports.ts';
 import { isAcknowledgement } from './acknowledgements.ts';
 import type { Peer } from './peer.ts';

@@ -11,10 +11,11 @@
  * - The process keeps running and serving reads. A stopped channel neither votes nor acknowledges
  *   until it has rejoined as a new node (`invitations.ts`).
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import { type SealedAcknowledgement, sealBytes } from '../frames/index.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { AcceptedAppend, AcknowledgementSeal } from './acknowledgements.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Outbound } from './outbound.ts';

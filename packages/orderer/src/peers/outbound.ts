@@ -8,6 +8,8 @@
  * sent as one multicast frame. If the members read different frame versions, each gets its own
  * frame, because the multicast subject also reaches those that read only the older version.
  */
+
+import { getOrCreate } from '@cairn/platform';
 import type { Index, MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import {
@@ -23,7 +25,6 @@ import {
   type MemberNotice,
   type TraceNotice,
 } from '../frames/index.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import {
   type AcceptedAppend,
   type AcknowledgementSeal,

@@ -10,9 +10,9 @@
  * in every channel.
  */
 import { type ConfigAt, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import { keyIn } from '../channel/membership.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 

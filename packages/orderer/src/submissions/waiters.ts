@@ -7,11 +7,11 @@
  * requests may use the same id, so all users share a fixed number of waiter slots.
  */
 import { type Block, type Crypto, idAt, idsOf, utf8 } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import type { Index, Term } from '@cairn/raft';
 import { Allowance } from '@cairn/transport';
 import { leafMarkIn } from '../blocks/leaf-mark.ts';
 import { type LookupResult, locationIn } from '../blocks/transaction-lookup.ts';
-import { getOrCreate } from '../get-or-create.ts';
 import type { Outcomes } from './outcomes.ts';
 import type { Proposal } from './proposals.ts';
 import type { SubmitRequest, Waiter } from './request.ts';

@@ -16,8 +16,7 @@ import {
   TILE_WIDTH,
   toHex,
 } from '@cairn/ledger';
-import { type NetworkFailure, networkFailure, type Random } from '@cairn/platform';
-import { getOrCreate } from '../../get-or-create.ts';
+import { getOrCreate, type NetworkFailure, networkFailure, type Random } from '@cairn/platform';
 import {
   ARCHIVE_READ_BYTES_MAX,
   type ArchiveAnswer,
