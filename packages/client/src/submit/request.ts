@@ -110,7 +110,8 @@ export function requestOf(
   if (first !== undefined && first.batch === null && first.bodyBytes > limits.bodyBytesMax) {
     return {
       subject: orderer === null ? subjects.submit(channel) : subjects.submitTo(channel, orderer),
-      payload: first.transaction.payload,
+      // The socket may still hold the bytes after an abort, when the caller can reuse its buffer.
+      payload: new Uint8Array(first.transaction.payload),
       headers: { ...common, ...headersOf(first.transaction) },
     };
   }

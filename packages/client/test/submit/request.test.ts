@@ -47,6 +47,14 @@ describe('the request', () => {
     expect(headers[headerNames.timeoutMs]).toBe('600000');
   });
 
+  test('keeps a large payload intact if the caller reuses its buffer', () => {
+    const limits = { bodyBytesMax: 1_000, timeoutMs: 9, sentWithinMs: null };
+    const buffer = new Uint8Array(2_000).fill(1);
+    const { payload } = requestOf(context, [pending('large', buffer)], limits, null);
+    buffer.fill(2);
+    expect(payload).toEqual(new Uint8Array(2_000).fill(1));
+  });
+
   test('of a signed transaction on the submit subject carries author and signature', () => {
     const transaction = {
       id: parseTxId('large'),
