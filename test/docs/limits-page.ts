@@ -91,7 +91,7 @@ const sections: readonly Section[] = [
         limits: [
           [
             'BATCH_TRANSACTIONS_MAX',
-            'Maximum number of transactions in a batch. A larger batch is rejected with BATCH_TOO_LARGE. An atomic batch must also fit in one block of its channel.',
+            'Maximum number of transactions in a batch. A larger batch is rejected with BATCH_TOO_LARGE. A JSON body can have at most ten times as many values. An atomic batch must also fit in one block of its channel.',
           ],
           ['BATCH_BYTES_MAX', 'Maximum size of a batch frame.'],
         ],

@@ -74,7 +74,7 @@ export interface NatsBusOptions extends NatsConnectOptions {
   /** `_INBOX.<user>` if the server's permissions require it. Default `_INBOX`. */
   readonly inboxPrefix?: string;
   readonly noEcho?: boolean;
-  /** Replaces slow functions of the library, see `nats/internals.ts`. Default false. */
+  /** Patches the library's parser for floods of messages (`internals.ts`). Default false. */
   readonly patchesLibrary?: boolean;
   readonly onDropped?: (reason: DropReason) => void;
   /** Called with exceptions from handlers, which are bugs. Defaults to a process warning. */
