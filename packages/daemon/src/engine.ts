@@ -46,13 +46,20 @@ const CALLS_BEFORE_TURBOFAN = 1_000;
  * Returns the flags for this Node.js version. V8 prints a warning for any flag it does not know.
  */
 export function engineFlags(nodeVersion: string): readonly string[] {
-  const collection = `--heap-growing-percent=${PERCENT_AT_START}`;
+  const collection = [
+    `--heap-growing-percent=${PERCENT_AT_START}`,
+    // Requests that wait for a commit survive a collection, so V8 would allocate later ones in the
+    // old generation, where they keep everything they refer to alive until a full collection.
+    '--no-allocation-site-pretenuring',
+    // The young generation holds too little to be worth waking several threads.
+    '--no-parallel-scavenge',
+  ];
   const major = Number.parseInt(nodeVersion, 10);
-  if (major <= 20) return [collection, `--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`];
+  if (major <= 20) return [...collection, `--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`];
   // Node.js 22 counts calls, but has Maglev disabled.
-  if (major < 24) return [collection];
+  if (major < 24) return collection;
   return [
-    collection,
+    ...collection,
     // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
     '--external-memory-accounted-in-global-limit',
     '--no-lazy-feedback-allocation',
@@ -67,7 +74,7 @@ export function growingPercent(survivingBytes: number): number {
   return Math.min(PERCENT_MAX, Math.max(PERCENT_MIN, percent));
 }
 
-/** Call this once, before any load, in a process that runs only an orderer or a Fabric adapter. */
+/** Call this once, before any load, in a process that runs only an orderer, gateway or adapter. */
 export function tuneEngine(): void {
   for (const flag of engineFlags(process.versions.node)) setFlagsFromString(flag);
   const usedBytes: number[] = [];

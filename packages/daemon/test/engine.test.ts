@@ -15,11 +15,16 @@ describe('the V8 flags of an orderer', () => {
 
   test('omit flags that only other Node.js versions know', () => {
     const names = (version: string) => engineFlags(version).map((flag) => flag.split('=')[0]);
-    expect(names('20.19.0')).toEqual(['--heap-growing-percent', '--interrupt-budget']);
-    expect(names('22.12.0')).toEqual(['--heap-growing-percent']);
+    const common = [
+      '--heap-growing-percent',
+      '--no-allocation-site-pretenuring',
+      '--no-parallel-scavenge',
+    ];
+    expect(names('20.19.0')).toEqual([...common, '--interrupt-budget']);
+    expect(names('22.12.0')).toEqual(common);
     for (const version of ['24.0.0', '26.1.0']) {
       expect(names(version)).toEqual([
-        '--heap-growing-percent',
+        ...common,
         '--external-memory-accounted-in-global-limit',
         '--no-lazy-feedback-allocation',
         '--invocation-count-for-maglev',

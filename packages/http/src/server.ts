@@ -94,18 +94,26 @@ export interface ServerEnvironment {
 
 type ServedApp = Pick<Hono<ServerEnvironment>, 'fetch'>;
 
+/**
+ * The caller is not kept in a `WeakMap`, because it refers to the request. V8 frees such an entry only
+ * in a full collection, so every request would be copied to the old generation.
+ */
+interface AdmittedRequest extends IncomingMessage {
+  caller: Caller;
+}
+
 function guarded(
   app: ServedApp,
   hosts: AllowedHosts,
   connections: Connections,
   turns: RequestTurns,
 ): RequestListener {
-  const callerOf = new WeakMap<object, Caller>();
-  const fetch: Parameters<typeof getRequestListener>[0] = async (request, env) => {
-    const incoming = env.incoming as IncomingMessage;
-    const response = await app.fetch(request, { caller: callerOf.get(env.outgoing)!, incoming });
+  const fetch: Parameters<typeof getRequestListener>[0] = (request, env) => {
+    const incoming = env.incoming as AdmittedRequest;
+    const response = app.fetch(request, { caller: incoming.caller, incoming });
     const ifMatch = incoming.headers['if-match'];
-    return ifMatch === undefined ? response : applyIfMatch(ifMatch, response);
+    if (ifMatch === undefined) return Promise.resolve(response);
+    return Promise.resolve(response).then((ready) => applyIfMatch(ifMatch, ready));
   };
   const handle = getRequestListener(fetch, {
     // The default host for HTTP/1.0 requests without a Host header.
@@ -135,7 +143,7 @@ function guarded(
     request.headers.host = canonicalHost(request.headers.host);
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
     request.url = stripPrefix(request.url ?? '/', prefix);
-    callerOf.set(response, caller);
+    (request as AdmittedRequest).caller = caller;
     await handle(request, response);
     connections.answered(caller, request, response);
   };

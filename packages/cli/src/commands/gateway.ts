@@ -56,11 +56,14 @@ const STREAMS_MAX = 1_000;
 
 async function serve(input: Input, session: Session): Promise<Result> {
   // Imported lazily, so that other commands do not load the HTTP server.
-  const [{ AllowedHosts, startServer }, { Gateway }, { createLog }] = await Promise.all([
-    import('@cairn/http'),
-    import('@cairn/gateway'),
-    import('@cairn/daemon/log'),
-  ]);
+  const [{ AllowedHosts, startServer }, { Gateway }, { createLog }, { tuneEngine }] =
+    await Promise.all([
+      import('@cairn/http'),
+      import('@cairn/gateway'),
+      import('@cairn/daemon/log'),
+      import('@cairn/daemon/engine'),
+    ]);
+  tuneEngine();
   const { host, port, idleTimeoutMs, hosts = [], logLevel, controls } = input;
   if (controls && !/^(127\.|::1$|localhost$)/.test(host)) {
     throw usageError(
