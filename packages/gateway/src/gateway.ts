@@ -158,6 +158,21 @@ function createApp(
   const openapi = openapiOf(served, version);
   app.get('/openapi.json', () => json(200, openapi));
   serveConsole(app, frontPage(name, version));
+  const fallback = createFallback(served);
+  app.notFound(({ req, env }) => fallback.fetch(req.raw, env));
+  app.onError((error) => {
+    log.error({ code: 'INTERNAL', stack: error.stack }, `REST API: ${error.message}`);
+    return refuseWith('INTERNAL');
+  });
+  return app;
+}
+
+/**
+ * Answers requests with an unknown path or method. It has its own router, because Hono is faster
+ * when a request matches only one handler.
+ */
+function createFallback(served: readonly Route[]): Hono<ServerEnvironment> {
+  const app = new Hono<ServerEnvironment>();
   for (const path of ['/livez', '/healthz', '/openapi.json', ...consolePaths]) {
     allowMethods(app, path, ['GET']);
   }
@@ -166,10 +181,6 @@ function createApp(
     allowMethods(app, routerPath(path), methods);
   }
   app.notFound((context) => refuseWith('NOT_FOUND', { message: notFoundMessage(context) }));
-  app.onError((error) => {
-    log.error({ code: 'INTERNAL', stack: error.stack }, `REST API: ${error.message}`);
-    return refuseWith('INTERNAL');
-  });
   return app;
 }
 
@@ -266,10 +277,11 @@ function routeRequest(
   const { signal } = caller;
   // Use the headers that Node.js has parsed, because building web `Headers` validates them again.
   const headers = incoming.headersDistinct;
+  const hasQuery = req.url.includes('?');
   return {
     path: (name) => req.param(name) ?? '',
-    query: (name) => soleValueOf(name, req.queries(name)),
-    queryNames: () => Object.keys(req.query()),
+    query: (name) => (hasQuery ? soleValueOf(name, req.queries(name)) : undefined),
+    queryNames: () => (hasQuery ? Object.keys(req.query()) : []),
     header: (name) => headers[name.toLowerCase()]?.join(', '),
     headerNames: () => Object.keys(headers),
     body: (bytesMax) => readBody(incoming, bytesMax),

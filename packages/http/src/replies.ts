@@ -16,18 +16,19 @@ const NO_STORE = 'no-store';
 type Body = string | Uint8Array | ReadableStream<Uint8Array> | null;
 
 /** Header names are sent in lowercase, because scripts may search for them literally. */
-export function respond(body: Body, fields: HeaderFields, status = 200): Response {
-  const headers: Record<string, string> = {};
+function addFields(headers: Record<string, string>, fields: HeaderFields): HeaderFields {
   for (const name in fields) headers[name.toLowerCase()] = fields[name]!;
+  return headers;
+}
+
+export function respond(body: Body, fields: HeaderFields, status = 200): Response {
+  const headers = addFields({}, fields);
   return new Response(body as Exclude<Body, Uint8Array>, { status, headers });
 }
 
 export function jsonText(status: number, text: string, headers: HeaderFields = {}): Response {
-  return respond(
-    text,
-    { 'Content-Type': contentTypes.json, 'Cache-Control': NO_STORE, ...headers },
-    status,
-  );
+  const defaults = { 'content-type': contentTypes.json, 'cache-control': NO_STORE };
+  return new Response(text, { status, headers: addFields(defaults, headers) });
 }
 
 export function json(status: number, value: unknown, headers: HeaderFields = {}): Response {

@@ -33,6 +33,7 @@ test.each([
   ['an empty body', `${HEAD}Content-Length: 0\r\n\r\n`, ''],
   ['chunks up to the limit', `${CHUNKED}4\r\n1234\r\n4\r\n5678\r\n0\r\n\r\n`, '12345678'],
   ['unfinished chunks over the limit', `${CHUNKED}4\r\n1234\r\n5\r\n56789\r\n`, null],
+  ['complete chunks over the limit', `${CHUNKED}4\r\n1234\r\n5\r\n56789\r\n0\r\n\r\n`, null],
   ['an announced length over the limit', `${HEAD}Content-Length: 9\r\n\r\n`, null],
 ])('readBody handles %s', async (_, request, body) => {
   const { socket, bodies, signals } = await openConnection();
@@ -40,6 +41,14 @@ test.each([
   await once(socket, 'data');
   expect(bodies).toEqual([body]);
   expect(signals[0]!.aborted).toBe(false);
+
+  // Only a connection's first request is handled before its body has been parsed.
+  const reused = await openConnection();
+  for (const each of [`${HEAD}Content-Length: 1\r\n\r\nx`, request]) {
+    reused.socket.write(each);
+    await once(reused.socket, 'data');
+  }
+  expect(reused.bodies).toEqual(['x', body]);
 });
 
 test('a lost connection yields no partial body, and aborts the signal', async () => {
