@@ -200,6 +200,20 @@ describe('an adapter', () => {
     await expect.poll(() => log.ids.slice(1)).toEqual([readEnvelope(bytes).transactionId, 'cut-1']);
     log.isStalled = false;
     expect(await answered).toEqual([200]);
+    expect(log.lingeringIds).toEqual([]);
+  });
+
+  test('sends the linger hint with paced transactions', async () => {
+    const adapter = await startJoined();
+    const sendForOneSecond = async () => {
+      log.timestampMs += 1_000;
+      await broadcast(
+        adapter,
+        ...Array.from({ length: 40 }, () => makeTransaction(client, 'trial')),
+      );
+      return log.lingeringIds.length;
+    };
+    await expect.poll(sendForOneSecond, { interval: 1, timeout: 20_000 }).toBeGreaterThan(0);
   });
 
   test('cuts a block whose first cut was ordered before its transactions', async () => {
@@ -227,6 +241,7 @@ describe('an adapter', () => {
       (await read(adapters[0]!)).flatMap(({ data }) => data!.dataList).length;
     await expect.poll(count, { timeout: 10_000 }).toBe(120);
     await expect.poll(() => read(adapters[1]!)).toEqual(await read(adapters[0]!));
+    expect(log.lingeringIds.filter((id) => id.startsWith('cut-'))).toEqual([]);
   });
 
   test('logs once when it has caught up with a channel', async () => {

@@ -47,7 +47,7 @@ export interface Pending {
   /** The encoded size, including the length and 0x00 prefix. */
   readonly bodyBytes: number;
   readonly deadlineMs: number;
-  /** Headers that require a separate request, or null if the submission may share a frame. */
+  /** Extra request headers. Submissions share a frame only if this is the same object, or null. */
   readonly headers: HeaderRecord | null;
   /** Set if this submission stands for an atomic batch, whose first item is `transaction`. */
   readonly batch: AtomicBatch | null;

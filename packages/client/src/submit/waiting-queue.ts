@@ -8,8 +8,8 @@ import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
 import type { Pending } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 
-const needsOwnRequest = ({ headers, batch }: Pending): boolean =>
-  headers !== null || batch !== null;
+const canShareFrame = (first: Pending, next: Pending): boolean =>
+  first.headers === next.headers && first.batch === null && next.batch === null;
 
 export class WaitingQueue {
   #items: Pending[] = [];
@@ -48,8 +48,7 @@ export class WaitingQueue {
       const next = this.#items[this.#head];
       if (next === undefined || taken.length === transactionsMax) break;
       if (!next.settled && taken.length > 0) {
-        const isAlone = needsOwnRequest(next) || needsOwnRequest(taken[0]!);
-        if (isAlone || takenBytes + next.bodyBytes > bodyBytesMax) break;
+        if (!canShareFrame(taken[0]!, next) || takenBytes + next.bodyBytes > bodyBytesMax) break;
       }
       this.#head++;
       this.#bytes -= next.bodyBytes;

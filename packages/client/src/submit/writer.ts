@@ -9,6 +9,7 @@ import {
   encodeBatch,
   type HeaderRecord,
   headerNames,
+  LINGER,
   type Receipt,
   TIMEOUT_MS_MAX,
 } from '@cairn/transport';
@@ -239,11 +240,12 @@ export class ChannelWriter {
   #receiptOf(
     transaction: Transaction,
     deadlineMs: number,
-    { id, signal, trace }: SubmitOptions,
+    { id, signal, trace, [LINGER]: mayLinger }: SubmitOptions & { readonly [LINGER]?: boolean },
     batch: AtomicBatch | null = null,
   ): Promise<Receipt> {
     const hasNewId = id === undefined && batch === null;
-    const details = { headers: traceHeaders(trace), hasNewId, batch };
+    const headers = traceHeaders(trace) ?? (mayLinger ? lingerHeaders : null);
+    const details = { headers, hasNewId, batch };
     const submitter = batch === null ? this.#submitter : this.#batchSubmitter;
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome) => {
@@ -264,6 +266,8 @@ export class ChannelWriter {
 
 const isList = (submissions: Submissions): submissions is readonly Submission[] =>
   Array.isArray(submissions);
+
+const lingerHeaders: HeaderRecord = { [headerNames.linger]: 'true' };
 
 function traceHeaders(trace: SubmitOptions['trace']): HeaderRecord | null {
   if (trace === undefined) return null;

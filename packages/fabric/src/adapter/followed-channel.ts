@@ -14,6 +14,7 @@ import {
   type VerifiedBlock,
 } from '@cairn/client';
 import { errnoOf } from '@cairn/platform/files';
+import { LINGER } from '@cairn/transport';
 import { type BlockSigner, type DerivedBlock, hashOf, signedBlock } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import {
@@ -186,7 +187,9 @@ export class FollowedChannel {
     try {
       const isPaced = this.#pacedRate !== null;
       const { block: number = 0, index = 0 } = await new Promise<Place>((resolve) =>
-        this.#batcher.add(bytes.length, others, isPaced, () => resolve(this.#submit(id, bytes))),
+        this.#batcher.add(bytes.length, others, isPaced, () =>
+          resolve(this.#submit(id, bytes, isPaced)),
+        ),
       );
       while (order.outcome === undefined && this.#cairnHeight <= number) {
         if (!this.isServing) throw new ContactLost(UNKNOWN);
@@ -199,9 +202,11 @@ export class FollowedChannel {
     }
   }
 
-  #submit(id: string, bytes: Buffer): Promise<Place> {
+  #submit(id: string, bytes: Buffer, isPaced: boolean): Promise<Place> {
     const { orders } = this.#options;
-    return orders.submit(bytes, { id }).catch(async (error: unknown) => {
+    // The other adapters' batches and the cut follow within milliseconds, and can share one block.
+    const options = { id, [LINGER]: isPaced };
+    return orders.submit(bytes, options).catch(async (error: unknown) => {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
       // The transaction that Cairn already ordered under this id wins, even if its bytes differ.
       const found = await orders.transaction(id);

@@ -6,6 +6,7 @@ import {
   type Receipt,
   type VerifiedBlock,
 } from '@cairn/client';
+import { LINGER } from '@cairn/transport';
 import type { Cairn } from '../../src/adapter/adapter.ts';
 
 interface Ordered {
@@ -29,6 +30,8 @@ export class OrderedLog {
   isStalled = false;
   /** The timestamp of every block that is read from now on. */
   timestampMs = 0;
+  /** The ids that were submitted with the linger hint. */
+  readonly lingeringIds: string[] = [];
 
   get ids(): string[] {
     return [...this.#places.keys()];
@@ -45,7 +48,13 @@ export class OrderedLog {
   client(): Cairn {
     const channel = {
       info: async () => ({ height: this.#blocks.length, channelId: 'ab'.repeat(32) }),
-      submit: async (payload: Uint8Array | string, { id = '' } = {}) => this.#submit(payload, id),
+      submit: async (
+        payload: Uint8Array | string,
+        { id = '', [LINGER]: mayLinger = false } = {},
+      ) => {
+        if (mayLinger) this.lingeringIds.push(id);
+        return this.#submit(payload, id);
+      },
       transaction: async (id: string) => this.#transaction(id),
       block: async (number: number) => this.#blockAt(number),
       follow: (options: Parameters<ReturnType<Cairn['channel']>['follow']>[0]) =>

@@ -469,6 +469,8 @@ export class Channel {
     const request = new SubmitRequest(frame, nowMs, nowMs + timeoutMs, reply, user, firstSentAtMs);
     const refusal = this.refusalNow();
     if (refusal !== null) return this.submissions.outcomes.refuseRequest(request, refusal);
+    if (frame.mayLinger) this.#proposer.lingerIfIdle();
+    else this.#proposer.stopLingering();
     this.submissions.receive(request);
     this.#host.markDirty();
   }

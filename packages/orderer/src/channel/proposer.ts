@@ -52,12 +52,17 @@ const CAUGHT_UP_ENTRIES = 16;
 /** Interval at which a leader checks whether it has clock readings from the other voters. */
 const CLOCK_POLL_MS = 2;
 
+/** How long a block can wait for the batches that a linger hint has announced. */
+export const LINGER_MS = 10;
+
 type Accepted = Extract<ProposeResult, { ok: true }>;
 
 export class Proposer {
   readonly #channel: ChannelRecord;
   readonly #needs: ProposerNeeds;
   #timer: Cancellable | null = null;
+  /** No data block is cut while this timer runs. */
+  #linger: Cancellable | null = null;
   /** The latest configuration known to need no further membership change. */
   #complete: ConfigAt | null = null;
 
@@ -121,7 +126,26 @@ export class Proposer {
     return progress?.active === true && progress.match + CAUGHT_UP_ENTRIES >= raft.commit;
   }
 
+  /**
+   * Postpones the next block for a request that is about to be queued. It has no effect if other
+   * requests are open, so it never delays a request without the hint, and never extends the wait.
+   */
+  lingerIfIdle(): void {
+    if (this.#needs.submissions.openRequests > 0) return;
+    const { host, clock } = this.#channel;
+    this.#linger ??= clock.after(LINGER_MS, () => {
+      this.#linger = null;
+      host.markDirty();
+    });
+  }
+
+  stopLingering(): void {
+    this.#linger?.cancel();
+    this.#linger = null;
+  }
+
   stop(): void {
+    this.stopLingering();
     this.#timer?.cancel();
     this.#timer = null;
   }
@@ -136,7 +160,7 @@ export class Proposer {
     const { log, host, clock } = this.#channel;
     const { submissions } = this.#needs;
     const { queue } = submissions;
-    if (queue.count === 0) return false;
+    if (queue.count === 0 || this.#linger !== null) return false;
     const cutInMs = decideBatch(
       {
         waitingTransactions: queue.count,

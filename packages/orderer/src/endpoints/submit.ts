@@ -111,6 +111,7 @@ export function readBatch(
   }
   const user = senderOf(request);
   const sentWithinMs = sentWithinMsOf(request);
+  const mayLinger = request.header(headerNames.linger) === 'true';
   const refusal = channel.refusalNow() ?? channel.submissions.queue.refusalOfFrame(user, frame);
   if (refusal !== null) {
     const count = frame.bounds.length - 1;
@@ -125,7 +126,7 @@ export function readBatch(
     } else respondAll(channel, request, form, outcome);
     answered(outcome);
   };
-  return () => channel.submit({ sentWithinMs, ...frame }, timeoutMs!, reply, user);
+  return () => channel.submit({ sentWithinMs, mayLinger, ...frame }, timeoutMs!, reply, user);
 }
 
 /**

@@ -11,7 +11,7 @@
  *   some    some, not full   <  timeout        | wait for the rest of the timeout
  *
  * Config blocks are not batched, and `Proposer` handles them first. `countToCut` decides how many
- * transactions go into the block.
+ * transactions go into the block. `Proposer` also applies the linger hint, which can postpone a cut.
  */
 import type { BatchConfig } from '@cairn/ledger';
 import type { PipelineLimits } from '../record/orderer-services.ts';

@@ -29,6 +29,8 @@ export interface SubmittedFrame {
   readonly id?: 'chosen' | 'made';
   /** For a retry, the maximum number of milliseconds since the first attempt was sent. */
   readonly sentWithinMs?: number | undefined;
+  /** True if the sender expects other batches shortly, and prefers to share a block with them. */
+  readonly mayLinger?: boolean;
   /** Present if the transactions are an atomic batch (`atomic.ts`). */
   readonly requiredIds?: RequiredIds;
 }

@@ -28,6 +28,8 @@ export const headerNames = {
   waitMs: 'Cairn-Wait-Ms',
   /** On a retry, an upper bound on the milliseconds since the transactions were first sent. */
   sentWithinMs: 'Cairn-Sent-Within-Ms',
+  /** A hint that other batches will arrive shortly, so that they can share a block with this one. */
+  linger: 'Cairn-Linger',
   author: 'Cairn-Author',
   signature: 'Cairn-Signature',
   accept: 'Accept',
@@ -56,6 +58,12 @@ export const headerNames = {
   traceparent: 'traceparent',
   tracestate: 'tracestate',
 } as const;
+
+/**
+ * The key of the option that makes `submit` send the linger hint. Only the Fabric adapter knows when
+ * other clients submit, so the option is not part of the client library's API.
+ */
+export const LINGER = Symbol.for('cairn.linger');
 
 export const contentTypes = {
   bytes: 'application/octet-stream',
