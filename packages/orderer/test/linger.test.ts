@@ -21,10 +21,10 @@ async function startChannel() {
     lastProposed: () => log.newest.state.number,
     committedBlocks: () => settle(cluster, Promise.all(blocks)),
     /** Returns when the leader has received a request, but before it can cut a block. */
-    async submit(mayLinger: boolean, count = 1) {
+    async submit(mayLinger: boolean, count = 1, timeoutMs = 10_000) {
       const { openRequests } = submissions;
       for (let at = 0; at < count; at++) {
-        const options = { id: `payment-${blocks.length}`, [LINGER]: mayLinger };
+        const options = { id: `payment-${blocks.length}`, timeoutMs, [LINGER]: mayLinger };
         blocks.push(channel.submit('x', options).then(({ block }) => block));
       }
       await setImmediate();
@@ -62,6 +62,14 @@ test('the hint has no effect while another request is open', async () => {
   await submit(true);
   cluster.world.runUntil(() => submissions.openRequests === 1, 100);
   expect(lastProposed()).toBe(3);
+});
+
+test('the hint has no effect on a request with a short timeout', async () => {
+  const { cluster, submit, lastProposed, committedBlocks } = await startChannel();
+  await submit(true, 1, 500);
+  cluster.world.runFor(1);
+  expect(lastProposed()).toBe(2);
+  expect(await committedBlocks()).toEqual([2]);
 });
 
 test('submissions with the hint share a request', async () => {

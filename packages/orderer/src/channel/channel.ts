@@ -80,7 +80,7 @@ import { IndexRebuild } from './index-rebuild.ts';
 import { JoiningNodes, type JoinRequest } from './joining.ts';
 import { Leadership } from './leadership.ts';
 import { Membership, UNNAMED } from './membership.ts';
-import { Proposer } from './proposer.ts';
+import { LINGER_TIMEOUT_MS_MIN, Proposer } from './proposer.ts';
 import { QuorumHealth } from './quorum-health.ts';
 import { Replica } from './replica.ts';
 import { type ChangeOutcome, type SettingsChange, SettingsChanges } from './settings-changes.ts';
@@ -469,7 +469,7 @@ export class Channel {
     const request = new SubmitRequest(frame, nowMs, nowMs + timeoutMs, reply, user, firstSentAtMs);
     const refusal = this.refusalNow();
     if (refusal !== null) return this.submissions.outcomes.refuseRequest(request, refusal);
-    if (frame.mayLinger) this.#proposer.lingerIfIdle();
+    if (frame.mayLinger && timeoutMs >= LINGER_TIMEOUT_MS_MIN) this.#proposer.lingerIfIdle();
     else this.#proposer.stopLingering();
     this.submissions.receive(request);
     this.#host.markDirty();

@@ -54,6 +54,8 @@ const CLOCK_POLL_MS = 2;
 
 /** How long a block can wait for the batches that a linger hint has announced. */
 export const LINGER_MS = 10;
+/** A request with a shorter timeout does not linger, because it could miss its deadline. */
+export const LINGER_TIMEOUT_MS_MIN = 1_000;
 
 type Accepted = Extract<ProposeResult, { ok: true }>;
 
