@@ -72,8 +72,6 @@ async function runPeers(values: PeersFlags): Promise<void> {
   const bare = await runRound('bare', { ...plans.Cairn, windowSize: BARE_OPEN });
   for (const line of describeRounds(rounds, values.size)) say(line);
   say(`\nOne bare request a transaction, ${BARE_OPEN} open: ${describeRate(bare)}`);
-  const fabric = FABRIC_BY_SIZE.get(values.size);
-  if (fabric !== undefined) say(`Another day, same machine type: ${fabric}`);
 }
 
 interface Variant {
@@ -116,12 +114,6 @@ async function runPairs(values: PeersFlags, [subject, rival]: Pair): Promise<voi
   say(`${subject.name}, as a share of ${rival.name}:`);
   for (const [title, shares] of ratios) say(`  ${title}: ${formatSpread(spreadOf(shares), 3)}`);
 }
-
-/** Measured on 2026-11-21 with two cores, so only the order of magnitude can be compared. */
-const FABRIC_BY_SIZE = new Map([
-  [1024, 'Fabric 2.4 etcdraft 9,613 tx/s; p50 20, p99 37 ms at 2,000 tx/s'],
-  [256, 'Fabric 2.4 etcdraft 11,434 tx/s'],
-]);
 
 function cairnPlan(values: PeersFlags): RoundPlan {
   return { ...planOf(values, values.size, values.lone), peerGarbagePercent: values.gogc };
