@@ -211,7 +211,7 @@ function ordererStatus(name: string, channels: readonly ChannelAnswers[]): Order
 }
 
 /** Returns the reply with the newest configuration, which determines the member list. */
-function newestAnswer(answers: readonly InfoAnswer[]): InfoAnswer | null {
+export function newestAnswer(answers: readonly InfoAnswer[]): InfoAnswer | null {
   const order = (left: InfoAnswer, right: InfoAnswer): number =>
     right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
   return answers.toSorted(order)[0] ?? null;

@@ -21,6 +21,7 @@ import {
   type ClusterStatus,
   clusterStatus,
   type InfoAnswer,
+  newestAnswer,
 } from './cluster-status.ts';
 import { requestOnce } from './requests.ts';
 
@@ -45,6 +46,8 @@ export interface Known {
  * random process, so the requests are unlikely to all reach the same process.
  */
 const DUPLICATE_NAME_REQUESTS = 10;
+/** Ends a survey even if every reply lists further members. */
+const ROUNDS_MAX = 4;
 const NOTHING = new Uint8Array(0);
 
 /** One orderer's reply, or null if it did not respond. */
@@ -84,23 +87,33 @@ export async function surveyChannel(
 ): Promise<ChannelAnswers> {
   const { clock, subjects, isOrderer = false } = ports;
   const members = (await askAnyOrderer(ports, channel))?.members ?? [];
-  const names = [...new Set([...members.map(({ name }) => name), ...orderers])];
-  const result = await Promise.all(
-    names.map(async (orderer) => {
-      const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;
-      const replies = Array.from({ length: times }, () =>
-        askInfo(ports, channel, subjects.infoFrom(channel, orderer)),
-      );
-      const best = (await Promise.all(replies)).sort((one, other) => rankOf(other) - rankOf(one));
-      return best[0] ?? null;
-    }),
-  );
+  const askOrderer = async (orderer: string): Promise<InfoResult> => {
+    const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;
+    const replies = Array.from({ length: times }, () =>
+      askInfo(ports, channel, subjects.infoFrom(channel, orderer)),
+    );
+    const best = (await Promise.all(replies)).sort((one, other) => rankOf(other) - rankOf(one));
+    return best[0] ?? null;
+  };
+  const asked = new Set<string>();
+  const answers: InfoAnswer[] = [];
+  const without: string[] = [];
+  let names = [...new Set([...members.map(({ name }) => name), ...orderers])];
+  for (let round = 0; round < ROUNDS_MAX && names.length > 0; round++) {
+    for (const [at, result] of (await Promise.all(names.map(askOrderer))).entries()) {
+      const orderer = names[at]!;
+      asked.add(orderer);
+      if (result === 'NOT_FOUNDED') without.push(orderer);
+      else if (result !== null) answers.push({ orderer, ...result });
+    }
+    // A lagging orderer does not list newer members, which would then be reported as down.
+    const current = newestAnswer(answers)?.info.members ?? [];
+    names = current.map(({ name }) => name).filter((name) => !asked.has(name));
+  }
   return {
     channel,
-    answers: result.flatMap((each, at) =>
-      each === null || each === 'NOT_FOUNDED' ? [] : [{ orderer: names[at]!, ...each }],
-    ),
-    without: names.filter((_, at) => result[at] === 'NOT_FOUNDED'),
+    answers,
+    without,
     ...(twice.length > 0 && { runningTwice: twice }),
     ...(!isOrderer && { ownClockMs: clock.wallMs() }),
   };

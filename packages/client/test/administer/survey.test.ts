@@ -3,7 +3,8 @@ import { realClock } from '@cairn/platform';
 import { type InfoReply, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { createMemoryBroker } from '../../../../test/support/memory.ts';
-import { surveyCluster } from '../../src/administer/survey.ts';
+import { channelStatus } from '../../src/administer/cluster-status.ts';
+import { surveyChannel, surveyCluster } from '../../src/administer/survey.ts';
 
 const subjects = subjectsOf('cairn');
 const members = ['orderer1', 'orderer2', 'orderer3'].map((name, at) => ({ id: at + 1, name }));
@@ -53,4 +54,23 @@ test('a stray second process of an orderer is reported, and not mistaken for the
   expect(channels).toMatchObject([
     { leader: 'orderer3', up: 3, problems: [{ code: 'RUNS_TWICE' }] },
   ]);
+});
+
+test('a new member is counted even if the first orderer to reply does not know it', async () => {
+  const broker = createMemoryBroker();
+  const outdated = { node: 1, members: info.members.slice(0, 2), voters: members.slice(0, 2) };
+  const replies: [string, Partial<InfoReply>][] = [
+    [subjects.info('mychannel'), outdated],
+    [subjects.infoFrom('mychannel', 'orderer1'), outdated],
+    [subjects.infoFrom('mychannel', 'orderer2'), { node: 2, configNumber: 5 }],
+    [subjects.infoFrom('mychannel', 'orderer3'), { node: 3, configNumber: 5, state: 'leader' }],
+  ];
+  const bus = broker.connect({ name: 'orderers' });
+  for (const [subject, changes] of replies) {
+    const payload = utf8(JSON.stringify({ ...info, ...changes }));
+    bus.subscribe(subject, ({ reply }) => bus.publish(reply!, payload));
+  }
+  const ports = { bus: broker.connect({ name: 'client' }), clock: realClock, subjects };
+  const answers = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
+  expect(channelStatus(answers)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
 });
