@@ -10,8 +10,6 @@ export async function readBody(
   bytesMax: number,
 ): Promise<Uint8Array | null> {
   if (Number(request.headers['content-length'] ?? 0) > bytesMax || request.destroyed) return null;
-  // A small body has usually arrived by the time its request is handled.
-  if (request.complete && request.readableLength <= bytesMax) return request.read() ?? Buffer.of();
   return await new Promise((resolve) => {
     const parts: Uint8Array[] = [];
     let bytes = 0;
