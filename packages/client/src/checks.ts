@@ -90,6 +90,7 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
     'a whole number, or Infinity',
   ),
   untilCommitted: boolean,
+  ordered: boolean,
 };
 
 export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };

@@ -112,6 +112,13 @@ export interface SubmitManyOptions {
   readonly concurrency?: number | undefined;
   /** If true, retries until a commit or a permanent rejection, and ignores `timeoutMs`. */
   readonly untilCommitted?: boolean | undefined;
+  /**
+   * If true, commits new transactions in input order, even across retries and leader changes. The
+   * call sends one request at a time, and `timeoutMs` applies to each request. A transaction that
+   * is rejected as invalid or conflicting is skipped. Any other failure stops the call: the
+   * transactions that were already read get an outcome, and no more are read.
+   */
+  readonly ordered?: boolean | undefined;
 }
 
 /** The last block that an application has processed. A `VerifiedBlock` or its JSON can be used. */

@@ -75,6 +75,9 @@ const schema = z.object({
     z.enum(['skip', 'submit']).optional(),
     'With --lines: how to treat a record that the ledger has in a spelling that could be a different value, such as 1.10 and 1.1. "skip": as the same record; "submit": as a new transaction. By default, nothing is submitted',
   ),
+  unordered: toggle(
+    'With --lines: send several requests at a time, which is faster over a long distance. Lines may then be committed out of order',
+  ),
   dryRun: toggle(
     'With --lines and a file: list what would be submitted and skipped, and submit nothing',
   ),
@@ -128,6 +131,7 @@ function requireOneSource(input: Input): void {
     const flag = idPrefix === undefined ? '--id-column' : '--id-prefix';
     throw usageError(`${flag} requires --lines; use --id for one transaction.`);
   }
+  if (input.unordered) throw usageError('--unordered requires --lines.');
   if (newerVersion) throw usageError('--newer-version requires --lines.');
   if (input.dryRun || input.similar !== undefined) {
     throw usageError(`${input.dryRun ? '--dry-run' : '--similar'} requires --lines.`);
