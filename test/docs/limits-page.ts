@@ -214,7 +214,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'peers/repairs'],
+        file: ['orderer', 'repair/repairs'],
         limits: [
           [
             'SCRUB_BYTES_PER_TICK_MAX',

@@ -141,6 +141,7 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^certify\//,
     /^submissions\//,
     /^record\//,
+    /^repair\//,
     /^archive\/reading\//,
     /^blocks\//,
     /^[a-z-]+\.ts$/,

@@ -2,10 +2,10 @@
 import { Store } from '@cairn/store';
 import { expect, test, vi } from 'vitest';
 import { MemoryDisk } from '../../../test/support/memory.ts';
-import type { BlockRepair } from '../src/blocks/repair.ts';
 import type { Channel } from '../src/channel/channel.ts';
 import type { OrdererRecord } from '../src/peers/orderer-record.ts';
-import { Repairs } from '../src/peers/repairs.ts';
+import type { BlockRepair } from '../src/repair/block-repair.ts';
+import { Repairs } from '../src/repair/repairs.ts';
 
 function damagedChannel(name: string, members: readonly string[]): Channel {
   const repair: Partial<BlockRepair> = {

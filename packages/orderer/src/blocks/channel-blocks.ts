@@ -21,7 +21,7 @@ import { type Index, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
 import { assert } from '../errors.ts';
 import type { ChainLog, LogPoint } from './chain-log.ts';
-import { type Damage, damageIn, decodeStored } from './damage.ts';
+import { type DamageReports, damageIn, decodeStored } from './damage.ts';
 import type { IndexBacklog } from './index-backlog.ts';
 import type { KnownNodes } from './known-nodes.ts';
 import type { PrunedBlocks } from './pruned-blocks.ts';
@@ -36,7 +36,7 @@ export interface ChainRecord {
   readonly nodes: KnownNodes;
   readonly ids: TransactionIds;
   readonly backlog: IndexBacklog;
-  readonly damage: Damage;
+  readonly damage: DamageReports;
   readonly fetcher: PrunedBlocks;
   /** The configurations that were committed when the channel was opened, oldest first. */
   readonly configs: readonly ConfigAt[];

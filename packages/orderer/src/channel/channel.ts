@@ -47,10 +47,8 @@ import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
 import { encodeHeaderReply } from '../blocks/block-json.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
-import type { Damage } from '../blocks/damage.ts';
 import type { KeyVersions } from '../blocks/key-versions.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
-import { BlockRepair } from '../blocks/repair.ts';
 import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import { Certification } from '../certify/certification.ts';
@@ -66,6 +64,9 @@ import type { QuorumCheckCallback } from '../record/quorum-checks.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import type { ChannelTime } from '../record/time.ts';
 import type { UnreadOrderer } from '../release.ts';
+import { BlockRepair } from '../repair/block-repair.ts';
+import { IndexRebuild } from '../repair/index-rebuild.ts';
+import type { KnownDamage } from '../repair/known-damage.ts';
 import type { ChannelIdentity } from '../submissions/reply-writer.ts';
 import { type ReplyToRequest, SubmitRequest, type SubmittedFrame } from '../submissions/request.ts';
 import {
@@ -76,7 +77,6 @@ import {
 import type { ChannelCounters } from '../telemetry.ts';
 import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
-import { IndexRebuild } from './index-rebuild.ts';
 import { JoiningNodes, type JoinRequest } from './joining.ts';
 import { Leadership } from './leadership.ts';
 import { Membership, UNNAMED } from './membership.ts';
@@ -100,7 +100,7 @@ export class Channel {
    */
   isDue = false;
   readonly identity: ChannelIdentity;
-  readonly damage: Damage;
+  readonly damage: KnownDamage;
   readonly log: LogView;
   readonly blocks: ChannelBlocks;
   readonly transactions: TransactionLookup;

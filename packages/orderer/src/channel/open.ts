@@ -24,7 +24,7 @@ import { BlockFetcher } from '../archive/reading/block-fetcher.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
 import { ChainLog, logReader } from '../blocks/chain-log.ts';
 import { ChannelBlocks } from '../blocks/channel-blocks.ts';
-import { Damage, decodeStored } from '../blocks/damage.ts';
+import { decodeStored } from '../blocks/damage.ts';
 import { SEEDS } from '../blocks/id-table.ts';
 import { IndexBacklog } from '../blocks/index-backlog.ts';
 import { KeyVersions } from '../blocks/key-versions.ts';
@@ -41,6 +41,7 @@ import { QuorumChecks } from '../record/quorum-checks.ts';
 import { confChangeReader, confStateOf } from '../record/raft-configuration.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import { ChannelTime } from '../record/time.ts';
+import { KnownDamage } from '../repair/known-damage.ts';
 import { newChannelCounters } from '../telemetry.ts';
 import { Channel } from './channel.ts';
 import { ownNodeOf } from './membership.ts';
@@ -63,7 +64,7 @@ export function openChannel(context: ChannelContext): Channel {
   const authors = new AuthorSignatures(crypto, channelId, host.verifySignatures);
   const recovered = recover(store, crypto, authors, idSeed, clock.monotonicMs());
   const { log, ids, backlog, configs, raftInit } = recovered;
-  const damage = new Damage(
+  const damage = new KnownDamage(
     (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
     () => channel.indexRebuild.start(),
   );

@@ -9,6 +9,7 @@ import { utf8 } from '@cairn/ledger';
 import { contentTypes, headerNames } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { BlockSource } from '../channel/invited-channels.ts';
+import { Repairs } from '../repair/repairs.ts';
 import { AcknowledgementSeal } from './acknowledgements.ts';
 import { ClockExchange } from './clock-exchange.ts';
 import { Inbound } from './inbound.ts';
@@ -20,7 +21,6 @@ import { Outbound } from './outbound.ts';
 import { PeerTable } from './peer-table.ts';
 import { PeerVersions } from './peer-versions.ts';
 import { Probes } from './probes.ts';
-import { Repairs } from './repairs.ts';
 import { Starts } from './starts.ts';
 
 const FETCH_TIMEOUT_MS = 2_000;

@@ -15,6 +15,7 @@ import type { KeyVersions } from '../blocks/key-versions.ts';
 import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import type { Random } from '../ports.ts';
+import type { KnownDamage } from '../repair/known-damage.ts';
 import type { ChannelCounters } from '../telemetry.ts';
 import type { LeaderStatus } from './leader-status.ts';
 import type { ChannelHost } from './orderer-services.ts';
@@ -46,6 +47,7 @@ export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
   readonly fetcher: BlockFetcher;
+  readonly damage: KnownDamage;
   readonly visible: VisibleBlocks;
   readonly quorumChecks: QuorumChecks;
   readonly authors: AuthorSignatures;

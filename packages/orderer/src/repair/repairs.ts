@@ -4,10 +4,35 @@
  * Every committed record is read once a day, a few per tick. Damage that a reader finds first is
  * repaired too. Blocks are requested one at a time, trying each member in turn.
  */
-import type { ScrubStep } from '@cairn/store';
-import type { Channel } from '../channel/channel.ts';
-import type { FetchBlock } from './newer-configs.ts';
-import type { OrdererRecord } from './orderer-record.ts';
+import type { ChannelConfig } from '@cairn/ledger';
+import type { ScrubPosition, ScrubStep, Store } from '@cairn/store';
+import type { DiskReserve } from '../disk-reserve.ts';
+import type { Ports } from '../ports.ts';
+import type { BlockRepair } from './block-repair.ts';
+import type { KnownDamage } from './known-damage.ts';
+
+interface Channel {
+  readonly name: string;
+  readonly config: ChannelConfig;
+  readonly damage: KnownDamage;
+  readonly repair: BlockRepair;
+  scrub(from?: ScrubPosition): Generator<ScrubStep, void>;
+  noteRepair(number: number, from: string): void;
+}
+
+interface OrdererRecord {
+  readonly ordererName: string;
+  readonly store: Store;
+  readonly ports: Ports;
+  readonly diskReserve: DiskReserve;
+  readonly turns: { guard(channel: Channel, work: () => void): boolean };
+  channels(): readonly Channel[];
+}
+
+type FetchBlock = (
+  from: { orderer: string; channel: string; number: number | `tile/${string}` },
+  done: (bytes: Uint8Array | null) => void,
+) => void;
 
 /** One day in 100 ms ticks. */
 const DAY_TICKS = 24 * 60 * 60 * 10;

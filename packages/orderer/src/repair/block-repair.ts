@@ -22,16 +22,12 @@ import {
   tilePath,
 } from '@cairn/ledger';
 import { toIndex } from '@cairn/raft';
-import type { ChainRecord, ChannelBlocks } from './channel-blocks.ts';
-
-interface RepairedChain extends ChainRecord {
-  readonly blocks: ChannelBlocks;
-}
+import type { RepairedChannel } from './repaired-channel.ts';
 
 export class BlockRepair {
-  readonly #chain: RepairedChain;
+  readonly #chain: RepairedChannel;
 
-  constructor(chain: RepairedChain) {
+  constructor(chain: RepairedChannel) {
     this.#chain = chain;
   }
 
