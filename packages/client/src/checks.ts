@@ -91,6 +91,7 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
   ),
   untilCommitted: boolean,
   ordered: boolean,
+  trace: writeChecks.trace,
 };
 
 export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };

@@ -88,6 +88,7 @@ export interface SubmitOptions {
   readonly author?: Author | undefined;
   /**
    * The author and signature of a transaction that was signed elsewhere for this channel and id.
+   * It cannot be combined with `author`.
    */
   readonly authorship?: Authorship | undefined;
   /**
@@ -119,6 +120,8 @@ export interface SubmitManyOptions {
    * transactions that were already read get an outcome, and no more are read.
    */
   readonly ordered?: boolean | undefined;
+  /** Trace headers for the orderers' logs. They are sent with every request of this call. */
+  readonly trace?: TraceHeaders | undefined;
 }
 
 /** The last block that an application has processed. A `VerifiedBlock` or its JSON can be used. */

@@ -2,7 +2,13 @@
  * The batch submission route, for applications that do not use the client library. Each transaction
  * has its own id and its own outcome, so the whole request is safe to retry.
  */
-import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
+import {
+  type ChannelClient,
+  isReceipt,
+  type Outcome,
+  type Submission,
+  type SubmitManyOptions,
+} from '@cairn/client';
 import { json, withHttpAdvice } from '@cairn/http';
 import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
@@ -18,7 +24,7 @@ import {
 import { channelParameters, parseChannel, parseTimeoutMs, timeoutParameter } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { batchReplySchema, named } from './schemas.ts';
-import { isInconclusive } from './submit-route.ts';
+import { isInconclusive, traceHeaders, traceOf } from './submit-route.ts';
 
 const EXAMPLE = '{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}';
 
@@ -41,9 +47,9 @@ const batchSchema = named(
 async function submitAll(
   channel: ChannelClient,
   submissions: readonly Submission[],
-  timeoutMs: number | undefined,
+  options: SubmitManyOptions,
 ): Promise<Outcome[]> {
-  const submitted = await channel.submitMany(submissions, { timeoutMs });
+  const submitted = await channel.submitMany(submissions, options);
   const outcomes = submitted.map(({ outcome }) =>
     isReceipt(outcome) ? outcome : withHttpAdvice(outcome),
   );
@@ -62,7 +68,8 @@ async function submitBatch({ channels }: RouteContext, request: RouteRequest): P
   const submissions = transactions.map((each) => ({ id: each.id, payload: payloadOf(each) }));
   const selector = parseChannel(request);
   const timeoutMs = parseTimeoutMs(request);
-  const work = (channel: ChannelClient) => submitAll(channel, submissions, timeoutMs);
+  const options = { timeoutMs, trace: traceOf(request) };
+  const work = (channel: ChannelClient) => submitAll(channel, submissions, options);
   try {
     return json(200, { status: 200, outcomes: await channels.use(selector, work, timeoutMs) });
   } catch (error) {
@@ -80,7 +87,7 @@ export const batchRoute: Route = {
   path: '/v1/channels/{channel}/batches',
   operationId: 'submitBatch',
   summary: `Submit up to ${COUNT_MAX} transactions, each with its own outcome.`,
-  parameters: [...channelParameters, timeoutParameter],
+  parameters: [...channelParameters, timeoutParameter, ...traceHeaders],
   body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
   bodyContent: { [contentTypes.json]: batchSchema },
   answer:

@@ -32,6 +32,16 @@ import { jsonPayloadSchema, receiptSchema } from './schemas.ts';
 const codes = [...submissionCodes, 'CHANNEL_NOT_FOUND'] as const;
 export const submissionStatuses = [...new Set(codes.map((code) => errorRow(code).status))].sort();
 
+/** The headers that `traceOf` reads. */
+export const traceHeaders: readonly RouteParameter[] = [
+  parameter(
+    'header',
+    headerNames.traceparent,
+    'W3C Trace Context. The trace appears in the orderer logs. An invalid value is ignored.',
+  ),
+  parameter('header', headerNames.tracestate, 'Vendor data that accompanies traceparent.'),
+];
+
 /** The headers that `optionsOf` reads. */
 export const submissionHeaders: readonly RouteParameter[] = [
   timeoutParameter,
@@ -41,11 +51,7 @@ export const submissionHeaders: readonly RouteParameter[] = [
     headerNames.signature,
     "The author's signature in hexadecimal. Requires Cairn-Author.",
   ),
-  parameter(
-    'header',
-    headerNames.traceparent,
-    'W3C Trace Context. The trace appears in the orderer logs. An invalid value is ignored.',
-  ),
+  ...traceHeaders,
 ];
 
 export const submitRoute: Route = {
@@ -162,14 +168,19 @@ export function optionsOf(request: RouteRequest): SubmitOptions {
   const timeoutMs = parseTimeoutMs(request);
   const authorship = authorshipOf(request);
   if (authorship !== null && 'code' in authorship) throw badHeader(authorship.message);
-  const trace = parseTraceparent(request.header(headerNames.traceparent));
-  const tracestate = tracestateOf(request.header(headerNames.tracestate)) ?? undefined;
   return {
     timeoutMs,
     signal: request.signal,
     ...(authorship !== null && { authorship }),
-    ...(trace !== null && { trace: { traceparent: trace.traceparent, tracestate } }),
+    trace: traceOf(request),
   };
+}
+
+export function traceOf(request: RouteRequest): SubmitOptions['trace'] {
+  const trace = parseTraceparent(request.header(headerNames.traceparent));
+  if (trace === null) return undefined;
+  const tracestate = tracestateOf(request.header(headerNames.tracestate)) ?? undefined;
+  return { traceparent: trace.traceparent, tracestate };
 }
 
 /** The draft standard requires a value that starts with a quote to be a valid string. */

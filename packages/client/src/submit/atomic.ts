@@ -101,14 +101,11 @@ function checkItem(channel: string, item: AtomicItem, isSigned: boolean): Checke
     throw malformed(ITEM_SHAPES);
   }
   if (isKeyed) checkKeyName(channel, key);
-  const submission = { id: isKeyed ? versionId(key, after + 1) : id, payload };
-  const plain = transactionOf(channel, submission, noFreshId, isSigned || authorship !== undefined);
+  const submission = { id: isKeyed ? versionId(key, after + 1) : id, payload, authorship };
+  const plain = transactionOf(channel, submission, noFreshId, isSigned);
   if (!isTransaction(plain)) throw new CairnError(plain);
   return {
-    transaction:
-      authorship === undefined
-        ? plain
-        : { ...plain, author: authorship.author, signature: authorship.signature },
+    transaction: plain,
     requiredId: isKeyed && after > 0 ? versionId(key, after) : null,
     version: isKeyed ? after + 1 : undefined,
   };

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import {
   AUTHORSHIP_BYTES,
+  type Authorship,
   asBytes,
   checkClientTxId,
   encodedTransactionBytes,
@@ -18,7 +19,7 @@ import {
 } from '@cairn/ledger';
 import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, type Refusal, refusal } from '@cairn/transport';
-import { kindOf, malformed, warnOnce } from '../checks.ts';
+import { kindOf, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { rejectCondition } from '../conditions.ts';
 import { findIntendedOption } from '../typos.ts';
 
@@ -27,6 +28,8 @@ export interface Submission {
   readonly id?: string | undefined;
   /** At least one byte. Strings are sent as UTF-8. Do not modify it until the outcome is known. */
   readonly payload: Uint8Array | string;
+  /** The author and signature, if the transaction was signed elsewhere for this channel and id. */
+  readonly authorship?: Authorship | undefined;
 }
 
 export function transactionOf(
@@ -36,7 +39,7 @@ export function transactionOf(
   isSigned = false,
 ): Transaction | Refusal {
   checkSubmission(submission);
-  const { id, payload } = submission;
+  const { id, payload, authorship } = submission;
   const checkedId = id === undefined ? freshId() : checkClientTxId(id);
   if (checkedId instanceof LedgerError) {
     const code = checkedId.code === 'RESERVED_ID' ? 'RESERVED_ID' : 'BAD_ID';
@@ -51,8 +54,13 @@ export function transactionOf(
     const message = 'A payload needs at least one byte.';
     return refusal('EMPTY_TRANSACTION', { channel, id: checkedId, message });
   }
-  const bytes = encodedTransactionBytes(transaction) + (isSigned ? AUTHORSHIP_BYTES : 0);
-  if (bytes <= TRANSACTION_BYTES_MAX) return transaction;
+  const signatureBytes = isSigned || authorship != null ? AUTHORSHIP_BYTES : 0;
+  const bytes = encodedTransactionBytes(transaction) + signatureBytes;
+  if (bytes <= TRANSACTION_BYTES_MAX) {
+    if (authorship == null) return transaction;
+    // Copy only these fields: a signed record also has an id and a payload of its own.
+    return { ...transaction, author: authorship.author, signature: authorship.signature };
+  }
   const message = `The transaction has ${bytes} bytes; no channel accepts more than ${TRANSACTION_BYTES_MAX}. Submit its hash instead.`;
   return refusal('TRANSACTION_TOO_LARGE', { channel, id: checkedId, message });
 }
@@ -63,8 +71,10 @@ export function checkSubmission(submission: Submission): void {
   if (!isObject || asBytes(submission) !== null) {
     throw malformed(`A submission must be an object { payload, id? }, not ${kindOf(submission)}.`);
   }
-  const { id, payload } = submission;
+  const { id, payload, authorship } = submission;
   rejectConditionalItem(submission);
+  const wanted = authorship == null ? null : writeChecks.authorship(authorship);
+  if (wanted !== null) throw malformed(`The field authorship of a submission must be ${wanted}.`);
   if (id === undefined) rejectMisspelledId(submission);
   if (id !== undefined && typeof id !== 'string') {
     throw cairnError('BAD_ID', { message: `An id must be a string, not ${kindOf(id)}.` });
@@ -79,7 +89,7 @@ export function checkSubmission(submission: Submission): void {
 }
 
 /** Fields that are known not to be conditions. A bulk load repeats them in every item. */
-const harmlessFields = new Set(['id', 'payload']);
+const harmlessFields = new Set(['id', 'payload', 'authorship']);
 const HARMLESS_FIELDS_MAX = 100;
 
 function rejectConditionalItem(submission: Submission): void {
@@ -96,7 +106,8 @@ function rejectConditionalItem(submission: Submission): void {
 /** Detects a misspelled `id` field. With a generated id, every retry would create a duplicate. */
 function rejectMisspelledId(submission: Submission): void {
   for (const name in submission) {
-    if (name === 'payload' || Reflect.get(submission, name) === undefined) continue;
+    if (name === 'payload' || name === 'authorship') continue;
+    if (Reflect.get(submission, name) === undefined) continue;
     const sentence = `A submission has no field ${JSON.stringify(name)}.`;
     if (findIntendedOption(name, ['id']) !== null) throw malformed(`${sentence} Did you mean id?`);
     warnOnce(`${sentence} Without an id, resubmitting it creates a duplicate.`);

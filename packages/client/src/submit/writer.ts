@@ -13,7 +13,7 @@ import {
   type Receipt,
   TIMEOUT_MS_MAX,
 } from '@cairn/transport';
-import { checkOptions, submitChecks, submitManyChecks } from '../checks.ts';
+import { checkOptions, malformed, submitChecks, submitManyChecks } from '../checks.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { AskingPorts } from '../read/asking.ts';
@@ -102,16 +102,15 @@ export class ChannelWriter {
     this.#audit.report();
     throwIfAborted(options.signal);
     const author = this.#authorOf(options);
-    const isSigned = author !== null || options.authorship !== undefined;
-    const submission = { id: options.id, payload };
-    const plain = transactionOf(channel, submission, () => ids.next(), isSigned);
+    const { authorship } = options;
+    // Released programs pass a whole signed transaction as `authorship`, and rely on its id.
+    const { id = (authorship as Partial<Transaction> | undefined)?.id } = options;
+    const submission = { id, payload, authorship };
+    const plain = transactionOf(channel, submission, () => ids.next(), author !== null);
     if (!isTransaction(plain)) throw new CairnError(plain);
     const { timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const deadlineMs = this.#ports.clock.monotonicMs() + (options.timeoutMs ?? defaultMs);
-    const transaction =
-      author === null
-        ? { ...plain, ...options.authorship }
-        : await this.#sign(plain, author, options);
+    const transaction = author === null ? plain : await this.#sign(plain, author, options);
     // The signal may have been aborted while the transaction was being signed.
     throwIfAborted(options.signal);
     const receipt = await this.#receiptOf(transaction, deadlineMs, options);
@@ -178,22 +177,24 @@ export class ChannelWriter {
   ): AsyncIterableIterator<Submitted> {
     checkOptions('submitMany', options, submitManyChecks);
     keepFreedMemory();
-    const { clock } = this.#ports;
+    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { channel, pin, ids, author, crypto } = this.#options;
     let { channelId } = pin;
     const { concurrency } = options;
     const isRepeated = options.untilCommitted === true;
-    const timeoutMs = isRepeated ? TIMEOUT_MS_MAX : (options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    const timeoutMs = isRepeated ? TIMEOUT_MS_MAX : (options.timeoutMs ?? defaultMs);
+    const headers = traceHeaders(options.trace);
     const limit = new OpenLimit(clock);
     const freshId = () => ids.next();
     const begin = (submission: Submission, settled: () => void): Begun => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
-      const transaction = author === null ? plain : signed(crypto, author, channelId!, plain);
+      const isReady = author === null || plain.signature !== undefined;
+      const transaction = isReady ? plain : signed(crypto, author, channelId!, plain);
       const hasNewId = submission.id === undefined;
       const attempt = (done: (outcome: Outcome) => void): Pending => {
         const deadlineMs = clock.monotonicMs() + timeoutMs;
-        const pending = pendingOf(transaction, deadlineMs, done, { hasNewId });
+        const pending = pendingOf(transaction, deadlineMs, done, { headers, hasNewId });
         this.#submitter.add(pending);
         return pending;
       };
@@ -233,17 +234,19 @@ export class ChannelWriter {
   }
 
   #authorOf({ author, authorship }: SubmitOptions): Signer | null {
-    if (author !== undefined) return signerOf(author, this.#options.crypto);
-    return authorship === undefined ? this.#options.author : null;
+    if (author === undefined) return authorship === undefined ? this.#options.author : null;
+    if (authorship === undefined) return signerOf(author, this.#options.crypto);
+    throw malformed('A transaction has one signature. Pass either author or authorship, not both.');
   }
 
   #receiptOf(
     transaction: Transaction,
     deadlineMs: number,
-    { id, signal, trace, [LINGER]: mayLinger }: SubmitOptions & { readonly [LINGER]?: boolean },
+    options: SubmitOptions & { readonly [LINGER]?: boolean },
     batch: AtomicBatch | null = null,
   ): Promise<Receipt> {
-    const hasNewId = id === undefined && batch === null;
+    const { id, authorship, signal, trace, [LINGER]: mayLinger } = options;
+    const hasNewId = id === undefined && authorship === undefined && batch === null;
     const headers = traceHeaders(trace) ?? (mayLinger ? lingerHeaders : null);
     const details = { headers, hasNewId, batch };
     const submitter = batch === null ? this.#submitter : this.#batchSubmitter;
