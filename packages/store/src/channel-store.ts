@@ -52,6 +52,7 @@ import type {
   StoredBlock,
   StoredEntry,
 } from './types.ts';
+import { readUnverified, unverifiedFrom } from './unverified.ts';
 
 /** The number of blocks deleted per transaction. Deleting 256 would delay other writes by 10 ms. */
 const REMOVED_TOGETHER = 16;
@@ -347,6 +348,15 @@ export class StoredChannel implements ChannelPlace {
     this.#disk.commit([operation], done);
   }
 
+  /** The position from which the records must be checked, or null if no check is required. */
+  get unverified(): ScrubPosition | null {
+    return readUnverified(this.#disk, this.slot);
+  }
+
+  markUnverified(position: ScrubPosition | null, done: () => void): void {
+    this.#disk.commit([unverifiedFrom(this.slot, position)], done);
+  }
+
   /**
    * Returns the number last passed to `markForked`, or null if no fork is recorded. A damaged
    * record is treated as absent, and the fork is then detected again. Reporting the damage would
@@ -405,12 +415,12 @@ export class StoredChannel implements ChannelPlace {
       });
     }
     for (let number = resumeIn(blocks, from); number <= committed; number += 1) {
-      yield stepOf({ part: blocks, number }, () => this.#checkBlock(number));
+      yield stepOf({ part: blocks, number }, () => this.checkBlock(number));
     }
   }
 
-  /** Returns the number of bytes read. */
-  #checkBlock(number: number): number {
+  /** Returns the number of bytes read. Throws `RECORD_DAMAGED` if the block needs a repair. */
+  checkBlock(number: number): number {
     const [hash] = number < this.kept ? this.tree.hashes(number, number + 1) : [];
     if (hash === null) throw damagedRecord(this, 'block', number, 'missing');
     return this.isPruned(number) ? 0 : neededBlock(this.#disk, this, number).length;

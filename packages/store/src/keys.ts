@@ -37,6 +37,7 @@ export const TABLES = {
   number: 0x4e, // N
   state: 0x53, // S
   terms: 0x54, // T
+  unverified: 0x55, // U
   handover: 0x56, // V
   legacyIndex: 0x58, // X
   indexEntries: 0x65, // e
@@ -85,7 +86,13 @@ export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 
 /** Tables that hold a single record per channel. */
-type SoleTable = (typeof TABLES)['doubted' | 'indexManifest' | 'kept' | 'state' | 'terms'];
+type SoleTable = (typeof TABLES)[
+  | 'doubted'
+  | 'indexManifest'
+  | 'kept'
+  | 'state'
+  | 'terms'
+  | 'unverified'];
 
 export const soleKey = (slot: number, table: SoleTable): Uint8Array => keyIn(slot, table, REST_AT);
 

@@ -20,6 +20,7 @@ import { DATA_FILE } from './lmdb-file.ts';
 import { salvageRecords } from './salvage.ts';
 import { Store } from './store.ts';
 import { removeUnfinished } from './unfinished.ts';
+import { allUnverified } from './unverified.ts';
 import { attempt, verifyStore } from './verify.ts';
 
 export interface RestoreOptions {
@@ -60,6 +61,7 @@ export async function restoreData({
     await copyChecked(from, join(unfinished, DATA_FILE), onCopyProgress).catch(async (error) => {
       if (!isDamage(error) || !(await salvageAllButIndexes(from, unfinished))) throw error;
     });
+    await changeData(unfinished, allUnverified);
     await renumber(unfinished, number);
     const damaged = await checkIndexes(unfinished, number, (fraction) =>
       onProgress(0.9 + fraction / 10),

@@ -23,6 +23,7 @@ import { isDamage } from './errors.ts';
 import { hasOwnChecksum } from './keys.ts';
 import { type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { isSound } from './records.ts';
+import { allUnverified } from './unverified.ts';
 
 const BATCH_BYTES = 16 * 1024 * 1024;
 /** No record is this large, so a greater length is damaged. */
@@ -40,6 +41,7 @@ export async function salvageRecords(path: string, options: LmdbDiskOptions): Pr
     const salvageLeaves = (leaves: readonly Buffer[]) => copyLeaves(path, file, leaves, disk);
     const check = { includeValues: false, salvageLeaves, signal, onProgress };
     if ((await findDamagedPage(path, check)) !== null) return false;
+    await new Promise<void>((done) => disk.commit(allUnverified(disk), done));
     return readStoreRecord(currentFormatView(disk)) !== null;
   } catch (error) {
     if (isDamage(error)) return false;
