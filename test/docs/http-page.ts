@@ -117,6 +117,13 @@ curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:
 
 If \`next\` is not null, repeat the request with \`from\` set to that number.
 
+## Protect a body in transit
+
+Send \`Content-Digest: sha-256=:BASE64:\` (RFC 9530) as a header or a trailer to have the body checked before it is
+submitted. \`sha-512\`, \`sha\` and \`md5\` also work, and a field with none of these is rejected. A body that does not match its digest
+gets 400 \`BODY_MISMATCH\`. A body that is shorter than its \`Content-Length\` is never submitted. A longer one is rejected if
+the extra bytes arrive with it, but only a digest detects that case reliably, because HTTP treats them as the next request.
+
 ## Unsupported parameters
 
 A route never drops a condition or filter. It returns 400 for one that it does not apply, such as \`kind\` on a page

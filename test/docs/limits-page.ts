@@ -162,6 +162,12 @@ const sections: readonly Section[] = [
         ],
       },
       {
+        file: ['http', 'memory-quota'],
+        limits: [
+          ['QUOTA_WAIT_MS', 'Maximum time that an HTTP read waits for memory before it gets 429.'],
+        ],
+      },
+      {
         file: ['orderer', 'endpoints/request-slices'],
         limits: [
           [

@@ -10,6 +10,7 @@ import {
   json,
   plainText,
   readBody,
+  refuse,
   refuseWith,
   type ServerEnvironment,
 } from '@cairn/http';
@@ -17,7 +18,7 @@ import { utf8Decode } from '@cairn/ledger';
 import { type Health, type Readiness, STARTING } from '@cairn/orderer';
 import { type Metrics, SharedPage } from '@cairn/orderer/metrics';
 import { commit, version } from '@cairn/platform/version';
-import { parseJson } from '@cairn/transport';
+import { CairnError, parseJson } from '@cairn/transport';
 import { Hono } from 'hono';
 import { z } from 'zod';
 import { logLevels } from './config-schema.ts';
@@ -80,7 +81,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   app.get('/version', () => json(200, release));
   app.get('/loglevel', () => json(200, { level: log.level }));
   app.put('/loglevel', async (context) => {
-    const level = readLevel(await readBody(context.env.incoming, BODY_BYTES_MAX));
+    const level = readLevel(await readBody(context.env, BODY_BYTES_MAX));
     if (level === null) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
     log.level = level;
     return json(200, { level });
@@ -92,6 +93,9 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   allowMethods(app, '/loglevel', ['GET', 'PUT']);
   app.notFound(() =>
     refuseWith('NOT_FOUND', { message: `No route matches this path. ${INDEX.trim()}` }),
+  );
+  app.onError((error) =>
+    error instanceof CairnError ? refuse(error.refusal) : refuseWith('INTERNAL'),
   );
   return app;
 }

@@ -1,5 +1,4 @@
 /** Reads and parses the JSON body of the routes that submit several transactions. */
-import { throttled } from '@cairn/http';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { RouteRequest } from './route.ts';
@@ -65,11 +64,7 @@ export const payloadOf = ({ text, payload }: PayloadFields): string | Uint8Array
   text ?? Buffer.from(payload ?? '', 'base64');
 
 export async function readBody(request: RouteRequest): Promise<Uint8Array> {
-  const announced = Number(request.header('Content-Length') ?? BODY_BYTES_MAX);
-  if (!request.caller.reserve(MEMORY_FACTOR * Math.min(BODY_BYTES_MAX, announced))) {
-    throw new CairnError(throttled());
-  }
-  const body = await request.body(BODY_BYTES_MAX);
+  const body = await request.body(BODY_BYTES_MAX, MEMORY_FACTOR);
   if (body === null) {
     const message = `The body is larger than ${BODY_BYTES_MAX} bytes: split the batch.`;
     throw cairnError('BATCH_TOO_LARGE', { message });

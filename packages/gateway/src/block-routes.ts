@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import type { BlockName, ChannelClient } from '@cairn/client';
-import { jsonText, respond, revalidationHeaders, throttled, unchanged } from '@cairn/http';
+import { jsonText, respond, revalidationHeaders, unchanged } from '@cairn/http';
 import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes } from '@cairn/transport';
 import { parseAccept } from 'hono/utils/accept';
@@ -172,7 +172,7 @@ async function getBlocks({ channels }: RouteContext, request: RouteRequest): Pro
     throw malformed('until must not be earlier than since.');
   }
   const limit = parseLimit(request);
-  if (!request.caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
+  await request.caller.reserveInTurn(IN_FLIGHT_BYTES);
   const { texts, next, complete } = await channels.use(parseChannel(request), (channel) =>
     readPageSince(channel, request, sinceMs, { from, to, untilMs, limit }),
   );

@@ -284,7 +284,7 @@ function routeRequest(
     queryNames: () => (hasQuery ? Object.keys(req.query()) : []),
     header: (name) => headers[name.toLowerCase()]?.join(', '),
     headerNames: () => Object.keys(headers),
-    body: (bytesMax) => readBody(incoming, bytesMax),
+    body: (bytesMax, copies) => readBody({ caller, incoming }, bytesMax, copies),
     caller,
     access,
     signal,

@@ -1,8 +1,8 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
 import { type ChannelClient, jsonOfCommitted } from '@cairn/client';
-import { json, throttled } from '@cairn/http';
+import { json } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
-import { CairnError, cairnError, contentTypes, type InfoReply } from '@cairn/transport';
+import { cairnError, contentTypes, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
 import { mayUse } from './http-users.ts';
 import {
@@ -140,7 +140,7 @@ async function getTransaction(
   const { caller, reading } = request;
   // The payload is optional because its block may be large, or in an archive that is down.
   const withPayload = parseFlag(request, 'payload');
-  if (withPayload && !caller.reserve(LOOKUP_BYTES)) throw new CairnError(throttled());
+  if (withPayload) await caller.reserveInTurn(LOOKUP_BYTES);
   const found = await channels.use(parseChannel(request), async (channel) => {
     const reply = await channel.transaction(await idOn(channel), reading);
     const isWanted = withPayload && reply.state === 'committed';

@@ -1,6 +1,6 @@
 /** Routes that append to a key and read its history. The client library implements keys. */
 import { type ChannelClient, jsonOfCommitted, KEY_PATTERN, type KeyEntry } from '@cairn/client';
-import { json, refuse, throttled } from '@cairn/http';
+import { json, refuse } from '@cairn/http';
 import { BLOCK_BYTES_MAX, URL_TIME_RULE } from '@cairn/ledger';
 import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
@@ -199,7 +199,7 @@ async function getHistory({ channels }: RouteContext, request: RouteRequest): Pr
     // One more entry shows whether there is a next page.
     limit: isNewest ? 1 : limit + 1,
   };
-  if (!caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
+  await caller.reserveInTurn(isNewest ? BLOCK_BYTES_MAX : IN_FLIGHT_BYTES);
   return await channels.use(parseChannel(request), async (channel) => {
     const key = channel.key(request.path('key'));
     const page = await readPage(key.history({ ...reading, ...range }), request, limit);

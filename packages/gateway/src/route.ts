@@ -21,8 +21,8 @@ export interface RouteRequest {
   header(name: string): string | undefined;
   /** The names are in lowercase. */
   headerNames(): readonly string[];
-  /** Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. */
-  body(bytesMax: number): Promise<Uint8Array | null>;
+  /** See `readBody` in `@cairn/http`. */
+  body(bytesMax: number, copies?: number): Promise<Uint8Array | null>;
   readonly caller: Caller;
   readonly access: UserAccess;
   /** Aborted when the caller has disconnected. It outlives the request, see `Caller.signal`. */

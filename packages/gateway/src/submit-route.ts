@@ -1,6 +1,6 @@
 /** The route that submits one transaction. The client library handles retries. */
 import type { ChannelClient, SubmitOptions } from '@cairn/client';
-import { json, refuse, throttled } from '@cairn/http';
+import { json, refuse } from '@cairn/http';
 import { isName, TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import {
   authorshipOf,
@@ -95,10 +95,6 @@ export function idempotencyKeyOf(request: RouteRequest): string | undefined {
 
 export async function readPayload(request: RouteRequest): Promise<Uint8Array> {
   // This is the global limit. The leader enforces the channel's own limit.
-  const announced = Number(request.header('Content-Length') ?? TRANSACTION_BYTES_MAX);
-  if (!request.caller.reserve(Math.min(TRANSACTION_BYTES_MAX, announced))) {
-    throw new CairnError(throttled());
-  }
   const payload = await request.body(TRANSACTION_BYTES_MAX);
   if (payload === null) throw cairnError('TRANSACTION_TOO_LARGE');
   return payload;

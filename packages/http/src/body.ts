@@ -1,24 +1,61 @@
-/** Reads a request body up to a size limit, without trusting Content-Length. */
-import type { IncomingMessage } from 'node:http';
+/**
+ * Reads a request body. A payload is committed permanently, so a body is returned only if it matches
+ * everything that the request states about it.
+ */
+import { CairnError, cairnError } from '@cairn/transport';
+import { throttled } from './callers.ts';
+import { checkContentDigest } from './content-digest.ts';
+import type { ServerEnvironment } from './server.ts';
 
 /**
- * Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. Reads
- * the Node.js stream, because wrapping it in a web stream costs more than the rest of a submission.
+ * Returns null if the body exceeds `bytesMax` or the connection fails before the body ends. Throws
+ * `BODY_MISMATCH`, or `THROTTLED` if the caller's memory quota cannot hold `copies` copies.
  */
 export async function readBody(
-  request: IncomingMessage,
+  bindings: ServerEnvironment['Bindings'],
   bytesMax: number,
+  copies = 1,
 ): Promise<Uint8Array | null> {
-  if (Number(request.headers['content-length'] ?? 0) > bytesMax || request.destroyed) return null;
-  return await new Promise((resolve) => {
-    const parts: Uint8Array[] = [];
+  const { incoming, caller } = bindings;
+  const header = incoming.headers['content-length'];
+  const announcedBytes = header === undefined ? null : Number(header);
+  if ((announcedBytes ?? 0) > bytesMax || incoming.destroyed) return null;
+  if (!caller.reserve(copies * (announcedBytes ?? 0))) throw new CairnError(throttled());
+  // A chunked body is charged as it arrives.
+  const admit = (bytes: number) => announcedBytes !== null || caller.reserve(copies * bytes);
+  const body = await collect(bindings, bytesMax, admit);
+  // Bytes beyond Content-Length are parsed as a malformed request, which aborts the signal.
+  if (body === null || caller.signal.aborted) return null;
+  if (announcedBytes !== null && body.length !== announcedBytes) {
+    const message = `The body has ${body.length} bytes, but its Content-Length is ${announcedBytes}. Send the request again.`;
+    throw cairnError('BODY_MISMATCH', { message });
+  }
+  for (const fields of [incoming.headers, incoming.trailers]) {
+    const digests = fields['content-digest'];
+    if (digests !== undefined) checkContentDigest(String(digests), body);
+  }
+  return body;
+}
+
+/** Reads the Node.js stream, because a web stream costs more than the rest of a submission. */
+function collect(
+  { incoming }: ServerEnvironment['Bindings'],
+  bytesMax: number,
+  admit: (bytes: number) => boolean,
+): Promise<Uint8Array | null> {
+  return new Promise((resolve, reject) => {
+    let parts: Uint8Array[] | null = [];
     let bytes = 0;
-    request.on('data', (part: Uint8Array) => {
+    // After a rejection, the rest is read and discarded, so that the client receives the response.
+    incoming.on('data', (part: Uint8Array) => {
+      if (parts === null) return;
       bytes += part.length;
-      if (bytes <= bytesMax) parts.push(part);
-      else resolve(null);
+      if (bytes <= bytesMax && admit(part.length)) return void parts.push(part);
+      parts = null;
+      if (bytes > bytesMax) resolve(null);
+      else reject(new CairnError(throttled()));
     });
-    request.on('end', () => resolve(bytes > bytesMax ? null : Buffer.concat(parts.splice(0))));
-    request.on('close', () => resolve(null));
+    incoming.on('end', () => resolve(parts && Buffer.concat(parts.splice(0))));
+    incoming.on('close', () => resolve(null));
   });
 }

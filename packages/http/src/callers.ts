@@ -37,6 +37,8 @@ export interface Caller {
   readonly isFirst: boolean;
   /** Reserves memory until the response has been read. Returns false if the quota is exhausted. */
   reserve(bytes: number): boolean;
+  /** Reserves the most that a read can need. Waits for the quota, and then throws `THROTTLED`. */
+  reserveInTurn(bytes: number): Promise<void>;
 }
 
 export function throttled(): Refusal {

@@ -7,8 +7,9 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
-import { type Refusal, Shares } from '@cairn/transport';
+import { CairnError, type Refusal, Shares } from '@cairn/transport';
 import { type Caller, type CallerLimits, callerName, PIPELINED_MAX, throttled } from './callers.ts';
+import { MemoryQuota } from './memory-quota.ts';
 
 /** The shutdown deadline for in-flight requests, needed for clients that never read. */
 const SHUTDOWN_TIMEOUT_MS = 5_000;
@@ -24,7 +25,9 @@ export interface ConnectionOptions {
   readonly isStopping: () => boolean;
 }
 
-interface Connection extends Pick<Caller, 'name' | 'signal'> {
+interface Connection {
+  readonly name: string;
+  readonly closed: AbortController;
   isFirst: boolean;
   /** The in-flight requests, each with a function that releases its resources. */
   readonly requests: Map<ServerResponse, () => void>;
@@ -34,7 +37,7 @@ export class Connections {
   readonly #server: Server;
   readonly #connections: Shares;
   readonly #requests: Shares;
-  readonly #memory: Shares;
+  readonly #memory: MemoryQuota;
   readonly #isStopping: () => boolean;
   readonly #open = new Map<Socket, Connection>();
   #isClosing = false;
@@ -43,13 +46,13 @@ export class Connections {
     this.#server = server;
     this.#connections = new Shares(callerLimits.connections);
     this.#requests = new Shares(callerLimits.requests);
-    this.#memory = new Shares(callerLimits.memoryBytes);
+    this.#memory = new MemoryQuota(callerLimits.memoryBytes);
     this.#isStopping = isStopping;
     server.on('connection', (socket: Socket) => this.#connected(socket));
     server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
       const isUnused = error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && socket.bytesRead === 0;
       if (isUnused) closeUnlessUsed(socket, idleTimeoutMs);
-      else rejectConnection(error, socket);
+      else this.#reject(error, socket);
     });
   }
 
@@ -61,7 +64,7 @@ export class Connections {
     }
     const requests = new Map<ServerResponse, () => void>();
     const closed = new AbortController();
-    this.#open.set(socket, { name, signal: closed.signal, requests, isFirst: true });
+    this.#open.set(socket, { name, closed, requests, isFirst: true });
     socket.once('close', () => {
       this.#open.delete(socket);
       this.#connections.giveBack(name);
@@ -71,11 +74,28 @@ export class Connections {
     });
   }
 
+  /**
+   * Ends a connection after a malformed or late request. The client takes the error status for the
+   * response to its oldest open request, so none is sent if that request may already take effect.
+   */
+  #reject({ code = '' }: NodeJS.ErrnoException, socket: Socket): void {
+    const connection = this.#open.get(socket);
+    const responses = [...(connection?.requests.keys() ?? [])];
+    const hasStarted = responses.some(({ headersSent, req }) => headersSent || req.readableEnded);
+    if (socket.writable && !hasStarted) {
+      const status = statusLines[code] ?? '400 Bad Request';
+      socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
+    }
+    connection?.closed.abort('The client sent a malformed request.');
+    socket.destroySoon();
+  }
+
   /** Admits a request. Returns null if the connection was closed instead. */
   begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Refusal | null {
     const connection = this.#open.get(socket);
     if (connection === undefined || socket.destroyed) return null;
-    const { name, signal, requests, isFirst } = connection;
+    const { name, requests, isFirst } = connection;
+    const { signal } = connection.closed;
     connection.isFirst = false;
     if (requests.size >= PIPELINED_MAX) {
       socket.destroy();
@@ -87,7 +107,7 @@ export class Connections {
     const end = (): void => {
       if (!requests.delete(response)) return;
       this.#requests.giveBack(name);
-      if (reserved > 0) this.#memory.giveBack(name, reserved);
+      this.#memory.giveBack(name, reserved);
     };
     requests.set(response, end);
     response.on('close', end);
@@ -96,7 +116,12 @@ export class Connections {
       reserved += bytes;
       return true;
     };
-    return { name, signal, isFirst, arrivedAtMs: performance.now(), reserve };
+    const reserveInTurn = async (bytes: number): Promise<void> => {
+      if (!(await this.#memory.takeInTurn(name, bytes, signal))) throw new CairnError(throttled());
+      if (requests.has(response)) reserved += bytes;
+      else this.#memory.giveBack(name, bytes);
+    };
+    return { name, signal, isFirst, arrivedAtMs: performance.now(), reserve, reserveInTurn };
   }
 
   /** Called after the response is written. Buffered bytes count against the caller's quota. */
@@ -150,13 +175,3 @@ const statusLines: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
   HPE_CHUNK_EXTENSIONS_OVERFLOW: '413 Payload Too Large',
 };
-
-/** Mirrors the Node.js default handler: sends an error status unless a response has started. */
-function rejectConnection({ code = '' }: NodeJS.ErrnoException, socket: Socket): void {
-  const isIdle = socket.writable && socket.bytesWritten === 0;
-  if (isIdle) {
-    const status = statusLines[code] ?? '400 Bad Request';
-    socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
-  }
-  socket.destroySoon();
-}

@@ -4,6 +4,7 @@ export * from './caching.ts';
 export * from './callers.ts';
 export * from './forwarded.ts';
 export * from './hosts.ts';
+export { QUOTA_WAIT_MS } from './memory-quota.ts';
 export * from './methods.ts';
 export * from './operations.ts';
 export * from './replies.ts';

@@ -74,6 +74,11 @@ const errorTable = {
     meaning: 'The transaction id begins with a reserved prefix.',
     whatToDo: 'Choose another id.',
   },
+  BODY_MISMATCH: {
+    status: 400,
+    meaning: 'The body of an HTTP request does not match its Content-Digest or Content-Length.',
+    whatToDo: 'Check how the header is computed, and send the request again.',
+  },
   BAD_HEADER: {
     status: 400,
     trueOfId: 'never',

@@ -1,0 +1,66 @@
+/**
+ * Shares memory between callers. Bytes that exist are taken or rejected immediately. An estimate for
+ * a read is usually far too high, so it waits for its turn instead of failing the request.
+ */
+import { Lanes, Shares } from '@cairn/transport';
+
+export const QUOTA_WAIT_MS = 10_000;
+
+interface Waiter {
+  readonly bytes: number;
+  readonly signal: AbortSignal;
+  readonly settle: (isTaken: boolean) => void;
+}
+
+export class MemoryQuota {
+  readonly #shares: Shares;
+  /** Estimates leave this much free, so that admitted reads can still take their results' size. */
+  readonly #headroomBytes: number;
+  readonly #waiting = new Lanes<Set<Waiter>>(
+    () => new Set(),
+    (waiters) => waiters.size === 0,
+  );
+
+  constructor(totalBytes: number) {
+    this.#shares = new Shares(totalBytes);
+    this.#headroomBytes = Math.floor(totalBytes / 4);
+  }
+
+  take(caller: string, bytes: number): boolean {
+    return bytes === 0 || this.#shares.take(caller, bytes);
+  }
+
+  /** Resolves to false after `QUOTA_WAIT_MS`, or if `signal` is aborted by the waiter's turn. */
+  async takeInTurn(caller: string, bytes: number, signal: AbortSignal): Promise<boolean> {
+    if (this.#waiting.find(caller) === undefined && this.#takeEstimate(caller, bytes)) return true;
+    return await new Promise((resolve) => {
+      const waiters = this.#waiting.of(caller);
+      const settle = (isTaken: boolean): void => {
+        clearTimeout(timer);
+        waiters.delete(waiter);
+        this.#waiting.dropIfEmpty(caller);
+        resolve(isTaken);
+      };
+      const waiter = { bytes, signal, settle };
+      const timer = setTimeout(settle, QUOTA_WAIT_MS, false).unref();
+      waiters.add(waiter);
+    });
+  }
+
+  giveBack(caller: string, bytes: number): void {
+    if (bytes > 0) this.#shares.giveBack(caller, bytes);
+    for (const [name, waiters] of this.#waiting) {
+      for (const waiter of waiters) {
+        const isWanted = !waiter.signal.aborted;
+        if (isWanted && !this.#takeEstimate(name, waiter.bytes)) break;
+        waiter.settle(isWanted);
+      }
+    }
+  }
+
+  #takeEstimate(caller: string, bytes: number): boolean {
+    if (!this.#shares.take(caller, bytes + this.#headroomBytes)) return false;
+    this.#shares.giveBack(caller, this.#headroomBytes);
+    return true;
+  }
+}
