@@ -6,13 +6,27 @@
 import { parseArgs } from 'node:util';
 import { nearestOf } from '@cairn/client';
 import { usageError } from '@cairn/toolkit';
-import { type Command, type Named, type Option, type RawValues, valuesOf } from './command.ts';
+import {
+  areExclusive,
+  type Command,
+  type Named,
+  type Option,
+  type RawValues,
+  valuesOf,
+} from './command.ts';
+import { labelOf } from './modes.ts';
 import { columns } from './present.ts';
+import { OVERRIDABLE } from './released-flags.ts';
 import type { Terminal } from './terminal.ts';
 import { quotedCommand, typedCommand, withTypedCommands } from './typed-commands.ts';
 
 export type Parsed =
-  | { readonly kind: 'run'; readonly command: Command; readonly values: RawValues }
+  | {
+      readonly kind: 'run';
+      readonly command: Command;
+      readonly values: RawValues;
+      readonly typed: readonly string[];
+    }
   /** Help, version or completion text to print before exiting. */
   | { readonly kind: 'print'; readonly text: string };
 
@@ -50,12 +64,9 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   const endsWithHelp =
     last?.value === 'help' && last.name === 'help' && !TEXT_COMMANDS.includes(command.name);
   if (isHelpWanted || endsWithHelp) return print(helpOf(line, command));
-  const values = valuesOf(
-    command.options,
-    collectValues(command, given),
-    line.terminal.environment,
-  );
-  return { kind: 'run', command, values };
+  const collected = collectValues(command, given);
+  const values = valuesOf(command.options, collected, line.terminal.environment);
+  return { kind: 'run', command, values, typed: Object.keys(collected) };
 }
 
 /**
@@ -169,28 +180,23 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
   return words;
 }
 
-/**
- * Options that specify a condition, a filter, or what to verify. Repeating such an option with a
- * different value is an error, because the first value would be silently ignored. A flag that needs
- * this in only some commands sets `once` instead.
- */
-const SINGLE_VALUED: ReadonlySet<string> = new Set([
-  ...['proof', 'receipt', 'evidence', 'data'],
-  ...['key', 'after', 'kind', 'witnesses'],
-]);
-
-/** If an option is repeated, the last value wins, so users can override a wrapper script. */
+/** Returns the typed values by key. Throws if one of them would silently replace another. */
 function collectValues(command: Command, words: readonly Word[]): Record<string, string | boolean> {
   const typed: Record<string, string | boolean> = {};
   const fault = (text: string) => usageError(`${text}. See "cairn ${command.name} --help".`);
   for (const { option, name, value } of words) {
     if (option === undefined) throw fault(`Unknown argument: ${name}`);
-    const { key, flag, positional } = option;
+    const { key, flag, kind, once } = option;
     if (value === undefined) throw fault(`--${flag} needs a value`);
-    if ((option.once || SINGLE_VALUED.has(flag)) && (typed[flag] ?? value) !== value) {
+    const isOverridable = kind === 'boolean' || (!once && OVERRIDABLE.includes(key));
+    if (!isOverridable && (typed[key] ?? value) !== value) {
       throw fault(`--${flag} can be given only once`);
     }
-    typed[positional ? key : flag] = value;
+    const rival = command.options.find((other) => areExclusive(option, other) && typed[other.key]);
+    if (rival !== undefined && value !== false) {
+      throw fault(`${labelOf(rival)} cannot be combined with ${labelOf(option)}`);
+    }
+    typed[key] = value;
   }
   return typed;
 }

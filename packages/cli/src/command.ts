@@ -8,6 +8,7 @@ import { variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { ZodBoolean, ZodEnum, ZodNumber, type z } from 'zod';
+import { checkMode, labelOf, type Modes } from './modes.ts';
 import { type Terminal, warningLine } from './terminal.ts';
 
 export interface Session {
@@ -28,6 +29,8 @@ export const observerOf = ({ terminal, signal }: Session): Observer => ({
 export interface CommandSession extends Session {
   /** The local cluster in --dir, if there is one. */
   readonly clusterDir: ClusterDirectory;
+  /** The keys of the options that are on the command line, as opposed to the environment. */
+  readonly typed?: readonly string[];
 }
 
 /**
@@ -65,8 +68,10 @@ export interface OptionMeta {
   readonly formerly?: string;
   /** True for a positional argument rather than a flag. */
   readonly positional?: boolean;
-  /** True if repeating the flag with another value is an error instead of an override. */
+  /** True if the flag cannot be overridden, although flags of this name usually can. */
   readonly once?: boolean;
+  /** The key of an option that cannot be combined with this one. */
+  readonly excludes?: string;
   /** The placeholder for the value in the CLI reference. Defaults to the value's type. */
   readonly valueName?: string;
   /** Environment variables to read instead of CAIRN_<NAME>. The first one that is set wins. */
@@ -120,12 +125,17 @@ export interface Command extends About {
   /** The positional arguments as shown in the usage line, such as `<block>` or `[payload]`. */
   readonly positionals: string;
   readonly options: readonly Option[];
+  readonly modes: Modes;
+  /** Throws a usage error for invalid or unused options. Returns the parsed values and warnings. */
+  check(values: RawValues, typed: readonly string[]): { input: RawValues; warnings: string[] };
   /** Validates the values and runs the command. A numeric result is an exit code. */
-  execute(values: RawValues, session: Session): Promise<Result | number>;
+  execute(values: RawValues, session: Session, typed?: readonly string[]): Promise<Result | number>;
 }
 
 export interface CommandDefinition<Schema extends z.ZodObject> extends About {
   readonly schema: Schema;
+  /** The options that each mode uses, see `modes.ts`. Omit this if the command has one mode. */
+  readonly modes?: Modes<keyof z.output<Schema> & string>;
   run(input: z.output<Schema>, session: CommandSession): Promise<Result | number>;
 }
 
@@ -160,18 +170,19 @@ function describeFault(issue: z.core.$ZodIssue): string {
 
 function describeIssue(options: readonly Option[], issue: z.core.$ZodIssue): string {
   const option = options.find(({ key }) => key === issue.path[0]);
-  const name = option?.positional ? `<${option.key}>` : `--${option?.flag ?? issue.path.join('.')}`;
+  const name = option === undefined ? `--${issue.path.join('.')}` : labelOf(option);
   return `${name} ${describeFault(issue)}`;
 }
 
 export function defineCommand<Schema extends z.ZodObject>(
   definition: CommandDefinition<Schema>,
 ): Command {
-  const { schema, run, ...about } = definition;
+  const { schema, run, modes = { '': [] }, ...about } = definition;
   const shape = schema.shape as Record<string, z.ZodType>;
   let made: readonly Option[] | null = null;
   return {
     ...about,
+    modes,
     /** Built lazily, because a process needs the options of only one command. */
     get options() {
       made ??= Object.entries(shape).map(([key, value]) => optionOf(key, value));
@@ -181,14 +192,18 @@ export function defineCommand<Schema extends z.ZodObject>(
       const places = this.options.filter(({ positional }) => positional);
       return places.map(({ key, isOptional }) => (isOptional ? `[${key}]` : `<${key}>`)).join(' ');
     },
-    execute(values, session) {
+    check(values, typed) {
       const parsed = schema.safeParse(values);
-      if (parsed.success) {
-        const { dir = '' } = parsed.data as { readonly dir?: string };
-        return run(parsed.data, { ...session, clusterDir: clusterDirectoryAt(dir) });
-      }
+      if (parsed.success)
+        return { input: parsed.data, warnings: checkMode(this, parsed.data, typed) };
       const faults = parsed.error.issues.map((issue) => describeIssue(this.options, issue));
       throw usageError(`${faults.join('; ')}. See "cairn ${about.name} --help".`);
+    },
+    execute(values, session, typed = []) {
+      const { input, warnings } = this.check(values, typed);
+      for (const warning of warnings) session.terminal.note(warningLine(warning));
+      const clusterDir = clusterDirectoryAt(String(input.dir ?? ''));
+      return run(input as z.output<Schema>, { ...session, clusterDir, typed });
     },
   };
 }
@@ -229,16 +244,21 @@ const booleanWords = new Map([
   ...['0', 'false', 'no', 'off'].map((word) => [word, false] as const),
 ]);
 
+export const areExclusive = (one: Option, other: Option): boolean =>
+  one.excludes === other.key || other.excludes === one.key;
+
 /** Collects the values for the schema. The command line overrides environment variables. */
 export function valuesOf(
   options: readonly Option[],
   typed: Readonly<Record<string, unknown>>,
   environment: Readonly<Record<string, string | undefined>>,
 ): RawValues {
-  const entries = options.map(({ key, flag, kind, variables, positional }) => {
-    const value = typed[positional ? key : flag];
+  const entries = options.map((option) => {
+    const { key, kind } = option;
+    const isReplaced = options.some((other) => areExclusive(option, other) && typed[other.key]);
+    const variables = isReplaced ? [] : option.variables;
     const text =
-      value ??
+      typed[key] ??
       variables.map((name) => variableIn(environment, name)).find((found) => found !== undefined);
     return [key, typeof text === 'string' ? readOptionText(kind, text) : text] as const;
   });

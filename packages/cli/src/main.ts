@@ -87,7 +87,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     const line = { commands, topics, version: cairnVersion(), terminal, names };
     const parsed = parseCommandLine(line, words);
     if (parsed.kind === 'print') return show(terminal, parsed, false);
-    const { command, values } = parsed;
+    const { command, values, typed } = parsed;
     json = values.json === true;
     const { dir } = values;
     // Suggested commands inherit CAIRN_DIR, so add --dir to them only if the directory differs from
@@ -95,11 +95,8 @@ export async function run(given: readonly string[], session: Session): Promise<n
     if (typeof dir === 'string' && dir !== variableIn(terminal.environment, 'CAIRN_DIR')) {
       terminal = { ...terminal, directory: dir };
     }
-    const work = command.execute(values, {
-      terminal,
-      signal,
-      isLongRunning: command.handlesInterrupt,
-    });
+    const isLongRunning = command.handlesInterrupt;
+    const work = command.execute(values, { terminal, signal, isLongRunning }, typed);
     // Ctrl-C aborts immediately, unless the command handles it and shuts down gracefully.
     const result = await (command.handlesInterrupt ? work : unlessInterrupted(signal, work));
     return typeof result === 'number' ? result : show(terminal, result, json);

@@ -113,7 +113,7 @@ export const connectionOptions = {
     { alias: 's', variables: targetVariables.servers },
   ),
   creds: text('NATS .creds file', { variables: targetVariables.creds }),
-  nkey: text('File with a NATS user seed', { variables: targetVariables.nkey }),
+  nkey: text('File with a NATS user seed', { variables: targetVariables.nkey, excludes: 'creds' }),
   context: text('nats CLI context to use (~/.config/nats/context)', {
     variables: targetVariables.context,
   }),
@@ -148,6 +148,11 @@ export const connectionOptions = {
   ),
   timeoutMs: setting(wholeNumber(1, 600_000).default(10_000), 'Timeout in milliseconds'),
 };
+
+/** The options that a mode uses if it connects to NATS. */
+export const connects = Object.keys(connectionOptions).filter(
+  (key) => !(key in commonOptions),
+) as (keyof typeof connectionOptions)[];
 
 const channelMeta: OptionMeta = { alias: 'c', words: 'channels' };
 

@@ -4,7 +4,7 @@
  *
  * Each table has an entry for every option, so a new option does not compile without its check.
  */
-import { asBytes, isUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
+import { asBytes, isPlausibleUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
 import { rejectCondition } from './conditions.ts';
 import { nearestOf } from './nearest.ts';
@@ -144,9 +144,9 @@ const endsOfTime: readonly unknown[] = [8.64e15, Number.MAX_SAFE_INTEGER, Number
 export const time = must(
   (value) =>
     typeof value === 'number'
-      ? isUnixMs(value) || endsOfTime.includes(value)
+      ? isPlausibleUnixMs(value) || endsOfTime.includes(value)
       : isDate(value) && !Number.isNaN(Number(value)),
-  'a valid Date, or a Unix time in milliseconds such as 1766599200000 (not in seconds or microseconds)',
+  'a valid Date, or a Unix time in milliseconds such as 1766599200000 (not seconds, microseconds or the digits of a date)',
 );
 
 const blockNumber = must(isCount, 'a block number');

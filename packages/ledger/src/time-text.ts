@@ -16,6 +16,19 @@ export const URL_TIME_RULE =
  */
 export const isUnixMs = (value: number): boolean => value === 0 || (value >= 1e11 && value < 1e15);
 
+const DAY_AND_MINUTE = '(0[1-9]|1[0-2])(0[1-9]|[12]\\d|3[01])([01]\\d|2[0-3])[0-5]\\d';
+/** The digits of `date +%Y%m%d%H%M`, with or without seconds, and of `date +%y%m%d%H%M%S`. */
+const COMPACT_TIME = new RegExp(
+  `^(20\\d\\d${DAY_AND_MINUTE}([0-5]\\d)?|[23]\\d${DAY_AND_MINUTE}[0-5]\\d)$`,
+);
+
+/**
+ * Like `isUnixMs`, for a number that a user chose. A timestamp without separators, such as
+ * 20261224180000, would be a time before 1983 or in the 27th century, and select the wrong blocks.
+ */
+export const isPlausibleUnixMs = (value: number): boolean =>
+  isUnixMs(value) && !COMPACT_TIME.test(String(value));
+
 /** Converts a date (`2026-12-24`) and an optional time (`18:00`) to Unix milliseconds, or null. */
 export type LocalTimeResolver = (date: string, time: string | undefined) => number | null;
 
@@ -25,7 +38,7 @@ export type LocalTimeResolver = (date: string, time: string | undefined) => numb
  * because several zones share them.
  */
 export function parseTime(text: string, resolveLocal?: LocalTimeResolver): number | null {
-  if (/^(0|[1-9]\d*)$/.test(text)) return isUnixMs(Number(text)) ? Number(text) : null;
+  if (/^(0|[1-9]\d*)$/.test(text)) return isPlausibleUnixMs(Number(text)) ? Number(text) : null;
   const [, date, time, utc, hours, minutes = '00'] = TIME_PATTERN.exec(text) ?? [];
   // Date.parse reads February 30 as March 2.
   if (date === undefined || !new Date(date).toJSON()?.startsWith(date)) return null;

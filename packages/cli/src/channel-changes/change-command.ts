@@ -24,6 +24,7 @@ export const changeOptions = {
 /** Only for commands that make a single change to a single channel. */
 export const outOption = text(
   'Write the change to this file for other administrators to sign, instead of applying it',
+  { excludes: 'dryRun' },
 );
 
 export const policyAction = argument(

@@ -99,6 +99,11 @@ export const adminCommand = defineCommand({
     ],
   ],
   schema,
+  modes: {
+    add: ['keys', 'required', 'dryRun', 'out'],
+    remove: ['keys', 'required', 'dryRun', 'out'],
+    list: [],
+  },
   run: async (input, session) => {
     const keys = keysIn(input, session.clusterDir);
     const own = loadSigners(input, session.clusterDir).map(keyOf);

@@ -27,6 +27,7 @@ import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import {
   connectionOptions,
+  connects,
   hostsOption,
   option,
   optionalChannelOption,
@@ -190,15 +191,17 @@ export const archiveCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: {
+    '--channel --serve': ['hosts', 'check', 'state', ...connects],
+    '--channel': ['once', 'check', 'state', ...connects],
+    '--serve': ['hosts'],
+  },
   run: async (input, session) => {
     const { channel, to, serve, hosts = [] } = input;
     if (channel === undefined && serve === undefined) {
       throw usageError(
         'Specify a channel to archive with -c, or use --serve to only serve the archive.',
       );
-    }
-    if (input.once && serve !== undefined) {
-      throw usageError('--once cannot be combined with --serve, which runs until Ctrl-C.');
     }
     const state = stateIn(input.state);
     const place = channel === undefined ? null : await pinArchiveDirectory(resolve(to));

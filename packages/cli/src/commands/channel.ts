@@ -1,5 +1,6 @@
 /** `cairn channel`: creates channels and changes their settings at run time. */
 
+import { readChangeFile } from '@cairn/cluster';
 import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { changeOptions, outOption } from '../channel-changes/change-command.ts';
@@ -24,7 +25,7 @@ import {
   showConfig,
   signConfig,
 } from './channel/config.ts';
-import { createChannels } from './channel/create.ts';
+import { createChannels, readDefinitions } from './channel/create.ts';
 import { removeChannel } from './channel/remove.ts';
 import { listChannels, showChannel, showPolicy } from './channel/show.ts';
 import { showState } from './channel/state.ts';
@@ -73,36 +74,17 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Rejects options that the action would ignore, so that users do not assume they took effect. */
-function rejectUnsupportedOptions({
-  action,
-  step,
-  numbers,
-  dryRun,
-  out,
-  policy,
-  state,
-}: Input): void {
-  const isSigning = action === 'config' && step === 'sign';
-  if (dryRun && (action === 'create' || isSigning)) {
-    throw usageError(`${isSigning ? 'config sign' : action} does not support --dry-run.`);
-  }
-  const supportsOut = ['freeze', 'unfreeze', 'remove'].includes(action) || step === 'set';
-  if (out !== undefined && !supportsOut) {
-    throw usageError(
-      `${action} does not support --out. Only config set, freeze, unfreeze and remove do.`,
-    );
-  }
-  if (numbers !== undefined && step !== 'set') throw usageError(`Unknown argument: ${numbers}.`);
-  if ((policy || state) && action !== 'info') {
-    throw usageError(
-      `${action} does not support --${policy ? 'policy' : 'state'}. Only info does.`,
-    );
-  }
+/** The file decides which channel is changed, so a different name on the command line is a mistake. */
+function requireSameChannel({ action, file, channel }: Input, { typed }: CommandSession): void {
+  if (file === undefined || !typed?.includes('channel')) return;
+  const found = action === 'create' ? readDefinitions(file) : [readChangeFile(file).settings];
+  const other = found.find((each) => each.channel !== channel);
+  if (other === undefined) return;
+  throw usageError(`${file} is for the channel ${other.channel}, but --channel is ${channel}.`);
 }
 
 async function run(input: Input, session: CommandSession): Promise<Result | number> {
-  rejectUnsupportedOptions(input);
+  requireSameChannel(input, session);
   const { action, step = 'show', file } = input;
   switch (action) {
     case 'create':
@@ -133,6 +115,8 @@ async function run(input: Input, session: CommandSession): Promise<Result | numb
     }
   }
 }
+
+const change = ['channel', 'signWith', 'dryRun', 'force'] as const;
 
 export const channelCommand = defineCommand({
   name: 'channel',
@@ -168,5 +152,21 @@ export const channelCommand = defineCommand({
     ],
   ],
   schema,
+  modes: {
+    create: ['channel', 'file', 'members', 'replicas'],
+    list: [],
+    'info --state': ['channel'],
+    'info --policy': ['channel'],
+    info: ['channel'],
+    freeze: [...change, 'out'],
+    unfreeze: [...change, 'out'],
+    remove: [...change, 'out', 'yes', 'detach'],
+    'config set': [...change, 'out', 'numbers'],
+    'config edit': [...change, 'detach'],
+    'config diff': ['channel', 'file'],
+    'config sign': ['channel', 'file', 'signWith'],
+    'config apply': [...change, 'file', 'detach'],
+    config: ['channel', 'step', 'signWith'],
+  },
   run,
 });

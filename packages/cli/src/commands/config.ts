@@ -10,6 +10,7 @@ import { targetOf } from '../connection.ts';
 import {
   argument,
   connectionOptions,
+  connects,
   optionalOrdererArgument,
   optionalText,
   setting,
@@ -28,6 +29,7 @@ const schema = z.object({
   config: setting(
     optionalText,
     'Read this orderer configuration file (YAML) instead of naming an orderer',
+    { excludes: 'orderer' },
   ),
   ...connectionOptions,
 });
@@ -104,6 +106,11 @@ export const configCommand: Command = defineCommand({
     ['cairn config print', 'show the NATS server and login that the CLI uses'],
   ],
   schema,
+  modes: {
+    'print <orderer>': [],
+    'print --config': [],
+    print: connects,
+  },
   run: async (input, session) => {
     const json = valuesOf(input, session);
     const rows = json.map(({ key, value, from }) => [

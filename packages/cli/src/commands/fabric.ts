@@ -328,6 +328,9 @@ async function serve(
   return {};
 }
 
+/** The port also names the default directory for blocks. */
+const adapter = ['mspId', 'mspDir', 'tlsDir', 'blocksDir', 'port', 'author'] as const;
+
 export const fabricCommand = defineCommand({
   name: 'fabric',
   summary: 'Act as the orderer for a Hyperledger Fabric network',
@@ -351,6 +354,21 @@ export const fabricCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: {
+    serve: [
+      ...adapter,
+      'clientCa',
+      'host',
+      'adminPort',
+      'adminCa',
+      'operationsPort',
+      'hosts',
+      'join',
+      'logLevel',
+    ],
+    copy: [...adapter, 'channel', 'from', 'fromCa', 'fromName'],
+    upgrade: ['channel', 'yes', 'signWith', 'out'],
+  },
   async run(input, session) {
     // Imported lazily, because no other command needs it.
     const { Rejected } = await import('@cairn/fabric');

@@ -44,8 +44,6 @@ type Wanted = { readonly block: z.output<typeof block> } | { readonly id: string
 
 function parseTarget({ block: given, id, orderer }: Input): Wanted {
   const fault = (text: string) => usageError(`${text} See "cairn fetch --help".`);
-  if (given !== undefined && id !== undefined)
-    throw fault('Specify either a block or --id, not both.');
   const name = block.safeParse(given);
   if (name.success) return { block: name.data };
   const wanted = id ?? given;
@@ -118,6 +116,10 @@ export const fetchCommand = defineCommand({
     ['cairn fetch config -c mychannel --out config.block', 'save the canonical bytes to a file'],
   ],
   schema,
+  modes: {
+    '--id': [],
+    '<block>': ['orderer'],
+  },
   run: async (input, session): Promise<Result> => {
     const { terminal } = session;
     const { out, orderer } = input;

@@ -10,8 +10,6 @@ import { payloadPreview } from '../present.ts';
 import { timeSchema } from '../since.ts';
 import { paint } from '../terminal.ts';
 
-const once = { once: true };
-
 function entryLine({ version, timestamp, block, payload }: KeyEntry): string {
   const place = paint('dim', `${timestamp}  block ${block}`);
   // Hexadecimal takes two characters per byte, so this width is enough for the entire payload.
@@ -33,24 +31,24 @@ export const historyCommand = defineCommand({
     key: option(z.string(), 'The key, such as account-7', { positional: true }),
     channel: channelOption,
     after: option(wholeNumber(0).optional(), 'Print only versions above this version'),
-    before: option(wholeNumber(1).optional(), 'Print only versions below this version', once),
+    before: option(wholeNumber(1).optional(), 'Print only versions below this version'),
     since: option(
       timeSchema.optional(),
       'Print only versions from this age or time on, such as 30d or 2026-12-01',
-      once,
     ),
-    until: option(timeSchema.optional(), 'Print only versions before this age or time', once),
+    until: option(timeSchema.optional(), 'Print only versions before this age or time'),
     reverse: toggle('Print the newest version first'),
-    limit: option(wholeNumber(1).optional(), 'Print at most this many versions', once),
+    limit: option(wholeNumber(1).optional(), 'Print at most this many versions'),
     newest: toggle('Print only the newest version, like --reverse --limit 1'),
     ...connectionOptions,
   }),
+  modes: {
+    '--newest': [],
+    '': ['after', 'limit'],
+  },
   run: async (input, session) => {
     const { terminal, signal } = session;
     const { after, before, since, until, newest, json } = input;
-    const conflicting = (['after', 'limit'] as const).find((name) => input[name] !== undefined);
-    if (newest && conflicting)
-      throw usageError(`Specify only one of --${conflicting} and --newest.`);
     if (Number(until) < Number(since))
       throw usageError('--until must not be earlier than --since.');
     const range = { after, before, since, until };

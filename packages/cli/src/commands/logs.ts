@@ -6,7 +6,7 @@ import {
   requireClusterFile,
   requireOrderer,
 } from '@cairn/cluster';
-import { linesOf, usageError } from '@cairn/toolkit';
+import { linesOf } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand } from '../command.ts';
@@ -70,15 +70,15 @@ export const logsCommand = defineCommand({
     ['kubectl logs orderer-1 | cairn logs - --pretty', 'format logs from another source'],
   ],
   schema,
+  modes: {
+    '-': [],
+    '': ['orderer', 'follow', 'lines'],
+  },
   run: async (input, session) => {
     const { terminal } = session;
     const isPretty = input.pretty ?? terminal.liveOutput;
     const print = (line: string): void => terminal.print(isPretty ? prettyLine(line) : line);
     if (input.orderer !== '-') await printFiles(input, session, print);
-    else if (input.follow)
-      throw usageError(
-        '--follow cannot be used with standard input, which is always read to its end.',
-      );
     else await printInput(print);
     return {};
   },

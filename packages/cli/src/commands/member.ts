@@ -271,7 +271,7 @@ async function keyNotes(names: readonly string[], connection: Connection, termin
   });
 }
 
-function validateOptions({ action, orderers, dryRun, all, channel, out }: Input): void {
+function validateOptions({ action, orderers, all, channel }: Input): void {
   const isTransfer = action === 'transfer-leader';
   if (orderers === undefined && !isTransfer) {
     throw usageError(`${action} requires an orderer name. See "cairn member --help".`);
@@ -279,20 +279,8 @@ function validateOptions({ action, orderers, dryRun, all, channel, out }: Input)
   if (isTransfer && (orderers?.length ?? 0) > 1) {
     throw usageError('transfer-leader takes one orderer name, because a channel has one leader.');
   }
-  if ((isTransfer || action === 'leave') && out !== undefined) {
-    throw usageError(`${action} does not support --out, because it changes no settings.`);
-  }
-  if (isTransfer && dryRun) {
-    throw usageError('transfer-leader does not support --dry-run.');
-  }
   if (!all && channel === undefined) {
     throw usageError('--channel or --all is missing. See "cairn member --help".');
-  }
-  if (all && (isTransfer || action === 'leave')) {
-    throw usageError(`${action} does not support --all. Specify a channel with --channel.`);
-  }
-  if (all && out !== undefined) {
-    throw usageError('--out cannot be combined with --all. Specify a channel with --channel.');
   }
 }
 
@@ -321,6 +309,8 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
 
 const LOCK_TIMEOUT_MS = 60_000;
 
+const changes = ['signWith', 'dryRun', 'force', 'detach'] as const;
+
 export const memberCommand = defineCommand({
   name: 'member',
   summary: 'Change the members or the leader of a channel',
@@ -346,5 +336,15 @@ export const memberCommand = defineCommand({
     ],
   ],
   schema,
+  modes: {
+    'add --all': [...changes, 'learner'],
+    add: [...changes, 'channel', 'out', 'learner'],
+    'remove --all': changes,
+    remove: [...changes, 'channel', 'out'],
+    'replace --all': [...changes, 'by', 'learner'],
+    replace: [...changes, 'channel', 'out', 'by', 'learner'],
+    'transfer-leader': ['channel'],
+    leave: ['channel', 'signWith', 'dryRun'],
+  },
   run,
 });

@@ -125,7 +125,7 @@ const remoteRotationSteps = ({ terminal }: CommandSession): string =>
 async function rotate(input: Input, session: CommandSession): Promise<Result> {
   const { name, json, config, all } = input;
   const { terminal } = session;
-  if (name === undefined && config !== undefined) {
+  if (name === undefined && !all && config !== undefined) {
     const { replaceKeyHere } = await import('@cairn/cluster/rotation');
     // The orderer's systemd unit can override the data directory and keys in its file.
     const environment = ordererEnvironment(config, terminal.environment);
@@ -224,6 +224,14 @@ export const ordererCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: {
+    add: ['name', 'prefix'],
+    remove: ['name', 'prefix', 'timeoutMs'],
+    'rotate-key --all': ['name', 'prefix', 'timeoutMs', 'signWith'],
+    'rotate-key <name>': ['prefix', 'timeoutMs', 'signWith'],
+    'rotate-key --config': [],
+    '--config': [],
+  },
   run: async (input, session) => {
     if (input.action === undefined) return await runHere(input, session);
     const act = { add, remove, 'rotate-key': rotate }[input.action];

@@ -150,6 +150,10 @@ export const postgresCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: {
+    '--operations-port': ['operationsHost', 'hosts'],
+    '': [],
+  },
   run: async (input, session) => {
     const { database: address, schema } = input;
     try {

@@ -260,5 +260,9 @@ export const recoverCommand = defineCommand({
     ['cairn orderer restore PATH orderer4', 'restore first if only a backup remains'],
   ],
   schema,
+  modes: {
+    '--all': [],
+    '--channel': [],
+  },
   run,
 });

@@ -206,6 +206,11 @@ export const statusCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: {
+    '--watch': [],
+    '--postgres': ['schema'],
+    '': [],
+  },
   run: (input, session) =>
     withConnection(input, session, async (connection) => {
       const { terminal, signal } = session;

@@ -101,19 +101,12 @@ function rejectFileName(payload: string): void {
   );
 }
 
-function requireOneSource(input: Input): void {
-  const { payload, lines, id, idPrefix, idColumn, newerVersion, records, headerRows } = input;
-  if (input.atomic !== undefined) {
-    if ([payload, lines, id, input.key, input.after].some((other) => other !== undefined)) {
-      throw usageError(
-        '--atomic reads everything from its file, so it cannot be combined with a payload, --lines, --id, --key or --after.',
-      );
-    }
-  } else if (payload === undefined && lines === undefined) {
+function checkSource({ payload, lines, atomic, key, after }: Input): void {
+  if ((payload ?? lines ?? atomic) === undefined) {
     throw usageError('Specify a payload, - for standard input, or --lines with a file.');
   }
-  if (payload !== undefined && lines !== undefined) {
-    throw usageError('Specify either a payload or --lines, not both.');
+  if (key !== undefined && after === undefined) {
+    throw usageError('Specify both --key and --after: the newest version, or 0 for a new key.');
   }
   if (payload !== undefined && payload !== '-') rejectFileName(payload);
   // Node.js replaces invalid UTF-8 in arguments with U+FFFD, so the original bytes are already
@@ -122,31 +115,6 @@ function requireOneSource(input: Input): void {
     throw usageError(
       'The payload is not valid UTF-8, so nothing was submitted. Set your terminal or script to UTF-8, or use - and pass the bytes on standard input.',
     );
-  }
-  if (lines !== undefined && id !== undefined) {
-    throw usageError('--id identifies one transaction; with --lines use --id-prefix.');
-  }
-  if (lines !== undefined) return;
-  if (idPrefix !== undefined || idColumn !== undefined) {
-    const flag = idPrefix === undefined ? '--id-column' : '--id-prefix';
-    throw usageError(`${flag} requires --lines; use --id for one transaction.`);
-  }
-  if (input.unordered) throw usageError('--unordered requires --lines.');
-  if (newerVersion) throw usageError('--newer-version requires --lines.');
-  if (input.dryRun || input.similar !== undefined) {
-    throw usageError(`${input.dryRun ? '--dry-run' : '--similar'} requires --lines.`);
-  }
-  if (records !== undefined || headerRows !== undefined) {
-    throw usageError('--records and --header-rows require --lines.');
-  }
-}
-
-function checkKeyOptions({ key, after, id, lines }: Input): void {
-  if ((key === undefined) !== (after === undefined)) {
-    throw usageError('Specify both --key and --after: the newest version, or 0 for a new key.');
-  }
-  if (key !== undefined && (id !== undefined || lines !== undefined)) {
-    throw usageError('--key appends one event, so it cannot be combined with --id or --lines.');
   }
 }
 
@@ -233,9 +201,23 @@ export const submitCommand = defineCommand({
     ],
   ],
   schema,
+  modes: {
+    '--atomic': [],
+    '--lines': [
+      'records',
+      'headerRows',
+      'idPrefix',
+      'idColumn',
+      'newerVersion',
+      'similar',
+      'unordered',
+      'dryRun',
+    ],
+    '--key': ['payload', 'after'],
+    '<payload>': ['id'],
+  },
   run: async (input, session) => {
-    requireOneSource(input);
-    checkKeyOptions(input);
+    checkSource(input);
     return await withConnection(input, session, ({ client }) => {
       const { author } = input;
       const signing = author !== undefined && { author: authorFile(session.clusterDir, author) };

@@ -186,5 +186,11 @@ export const userCommand = defineCommand({
     ['cairn user remove billing', 'remove the user and close its connections immediately'],
   ],
   schema,
+  modes: {
+    'add --http': ['name', 'readOnly', 'channels', 'yes'],
+    add: ['name', 'readOnly', 'channels', 'prefix'],
+    remove: ['name', 'prefix'],
+    list: [],
+  },
   run,
 });

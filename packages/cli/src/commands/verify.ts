@@ -8,7 +8,15 @@ import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { connectionOptions, list, option, stateOption, text, wholeNumber } from '../options.ts';
+import {
+  connectionOptions,
+  connects,
+  list,
+  option,
+  stateOption,
+  text,
+  wholeNumber,
+} from '../options.ts';
 import { schemaOption, verifyMirror } from '../postgres.ts';
 import { tick } from '../present.ts';
 import { verifyArchiveAt } from '../verify/archive.ts';
@@ -22,9 +30,9 @@ const schema = z.object({
   channel: option(
     nameSchema.optional(),
     'Verify and compare all reachable members of this channel',
-    { alias: 'c' },
+    { alias: 'c', once: true },
   ),
-  data: text('Verify the data directory of a stopped orderer'),
+  data: text('Verify the data directory of a stopped orderer', { once: true }),
   receipt: text('Verify the receipt in this file; - reads standard input'),
   proof: text('Verify the transaction proof in this file offline; requires --genesis'),
   evidence: text('Verify the evidence in this file that orderers signed contradictory statements'),
@@ -50,35 +58,13 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/**
- * Rejects options that the selected mode would ignore, because the user would assume that the
- * checks they request were performed.
- */
-function rejectUnusedOptions(input: Input): void {
-  const { channel, data, receipt, proof, evidence, archive, postgres } = input;
-  const { state, signatures, witnesses } = input;
-  const all = [channel, data, receipt, proof, evidence, archive, postgres];
-  if (all.filter((each) => each !== undefined).length > 1) {
-    throw usageError(
-      'Specify only one of -c, --data, --receipt, --proof, --evidence, --archive and --postgres.',
-    );
-  }
-  if (proof === undefined && (signatures ?? witnesses) !== undefined) {
-    throw usageError('--signatures and --witnesses require --proof.');
-  }
-  if (state !== undefined && (channel ?? proof ?? evidence ?? archive ?? postgres) === undefined) {
-    throw usageError('--state requires -c, --proof, --evidence, --archive or --postgres.');
-  }
-}
-
 async function verify(input: Input, session: Session): Promise<Result> {
   const { channel, data, receipt, proof, evidence, archive, postgres, genesis } = input;
-  rejectUnusedOptions(input);
   if (proof !== undefined) return verifyProofFile(proof, input);
   if (evidence !== undefined) return verifyEvidenceFile(evidence, input);
   if (archive !== undefined) return await verifyArchiveAt(archive, input, session);
   if (postgres !== undefined) return await verifyMirror(postgres, input, session);
-  if (data !== undefined) return await verifyData(data, session);
+  if (data !== undefined) return await verifyData(data, input, session);
   if (receipt !== undefined) return await verifyReceipt(receipt, input, session);
   const given = genesis === undefined ? null : readGenesis(genesis);
   if (channel !== undefined) {
@@ -118,6 +104,16 @@ export const verifyCommand = defineCommand({
     ],
   ],
   schema,
+  modes: {
+    '--channel': ['genesis', 'state', ...connects],
+    '--data': ['genesis'],
+    '--receipt': ['genesis', ...connects],
+    '--proof': ['genesis', 'state', 'signatures', 'witnesses'],
+    '--evidence': ['genesis', 'state'],
+    '--archive': ['genesis', 'state'],
+    '--postgres': ['genesis', 'state', 'schema'],
+    '--genesis': [],
+  },
   run: (input, session) =>
     verify(input, session).catch((error: unknown) => {
       throw withStateFileName(error, input.state);

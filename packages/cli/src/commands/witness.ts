@@ -34,7 +34,15 @@ import {
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { connectionOptions, httpAddress, list, option, text, wholeNumber } from '../options.ts';
+import {
+  connectionOptions,
+  connects,
+  httpAddress,
+  list,
+  option,
+  text,
+  wholeNumber,
+} from '../options.ts';
 import { urlOf } from '../present.ts';
 import { readGenesis, stateIn } from '../verify/given-file.ts';
 
@@ -71,6 +79,7 @@ const schema = z.object({
   ),
   checkpoint: text(
     'Start from this checkpoint, vouched for by an administrator, instead of --state',
+    { excludes: 'state' },
   ),
   host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on', variable('HOST')),
   port: option(
@@ -259,6 +268,10 @@ export const witnessCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: {
+    '--from': ['tokenFile', 'timeoutMs'],
+    '': connects,
+  },
   run: async (input, session) => {
     if (input.from !== undefined) return await witness(input, session, overHttp(input));
     return await withConnection(input, session, ({ client }) =>

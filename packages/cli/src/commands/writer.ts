@@ -88,6 +88,11 @@ export const writerCommand = defineCommand({
     ],
   ],
   schema,
+  modes: {
+    add: ['writers', 'signWith', 'dryRun', 'out'],
+    remove: ['writers', 'signWith', 'dryRun', 'out'],
+    list: [],
+  },
   run: async (input, session) => {
     const keys = keysIn(input, session.clusterDir);
     const next = ({ writers: before, ...others }: Policies): Policies => {

@@ -79,6 +79,9 @@ class StoredChannelAuditor {
     const fault = this.chain.append(verifying, bytes);
     if (!this.chain.isIntact) return fault;
     this.#recordNewest();
+    if (this.verified === 1 && !equalBytes(this.chain.state!.hash, this.#channel.channelId)) {
+      return 'its hash is not the channel id';
+    }
     if (hash === null || equalBytes(hash, this.chain.state!.hash)) return null;
     return 'its hash in the Merkle tree is wrong';
   }

@@ -4,8 +4,14 @@ import type { Result, Session } from '../command.ts';
 import { tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { failureOf } from './faults.ts';
+import { readGenesis, type TrustInput } from './given-file.ts';
 
-export async function verifyData(directory: string, { terminal }: Session): Promise<Result> {
+export async function verifyData(
+  directory: string,
+  input: TrustInput,
+  { terminal }: Session,
+): Promise<Result> {
+  const genesis = input.genesis === undefined ? null : readGenesis(input.genesis);
   // Import lazily, so that other commands do not pay for loading LMDB.
   const { auditData } = await import('./data.ts');
   let noteAtMs = performance.now() + 10_000;
@@ -25,10 +31,19 @@ export async function verifyData(directory: string, { terminal }: Session): Prom
   if (channels.length === 0) {
     return { json, failure: verificationFailed(`${directory} holds no channel to verify.`) };
   }
-  const text = channels.map(({ channel, height, elsewhere: pruned }) => {
+  if (genesis !== null && !channels.some(({ channelId }) => channelId === genesis.channelId)) {
+    const held = channels.map(({ channel, channelId }) => `${channel} (${channelId})`).join(', ');
+    const message = `${input.genesis} is block 0 of ${genesis.channel} with channel id ${genesis.channelId}, but ${directory} does not hold that ledger. It holds ${held}.`;
+    return { json, failure: verificationFailed(message) };
+  }
+  const text = channels.flatMap(({ channel, channelId, height, elsewhere: pruned }) => {
     const verified = `${tick} ${channel}: ${formatCount(height - pruned, 'block')} verified from the bytes on disk`;
-    if (pruned === 0) return verified;
-    return `${verified}, ${pruned} older ones by their hashes: their bytes are in an archive`;
+    const older = `, ${pruned} older ones by their hashes: their bytes are in an archive`;
+    const basis =
+      channelId === genesis?.channelId
+        ? `matches ${input.genesis}`
+        : 'was not compared with a genesis file';
+    return [pruned === 0 ? verified : verified + older, `  The channel id ${channelId} ${basis}.`];
   });
   return { json, text };
 }

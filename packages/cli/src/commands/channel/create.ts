@@ -60,13 +60,18 @@ interface ChannelPlan extends ChannelWish {
   readonly acceptsAnyMembers: boolean;
 }
 
+/** Reads one channel definition, or a directory of them. */
+export function readDefinitions(path: string): readonly ChannelFile[] {
+  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  return isDirectory ? readChannelFiles(path) : [readChannelFile(path)];
+}
+
 async function planChannels(
   { file: path, replicas, members }: CreateInput,
   connection: Connection,
 ): Promise<ChannelPlan[]> {
   const { clusterDir } = connection;
-  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  const files = isDirectory ? readChannelFiles(path) : [readChannelFile(path)];
+  const files = readDefinitions(path);
   if (replicas !== undefined) {
     if (members !== undefined) throw usageError('--members cannot be combined with --replicas.');
     const places = await assignMembers(files, replicas, connection);
