@@ -1,4 +1,5 @@
 import { fromHex, nobleCrypto, type SignedMessage, utf8 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { afterEach, expect, test } from 'vitest';
 import { SignatureThreads } from '../src/signature-threads.ts';
 
@@ -23,6 +24,19 @@ test('no thread starts until a signature must be verified', async () => {
   expect(threads.threadIds).toEqual([]);
   expect(await verify([good, bad, good])).toEqual([true, false, true]);
   expect(threads.threadIds).toHaveLength(1);
+});
+
+test('the threads give the same verdicts as the main thread', async () => {
+  threads = new SignatureThreads(1);
+  const flipped = Array.from({ length: 64 }, (_, place) => ({
+    ...good,
+    signature: good.signature.map((byte, at) => (at === place ? byte ^ (1 << (at % 8)) : byte)),
+  }));
+  const all = [good, bad, signedMessage(''), ...flipped];
+  const verifier = nodeCrypto.createVerifier(signer.publicKey);
+  expect(await verify(all)).toEqual(
+    all.map((each) => verifier.verify(each.message, each.signature)),
+  );
 });
 
 test('a key or signature on which libraries disagree is invalid', async () => {

@@ -1,7 +1,9 @@
 import { utf8 } from '@cairn/ledger';
+import fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
+import { z } from 'zod';
 import { parseAtomicBatch } from '../src/atomic-route.ts';
-import { COUNT_MAX } from '../src/batch-body.ts';
+import { COUNT_MAX, parseBody } from '../src/batch-body.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -42,4 +44,22 @@ test.each([0, 49, 50, 1_234, COUNT_MAX - 1])('a fault in item %i is reported the
 test('an unknown field beside a long list of transactions is rejected', () => {
   const body = utf8(`{"transactions":[${itemsOf(200).join()}],"after":1}`);
   expect(() => parseAtomicBatch(body)).toThrow(/Unrecognized key: "after"/);
+});
+
+test('scanning and chunked validation give the result of JSON.parse and one validation', () => {
+  const schema = z.strictObject({ transactions: z.array(z.strictObject({ text: z.string() })) });
+  const text = fc.string({ unit: fc.constantFrom(...'a"\\,:[]{}') });
+  const faults = fc.array(fc.nat(300), { maxLength: 2 });
+  fc.assert(
+    fc.property(fc.nat(160), text, faults, (length, text, faults) => {
+      const transactions = Array.from({ length }, (_, at) => ({
+        text: faults.includes(at) ? at : `${text}${at}`,
+      }));
+      const body = JSON.stringify({ transactions });
+      const plain = schema.safeParse(JSON.parse(body));
+      const parseFast = () => parseBody(utf8(body), schema, '');
+      if (plain.success) expect(parseFast()).toEqual(plain.data);
+      else expect(parseFast).toThrow(`${plain.error.issues[0]!.path.join('.')}: `);
+    }),
+  );
 });

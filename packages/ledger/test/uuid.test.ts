@@ -51,3 +51,18 @@ test('an invalid time or a wrong number of random bytes is rejected', () => {
   expectThrown(() => txIdUuidV7(0, new Uint8Array(20), 11), 'BAD_TX_ID');
   expectThrown(() => txIdUuidV7(0, new Uint8Array(20), -1), 'BAD_TX_ID');
 });
+
+test('the reused buffer gives the same ids as string formatting', () => {
+  const random = fc.uint8Array({ minLength: 10, maxLength: 10 });
+  fc.assert(
+    fc.property(fc.constantFrom(0, 1, 1_766_530_800_000, 2 ** 48 - 1), random, (timeMs, bytes) => {
+      const marked = Buffer.from(bytes);
+      marked[0] = 0x70 | (marked[0]! & 0x0f);
+      marked[2] = 0x80 | (marked[2]! & 0x3f);
+      const digits = timeMs.toString(16).padStart(12, '0') + marked.toString('hex');
+      expect(txIdUuidV7(timeMs, bytes)).toBe(
+        digits.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
+      );
+    }),
+  );
+});

@@ -44,7 +44,8 @@ function faultOf(text: string): 'end' | 'inside' | null {
     JSON.parse(text);
     return null;
   } catch (error) {
-    const { message } = error as Error;
+    // V8 quotes the input around an unexpected token, and that excerpt can contain any words.
+    const message = (error as Error).message.replace(/".*is not valid JSON$/s, '');
     const at = Number(/position (\d+)/.exec(message)?.[1] ?? -1);
     return at >= text.length || /end of|unterminated/i.test(message) ? 'end' : 'inside';
   }

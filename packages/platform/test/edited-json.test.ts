@@ -6,6 +6,7 @@ test.each([
   ['{\n"a": 1,\nusers: [\n1]}', /^is not JSON: see line 3, column 1$/],
   ['{"a": 1 "b": 2}', /^is not JSON: see line 1, column 9$/],
   ['{"a": nul, "b": 1}', /^is not JSON: see line 1, column 10$/],
+  ['{"end of": x}', /^is not JSON: see line 1, column 12$/],
   ['{"a": [tru', /^is truncated/],
   ['{"a": "x\\u00', /^is truncated/],
   ['{"a": -', /^is truncated/],

@@ -9,6 +9,7 @@ import {
   type PostgresServer,
   startPostgres,
 } from '../../../test/support/postgres-server.ts';
+import { arrayOf } from '../src/database.ts';
 import { Database, explained, type PostgresError } from '../src/index.ts';
 
 const usesTls = `SELECT CASE WHEN ssl THEN 'TLS' ELSE 'plaintext' END AS transport FROM pg_stat_ssl WHERE pid = pg_backend_pid()`;
@@ -161,6 +162,15 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
     vi.stubEnv('PGREPLICATION', '1');
     expect(await connectBoth('cairn@SERVER', 'PGREPLICATION=1')).toEqual(['TLS', 'TLS']);
     vi.stubEnv('PGREPLICATION', undefined);
+  });
+
+  test('carries an array literal with the same value as the encoder of pg', async () => {
+    const database = new Database(`postgres://${expand('cairn@PLAIN')}/postgres`, 'cairn', {});
+    for (const numbers of [[], [0], [-1, 1_766_530_800_000, Number.MAX_SAFE_INTEGER]]) {
+      const query = 'SELECT $1::bigint[] = $2::bigint[] AS same';
+      expect(await database.query(query, [arrayOf(numbers), numbers])).toEqual([{ same: true }]);
+    }
+    await database.close();
   });
 
   test('is stricter than psql about certificates', async () => {

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Server } from 'node:net';
 import os, { hostname } from 'node:os';
@@ -31,6 +31,14 @@ describe('a folder lock', () => {
     expect(second).not.toHaveProperty('pid');
     await (second as FolderLock).release();
     expect(readdirSync(folder)).toEqual([]);
+  });
+
+  test('has a socket that every user can probe', async () => {
+    const folder = join(directory, 'probed');
+    const lock = await taken(folder);
+    onTestFinished(() => lock.release());
+    const modes = readdirSync(folder).map((name) => statSync(join(folder, name)).mode & 0o222);
+    expect(modes).toEqual([0o222]);
   });
 
   test('is free once its holder is killed', async () => {

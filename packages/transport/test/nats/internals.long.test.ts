@@ -3,7 +3,7 @@
  * real parser in random chunks, and through a real server in bursts and across a lost connection.
  */
 import fc from 'fast-check';
-import { connect as connectBare } from 'nats';
+import { connect as connectBare, headers as createHeaders } from 'nats';
 import { Kind, Parser } from 'nats/lib/nats-base-client/parser.js';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
@@ -277,6 +277,31 @@ function payloadsOf(messages: readonly BusMessage[]): readonly Uint8Array[] {
 }
 
 describe('through a server', () => {
+  test("a subscriber cannot tell Cairn's PUB commands from the library's", async () => {
+    const server = await startServer();
+    const [bus, bare] = [await connect(server), await connectBare({ servers: server.url })];
+    cleanups.push(() => bare.close());
+    const messages = bare.subscribe('news')[Symbol.asyncIterator]();
+    await bare.flush();
+    const next = async () => {
+      const { reply, headers, data } = (await messages.next()).value;
+      return [reply, headers?.toString(), Buffer.from(data).toString('base64')];
+    };
+    for (const [seed, size] of [0, 1, 1_000, 100_000, 0, 1, 1_000, 100_000].entries()) {
+      const payload = messageOf(seed, size);
+      const reply = seed % 3 === 0 ? { reply: 'inbox' } : {};
+      const headers = createHeaders();
+      headers.set('Name', 'välue');
+      bus.publish('news', inPieces(payload), {
+        ...reply,
+        ...(seed > 3 && { headers: { Name: 'välue' } }),
+      });
+      const ours = await next();
+      bare.publish('news', payload, { ...reply, ...(seed > 3 && { headers }) });
+      expect(ours).toEqual(await next());
+    }
+  });
+
   test('small and large messages arrive intact and in order', async () => {
     const server = await startServer();
     const [publisher, subscriber] = [await connect(server), await connect(server)];
