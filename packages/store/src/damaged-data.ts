@@ -85,8 +85,8 @@ function tryLink(target: string, path: string): boolean {
  * contains no such file.
  */
 export function dataSetAsideMs(directory: string): number | null {
-  const times = readdirSync(directory).flatMap((name) => Number(NAME.exec(name)?.[1] ?? []));
-  return times.length === 0 ? null : Math.max(...times);
+  const times = readdirSync(directory).flatMap((name) => NAME.exec(name)?.[1] ?? []);
+  return times.length === 0 ? null : Math.max(...times.map(Number));
 }
 
 /** Opens the disk and validates the store record, without which no other record can be found. */

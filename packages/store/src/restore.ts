@@ -7,6 +7,7 @@
  * after the other members have added it again as a new Raft node.
  */
 
+import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cairn/platform/files';
@@ -132,7 +133,7 @@ async function checkIndexes(
   const disk = await openLmdbDisk({ directory, fatal: (error) => (failure = error) });
   const damaged: string[] = [];
   try {
-    const store = Store.open(disk, { directory: () => number, filterCacheBytes: 0 });
+    const store = Store.open(disk, { directory: () => number, randomBytes, filterCacheBytes: 0 });
     const places = store.channels();
     for (const [at, { name, channelId }] of places.entries()) {
       // The orderer reports a channel that cannot be opened, and still serves the others.

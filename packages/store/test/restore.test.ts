@@ -1,45 +1,71 @@
-/** A backup whose B-tree is damaged is restored only if nothing but the id index is lost. */
+/** Tests what a restore keeps and reports if the backup is damaged. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openLmdbDisk, restoreData } from '../src/index.ts';
-import { numberedKey, TABLES } from '../src/keys.ts';
+import { type DiskOperation, downgradeData, openLmdbDisk, restoreData } from '../src/index.ts';
+import { numberedKey, slotRange, TABLES } from '../src/keys.ts';
+import { changeData } from '../src/lmdb-disk.ts';
 import { nextWrite, openStore } from './support/fixture.ts';
 
 let folder: string;
+let from: string;
 
-beforeEach(() => {
+const open = (directory: string) =>
+  openLmdbDisk({ directory, fatal: (error) => expect.fail(error.message) });
+
+beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'cairn-restore-'));
-});
-
-afterEach(() => rmSync(folder, { recursive: true }));
-
-/** Restores a backup in which one key has a flipped bit that puts it out of order. */
-async function restoreWithDamaged(key: Uint8Array): Promise<string[]> {
-  const from = join(folder, 'backup');
-  const disk = await openLmdbDisk({
-    directory: from,
-    fatal: (error) => expect.fail(error.message),
-  });
+  from = join(folder, 'backup');
+  const disk = await open(from);
   const channel = await openStore(disk);
   for (let number = 1; number < 6; number += 1) {
     await new Promise<void>((done) => channel.store.commit([nextWrite(channel, number)], done));
   }
   await disk.close();
+});
+
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const restore = (replacedName: string | null = null) =>
+  restoreData({ from, to: join(folder, 'data'), number: 9, replacedName });
+
+/** Flips a bit of a key in the backup, which puts the key out of order. */
+function damageKey(key: Uint8Array): void {
   const bytes = readFileSync(join(from, 'data.mdb'));
   for (let at = bytes.indexOf(key); at >= 0; at = bytes.indexOf(key, at + 1)) {
     bytes[at + key.length - 1]! ^= 0x40;
   }
   writeFileSync(join(from, 'data.mdb'), bytes);
-  return restoreData({ from, to: join(folder, 'data'), number: 9, replacedName: null });
+}
+
+async function openRestored() {
+  const disk = await open(join(folder, 'data'));
+  const { index, directory } = await openStore(disk);
+  await disk.close();
+  return { manifest: index.manifest, directory };
 }
 
 test('a damaged key in the id index is reported, and the backup is restored', async () => {
-  expect(await restoreWithDamaged(numberedKey(0, TABLES.indexPage, 2))).toEqual(['mychannel']);
+  damageKey(numberedKey(0, TABLES.indexPage, 2));
+  expect(await restore()).toEqual(['mychannel']);
+});
+
+test('a damaged index of release 0.5 is rebuilt with a secret hash key', async () => {
+  await downgradeData(from, () => {});
+  await changeData(from, (disk) =>
+    disk.range({ ...slotRange(0), limit: 1_000 }).flatMap(({ key }): DiskOperation[] => {
+      if (key[5] === TABLES.legacyIndex) return [{ type: 'put', key, value: new Uint8Array(9) }];
+      return key[5]! >= TABLES.indexEntries ? [{ type: 'remove', key }] : [];
+    }),
+  );
+  await restore();
+  const { manifest } = await openRestored();
+  expect(manifest.rebuild).not.toBeNull();
+  expect(manifest.hashKey.some((byte) => byte !== 0)).toBe(true);
 });
 
 test('a damaged key of a block fails the restore', async () => {
-  const restoring = restoreWithDamaged(numberedKey(0, TABLES.block, 2));
-  await expect(restoring).rejects.toMatchObject({ code: 'DATA_FILE_DAMAGED' });
+  damageKey(numberedKey(0, TABLES.block, 2));
+  await expect(restore()).rejects.toMatchObject({ code: 'DATA_FILE_DAMAGED' });
 });

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-flips.ts';
 import type { DataSetAside } from '../src/damaged-data.ts';
-import { openDataDirectory, openLmdbDisk } from '../src/index.ts';
+import { dataSetAsideMs, openDataDirectory, openLmdbDisk } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
 import { firstWrong, nextWrite, openStore } from './support/fixture.ts';
 
@@ -185,6 +185,13 @@ test('repeated crashes do not replace an intact data file', async () => {
     expect(await reopen(directory)).toEqual({ setAside: [], fault: null });
   }
   expect(readdirSync(directory).filter((name) => name.startsWith('damaged-'))).toEqual([]);
+});
+
+test('only a file that was set aside counts as lost data', async () => {
+  const { directory } = await createLedger('set aside');
+  expect(dataSetAsideMs(directory)).toBeNull();
+  for (const name of ['damaged-9.mdb', 'damaged-12.mdb']) writeFileSync(join(directory, name), '');
+  expect(dataSetAsideMs(directory)).toBe(12);
 });
 
 test('a damaged lock does not prevent a start', async () => {
