@@ -203,10 +203,10 @@ async function openDisk(
     const disk = await openDataDirectory(
       { ...options, directory, onCheckProgress },
       {
-        setAside: ({ error, path, isSalvaged }) =>
+        setAside: ({ error, path, isSalvaged, isRenumbered }) =>
           log.error(
             { code: 'DATA_DAMAGED' },
-            `${error.message} It was kept as ${path}. ${isSalvaged ? SALVAGED : EMPTIED} ${KEEP_FILE}`,
+            `${error.message} It was kept as ${path}. ${isRenumbered ? RENUMBERED : isSalvaged ? SALVAGED : EMPTIED} ${KEEP_FILE}`,
           ),
         migrated: () => log.info({}, MIGRATED),
         wallMs: () => realClock.wallMs(),
@@ -231,6 +231,7 @@ async function openDisk(
 const MIGRATED =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
 const SALVAGED = 'Its intact records were copied to a new data file.';
+const RENUMBERED = `${SALVAGED} The latest write may be missing, so this orderer rejoins its channels as a new node. A channel that has no quorum without it needs "cairn recover".`;
 const EMPTIED =
   'This orderer starts with an empty data file and replicates its channels from the other members, if there are any.';
 const KEEP_FILE =

@@ -1,8 +1,10 @@
 /** Reads the store's own record and its list of channels, and rejects unsupported formats. */
+import { HASH_BYTES, readU32 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
 import { DAMAGE_REMEDY, StoreError } from './errors.ts';
 import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
-import { channelKey, storeKey } from './keys.ts';
+import { channelKey, slotRange, storeKey } from './keys.ts';
+import { allIn } from './reading.ts';
 import {
   FORMAT_VERSION,
   FORMAT_VERSION_RUNS,
@@ -30,6 +32,21 @@ export function renumberedStore(disk: Disk, directory: number): readonly DiskOpe
     put(channelKey(place.slot), FORMS.channel, { ...place, directory, isLeft: false }),
   );
   return [put(storeKey(), FORMS.store, { ...record, directory, starts: 0 }), ...channels];
+}
+
+/**
+ * Returns the write that replaces a lost store record, if the channel records show its content.
+ * The caller must then renumber the store. The format is unknown, so the latest one is assumed.
+ */
+export function rebuiltStoreRecord(disk: Disk): DiskOperation[] {
+  if (disk.get(storeKey()) !== undefined) return [];
+  const channels = allIn(disk, { from: channelKey(0), to: channelKey(0xffff_ffff) });
+  // In format 1, the length of the name follows the id. In later formats, that byte is 0.
+  if (channels.length === 0 || channels.some(({ value }) => value[HASH_BYTES] !== 0)) return [];
+  let channelCount = readU32(channels.at(-1)!.key, 1) + 1;
+  while (disk.range({ ...slotRange(channelCount), limit: 1 }).length > 0) channelCount += 1;
+  const record = { formatVersion: FORMAT_VERSION_RUNS, directory: 1, channelCount, starts: 0 };
+  return [put(storeKey(), FORMS.store, record)];
 }
 
 /** Returns a read-only view that presents a format 1 store as if it had been migrated. */

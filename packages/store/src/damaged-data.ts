@@ -18,13 +18,16 @@ import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from './first-releas
 import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { FORMAT_VERSION } from './records.ts';
-import { salvageRecords } from './salvage.ts';
+import { renumberData } from './restore.ts';
+import { type Salvage, salvageRecords } from './salvage.ts';
 
 export interface DataSetAside {
   readonly error: StoreError;
   readonly path: string;
   /** Whether the new data file has the intact records of the damaged one. If not, it is empty. */
   readonly isSalvaged: boolean;
+  /** Whether the salvaged data got a new identity, because its latest writes may be missing. */
+  readonly isRenumbered: boolean;
 }
 
 const NAME = /^damaged-(\d+)\.mdb$/;
@@ -32,7 +35,7 @@ const NAME = /^damaged-(\d+)\.mdb$/;
 export interface DataDirectoryPorts {
   wallMs(): number;
   setAside(data: DataSetAside): void;
-  /** Called only if the data has the format of release 0.1. */
+  /** Called only if the data has the format of release 0.1, or needs a new identity. */
   numbers(): DirectoryNumbers;
   migrated(): void;
 }
@@ -47,24 +50,32 @@ export async function openDataDirectory(
   } catch (error) {
     if (!isDamage(error)) throw error;
     const path = join(options.directory, `damaged-${ports.wallMs()}.mdb`);
-    ports.setAside({ error, path, isSalvaged: await replaceDataFile(options, path) });
+    const salvage = await replaceDataFile(options, path, ports);
+    const [isSalvaged, isRenumbered] = [salvage !== 'failed', salvage === 'doubtful'];
+    ports.setAside({ error, path, isSalvaged, isRenumbered });
     return await openAndValidate(options, ports);
   }
 }
 
-/** Returns whether records were salvaged. After an interruption, the next start tries again. */
-async function replaceDataFile(options: LmdbDiskOptions, keptPath: string): Promise<boolean> {
+/** After an interruption, the next start tries again. */
+async function replaceDataFile(
+  options: LmdbDiskOptions,
+  keptPath: string,
+  ports: DataDirectoryPorts,
+): Promise<Salvage> {
   const { directory } = options;
   const path = join(directory, DATA_FILE);
   const unfinished = join(directory, `salvaged${PARTIAL_SUFFIX}`);
   const lock = await lockDirectory(directory);
   try {
-    const isSalvaged = await salvageRecords(path, { ...options, directory: unfinished });
+    const salvage = await salvageRecords(path, { ...options, directory: unfinished });
+    if (salvage === 'doubtful') await renumberData(unfinished, ports.numbers().fresh);
+    const isSalvaged = salvage !== 'failed';
     // Prefer a hard link to a rename, so that a crash here cannot leave the directory without a
     // data file. The orderer would then start with no data.
     if (!isSalvaged || !tryLink(path, keptPath)) movePath(path, keptPath);
     if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
-    return isSalvaged;
+    return salvage;
   } finally {
     await removeTree(unfinished).finally(lock.release);
   }

@@ -6,13 +6,15 @@
  * meta pages with ordinary file reads and checks these invariants:
  *
  * I1  Both meta pages have the expected magic number, format version, flags and page size.
- * I2  Meta page n mod 2 describes transaction n, and the other one describes transaction n - 1. A
- *     corrupted transaction id, which would roll the store back, violates one of these conditions.
+ * I2  Meta page n mod 2 describes transaction n, and the other one describes transaction n - 1.
  * I3  The file extends to its last allocated page. LMDB does not guarantee this, because it never
  *     writes pages that were allocated and freed in the same transaction. Cairn extends the file
  *     before every transaction so that the invariant holds.
  * I4  The newest transaction wrote both root pages. Every transaction replaces the root of the
  *     data tree, and freeing the old root page also replaces the root of the free list.
+ * I5  No later transaction wrote the root of the other meta page. If a flipped bit turns n into
+ *     n - 2, I2 to I4 hold for transaction n - 1, and the store would be rolled back. An unfinished
+ *     transaction cannot violate I5, because LMDB preserves the pages of both meta pages.
  *
  * The layout is LMDB data format 2 as used by lmdb-js 3.5: 64-bit, in native byte order.
  */
@@ -63,7 +65,7 @@ export interface DataSizes {
 
 const NO_DATA: DataSizes = { treeBytes: 0, valueBytes: 0 };
 
-/** Checks I1 to I4. A missing or empty file is a new file, and passes. */
+/** Checks I1 to I5. A missing or empty file is a new file, and passes. */
 export function checkDataFile(path: string): DataSizes {
   const file = openIfExists(path);
   if (file === null) return NO_DATA;
@@ -105,18 +107,39 @@ function checkContent(path: string, file: number): DataSizes {
   return { treeBytes, valueBytes };
 }
 
-/** Checks I2 to I4, without which the data cannot be found, and returns the newer meta page. */
+/** Checks I2 to I5, without which the data cannot be found, and returns the newer meta page. */
 export function newestMeta(path: string, file: number): Meta {
+  const metas = readMetas(path, file);
+  const newest = newestOf(path, metas[0]!, metas[1]!);
+  checkLength(path, fstatSync(file).size, newest);
+  const writersOf = (meta: Meta) => meta.trees.map((tree) => writerOfRoot(file, meta, tree));
+  const isNewest =
+    writersOf(newest).every(
+      (id, at) => id === newest.transactionId || newest.trees[at]!.root === null,
+    ) && metas.flatMap(writersOf).every((id) => id <= newest.transactionId);
+  if (!isNewest) throw damagedFile(path, 'its header does not point to the newest state');
+  return newest;
+}
+
+/**
+ * Returns the meta pages that still lead to a data tree, the latest tree first. The transaction ids
+ * and the length come from the rest of the file, because the meta pages may be damaged.
+ */
+export function usableMetas(path: string, file: number): Meta[] {
+  return readMetas(path, file)
+    .map((meta) => ({ ...meta, lastPage: Math.floor(fstatSync(file).size / meta.pageBytes) - 1 }))
+    .map((meta) => ({ ...meta, transactionId: writerOfRoot(file, meta, meta.trees[1]!) }))
+    .filter(({ transactionId }) => transactionId >= 0)
+    .sort((one, other) => other.transactionId - one.transactionId);
+}
+
+function readMetas(path: string, file: number): Meta[] {
   const pageBytes = pageSizeOf(path, file);
-  const [first, second] = [0, pageBytes].map((offset): Meta => {
+  return [0, pageBytes].map((offset): Meta => {
     const page = readMetaPage(path, file, offset);
     const trees = [48, 96].map((at, tree) => readTree(page, at, tree === 0));
     return { pageBytes, trees, lastPage: u64(page, 144), transactionId: u64(page, 152) };
   });
-  const newest = newestOf(path, first!, second!);
-  checkLength(path, fstatSync(file).size, newest);
-  for (const tree of newest.trees) checkRoot(path, file, newest, tree);
-  return newest;
 }
 
 /**
@@ -203,14 +226,11 @@ function checkLength(path: string, fileBytes: number, newest: Meta): void {
   }
 }
 
-/** Checks I4. */
-function checkRoot(path: string, file: number, newest: Meta, { root }: TreeMeta): void {
-  if (root === null) return;
-  const offset = root * newest.pageBytes;
-  const header = root > newest.lastPage ? null : readAt(file, offset, PAGE_HEADER_BYTES);
-  const isRoot =
-    header !== null && u64(header, 0) === root && u64(header, 8) === newest.transactionId;
-  if (!isRoot) throw damagedFile(path, 'its header does not point to the newest state');
+/** Returns the transaction that wrote the root page of a tree, or -1 if there is no such page. */
+function writerOfRoot(file: number, { pageBytes, lastPage }: Meta, { root }: TreeMeta): number {
+  const isWithin = root !== null && root > 1 && root <= lastPage && root * pageBytes < 2 ** 53;
+  const header = isWithin ? readAt(file, root * pageBytes, PAGE_HEADER_BYTES) : null;
+  return header !== null && u64(header, 0) === root ? u64(header, 8) : -1;
 }
 
 function readAt(file: number, offset: number, length: number): Buffer | null {

@@ -59,12 +59,17 @@ export interface PageCheckOptions {
   readonly includeValues: boolean;
   readonly onProgress?: ByteProgress | undefined;
   readonly signal?: AbortSignal | undefined;
-  /**
-   * Receives the leaves of the data tree, a batch at a time. If this is set, the data tree is
-   * checked only for I3 (no page is referenced twice). Outdated copies of a leaf are in the free
-   * list, so I3 proves that none of the received leaves is outdated.
-   */
-  readonly salvageLeaves?: (leaves: readonly Buffer[]) => Promise<void>;
+}
+
+export interface Leaf {
+  readonly page: Buffer;
+  /** Whether the page satisfies I1, I2 and I5 at its position in the tree. */
+  readonly isSound: boolean;
+}
+
+interface LeafOptions extends PageCheckOptions {
+  /** Receives the leaves of the data tree, a batch at a time, whether or not they are damaged. */
+  readonly salvageLeaves?: (leaves: readonly Leaf[]) => Promise<void>;
 }
 
 /**
@@ -87,7 +92,24 @@ export async function findDamagedPage(
   }
 }
 
+/**
+ * Reads every leaf that can be reached, and returns whether all of them are known to be current.
+ * Outdated copies of a page are in the free list, so an intact free list and I3 prove that.
+ */
+export const readLeaves = (file: FileHandle, meta: Meta, options: LeafOptions): Promise<boolean> =>
+  new PageChecker(file, meta, options).salvage();
+
 class PageDamage extends Error {}
+
+function passes(checks: () => void): boolean {
+  try {
+    checks();
+    return true;
+  } catch (error) {
+    if (error instanceof PageDamage) return false;
+    throw error;
+  }
+}
 
 function check(condition: boolean, page: number, problem: string): void {
   if (!condition) throw new PageDamage(`page ${page} ${problem}`);
@@ -123,12 +145,23 @@ interface Tree {
   entries: number;
 }
 
+const emptyTree = (meta: TreeMeta): Tree => ({
+  meta,
+  branches: 0,
+  leaves: 0,
+  overflow: 0,
+  entries: 0,
+});
+
+const rootsOf = ({ root }: TreeMeta): PageReference[] =>
+  root === null ? [] : [{ number: root, from: null, to: null }];
+
 const byNumber = (a: { number: number }, b: { number: number }): number => a.number - b.number;
 
 class PageChecker {
   readonly #file: FileHandle;
   readonly #meta: Meta;
-  readonly #options: PageCheckOptions;
+  readonly #options: LeafOptions;
   /** A bitmap of the pages that are known to be referenced. */
   readonly #referenced: Uint8Array;
   readonly #buffers = Array.from({ length: CONCURRENT_READS }, () =>
@@ -136,10 +169,11 @@ class PageChecker {
   );
   readonly #totalPages: number;
   #checkedPages = 0;
+  #isCurrent = true;
   /** The end of each record in the current page, by the offset at which the record starts. */
   readonly #recordEnds: Uint32Array;
 
-  constructor(file: FileHandle, meta: Meta, options: PageCheckOptions) {
+  constructor(file: FileHandle, meta: Meta, options: LeafOptions) {
     this.#file = file;
     this.#meta = meta;
     this.#options = options;
@@ -151,27 +185,61 @@ class PageChecker {
     }, 0);
   }
 
-  /** Checks both trees, including I4. */
   async run(): Promise<void> {
-    for (const meta of this.#meta.trees) {
-      const tree: Tree = { meta, branches: 0, leaves: 0, overflow: 0, entries: 0 };
-      const roots = meta.root === null ? [] : [{ number: meta.root, from: null, to: null }];
-      const hasValidDepth = meta.depth <= DEPTH_MAX && meta.depth > 0 === roots.length > 0;
-      check(hasValidDepth, meta.root ?? 0, 'is the root of a tree with an invalid depth');
-      await this.#checkLevel(tree, roots, meta.depth);
-      if (this.#isSalvaging(tree)) continue;
-      const countsMatch =
-        tree.branches === meta.branchPages &&
-        tree.leaves === meta.leafPages &&
-        tree.overflow === meta.overflowPages &&
-        tree.entries === meta.entries;
-      const problem = 'is the root of a tree whose page or record count differs from the header';
-      check(countsMatch, meta.root ?? 0, problem);
-    }
+    for (const meta of this.#meta.trees) await this.#checkTree(meta);
   }
 
-  #isSalvaging({ meta }: Tree): boolean {
-    return !meta.isFreeList && this.#options.salvageLeaves !== undefined;
+  /** Checks a tree, including I4. */
+  async #checkTree(meta: TreeMeta): Promise<void> {
+    const tree = emptyTree(meta);
+    const hasValidDepth = meta.depth <= DEPTH_MAX && meta.depth > 0 === (meta.root !== null);
+    check(hasValidDepth, meta.root ?? 0, 'is the root of a tree with an invalid depth');
+    await this.#checkLevel(tree, rootsOf(meta), meta.depth);
+    const countsMatch =
+      tree.branches === meta.branchPages &&
+      tree.leaves === meta.leafPages &&
+      tree.overflow === meta.overflowPages &&
+      tree.entries === meta.entries;
+    const problem = 'is the root of a tree whose page or record count differs from the header';
+    check(countsMatch, meta.root ?? 0, problem);
+  }
+
+  async salvage(): Promise<boolean> {
+    const [freeList, data] = this.#meta.trees as [TreeMeta, TreeMeta];
+    await this.#checkTree(freeList).catch((error) => {
+      if (!(error instanceof PageDamage)) throw error;
+      this.#isCurrent = false;
+    });
+    await this.#salvageLevel(emptyTree(data), rootsOf(data), Math.min(data.depth, DEPTH_MAX));
+    return this.#isCurrent;
+  }
+
+  /** `depth` comes from the meta page, and decides only if a page's own type is damaged. */
+  async #salvageLevel(tree: Tree, given: PageReference[], depth: number): Promise<void> {
+    if (depth < -DEPTH_MAX) return;
+    const disputed = new Set(
+      given.filter((it) => !passes(() => this.#markReferenced(it.number, 1))),
+    );
+    if (disputed.size > 0) this.#isCurrent = false;
+    const pages = given.filter(({ number }) => number <= this.#meta.lastPage).sort(byNumber);
+    const batchSize = depth > 1 ? BRANCHES_PER_BATCH : LEAVES_PER_BATCH;
+    for (let at = 0; at < pages.length; at += batchSize) {
+      const children: PageReference[] = [];
+      const leaves: Leaf[] = [];
+      await this.#readEach(pages.slice(at, at + batchSize), (reference, read) => {
+        const page = Buffer.from(read);
+        const flags = u16(page, 18);
+        const type = flags === BRANCH || (flags !== LEAF && depth > 1) ? BRANCH : LEAF;
+        const isSound = passes(() => this.#checkPage(tree, page, reference, type, []));
+        this.#checkedPages += 1;
+        // Either this reference or the other one is wrong, so the page must fit this position.
+        if (disputed.has(reference) && !isSound) return;
+        if (type === BRANCH) children.push(...childrenOf(page, reference));
+        else leaves.push({ page, isSound });
+      });
+      await this.#options.salvageLeaves?.(leaves);
+      if (children.length > 0) await this.#salvageLevel(tree, children, depth - 1);
+    }
   }
 
   #readsValuesOf({ isFreeList }: TreeMeta): boolean {
@@ -186,17 +254,13 @@ class PageChecker {
     for (let at = 0; at < pages.length; at += batchSize) {
       const children: PageReference[] = [];
       const values: ValueReference[] = [];
-      const leaves: Buffer[] = [];
-      const isSalvaging = this.#isSalvaging(tree);
       await this.#readEach(pages.slice(at, at + batchSize), (reference, page) => {
-        if (!isSalvaging) this.#checkPage(tree, page, reference, depth > 1 ? BRANCH : LEAF, values);
+        this.#checkPage(tree, page, reference, depth > 1 ? BRANCH : LEAF, values);
         this.#checkedPages += 1;
-        // Key bounds and salvaged leaves outlive the read buffer, so the page is copied.
+        // Key bounds outlive the read buffer, so the page is copied.
         if (depth > 1) children.push(...childrenOf(Buffer.from(page), reference));
-        else if (isSalvaging) leaves.push(Buffer.from(page));
       });
       if (depth > 1) await this.#checkLevel(tree, children, depth - 1);
-      else if (isSalvaging) await this.#options.salvageLeaves?.(leaves);
       else await this.#checkLargeValues(tree, values);
     }
   }
@@ -275,7 +339,8 @@ class PageChecker {
     const pages = u64(page, start + 16);
     const fits = pages * this.#meta.pageBytes >= HEADER_BYTES + valueBytes;
     check(fits, number, 'has a record that is longer than its overflow pages');
-    this.#markReferenced(first, pages);
+    // A damaged reference in a salvaged leaf must not cast doubt on the page that it points to.
+    if (tree.meta.isFreeList || !this.#options.salvageLeaves) this.#markReferenced(first, pages);
     tree.overflow += pages;
     if (this.#readsValuesOf(tree.meta)) values.push({ number: first, pages, valueBytes });
     return end;

@@ -14,11 +14,11 @@ import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cair
 import { currentFormatView, readStoreRecord, renumberedStore } from './catalog.ts';
 import { prepareDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
-import { isDamage, StoreError } from './errors.ts';
+import { isDamage, StoreError, type StoreErrorDetails } from './errors.ts';
 import { isIndexDamage } from './id-index/pages.ts';
 import { changeData, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
-import { salvageRecords } from './salvage.ts';
+import { type Salvage, salvageRecords } from './salvage.ts';
 import { Store } from './store.ts';
 import { removeUnfinished } from './unfinished.ts';
 import { allUnverified } from './unverified.ts';
@@ -31,13 +31,25 @@ export interface RestoreOptions {
   readonly number: number;
   /** The name under which an existing data file is kept. If null, existing data is an error. */
   readonly replacedName: string | null;
+  /** Whether to restore the remaining records if damaged pages have lost some. */
+  readonly isLossAccepted?: boolean;
   /** Reports progress as a fraction from 0 to 1. The last tenth is the check of the id indexes. */
   readonly onProgress?: (fraction: number) => void;
 }
 
+/** The `record` in the details of the error that `isLossAccepted` prevents. */
+export const LOST_RECORDS = 'lost records';
+
+export interface Restored {
+  /** The channels whose id index is damaged and will be rebuilt. */
+  readonly damagedIndexes: string[];
+  /** Describes all other damage, such as "blocks 17 to 20 of mychannel". */
+  readonly damage: string[];
+}
+
 /**
- * Returns the names of the channels whose id index is damaged and will be rebuilt. Rejects with a
- * `StoreError` if the data file has other damage, or if the target is locked or has data.
+ * Rejects with a `StoreError` if the target is locked or has data, or if the backup's pages are too
+ * damaged to be read.
  */
 export async function restoreData({
   from,
@@ -45,7 +57,8 @@ export async function restoreData({
   number,
   replacedName,
   onProgress = () => {},
-}: RestoreOptions): Promise<string[]> {
+  isLossAccepted = false,
+}: RestoreOptions): Promise<Restored> {
   prepareDirectory(from, true);
   prepareDirectory(to, false);
   const lock = await lockDirectory(to);
@@ -59,17 +72,24 @@ export async function restoreData({
     }
     prepareDirectory(unfinished, false);
     const onCopyProgress = (fraction: number): void => onProgress(0.9 * fraction);
-    await copyChecked(from, join(unfinished, DATA_FILE), onCopyProgress).catch(async (error) => {
-      if (!isDamage(error) || !(await salvageAllButIndexes(from, unfinished))) throw error;
-    });
+    const salvage = await copyChecked(from, join(unfinished, DATA_FILE), onCopyProgress).then(
+      () => null,
+      (error) => salvageAfter(error, from, unfinished),
+    );
+    const damage = await describeDamage(unfinished);
+    if (salvage === 'doubtful') damage.unshift('the data file, whose latest write may be missing');
+    if (salvage !== null && damage.length > 0 && !isLossAccepted) {
+      const message = `The backup ${from} has damaged pages, which affect ${damage.join(', ')}.`;
+      throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });
+    }
     await changeData(unfinished, allUnverified);
     await renumber(unfinished, number);
-    const damaged = await checkIndexes(unfinished, number, (fraction) =>
+    const damagedIndexes = await checkIndexes(unfinished, number, (fraction) =>
       onProgress(0.9 + fraction / 10),
     );
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
     movePath(join(unfinished, DATA_FILE), target);
-    return damaged;
+    return { damagedIndexes, damage };
   } finally {
     await removeTree(unfinished).finally(lock.release);
   }
@@ -104,21 +124,39 @@ async function copyChecked(
   }
 }
 
-/**
- * Copies the intact records of a damaged file. Returns false if any record is lost that does not
- * belong to an id index.
- */
-async function salvageAllButIndexes(from: string, directory: string): Promise<boolean> {
-  if (!(await salvageRecords(join(from, DATA_FILE), { directory, fatal }))) return false;
-  const disk = await openLmdbDisk({ directory, fatal, readOnly: true });
+async function salvageAfter(error: unknown, from: string, directory: string): Promise<Salvage> {
+  if (!isDamage(error)) throw error;
+  const salvage = await salvageRecords(join(from, DATA_FILE), { directory, fatal });
+  if (salvage === 'failed') throw error;
+  return salvage;
+}
+
+const LISTED_MAX = 20;
+
+/** Reads every record, and describes the damage outside the id indexes as ranges. */
+async function describeDamage(directory: string): Promise<string[]> {
+  const ranges: (StoreErrorDetails & { last?: number })[] = [];
+  let unlisted = 0;
+  const disk = await openLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false });
   try {
     for (const finding of verifyStore(disk)) {
-      if (finding.type === 'damage' && !isIndexDamage(finding.error)) return false;
+      if (finding.type !== 'damage' || isIndexDamage(finding.error as unknown)) continue;
+      const { channel, record, number } = finding.error.details;
+      const range = ranges.at(-1) ?? {};
+      const isNext = number !== undefined && number - 1 === (range.last ?? range.number);
+      if (isNext && range.channel === channel && range.record === record) range.last = number;
+      else if (ranges.length < LISTED_MAX) ranges.push({ ...finding.error.details });
+      else unlisted += 1;
     }
-    return true;
   } finally {
     await disk.close();
   }
+  const listed = ranges.map(({ channel, record = 'data file', number, last }) => {
+    if (channel === undefined) return record === 'store' ? `channel number ${number}` : record;
+    if (last !== undefined) return `${record}s ${number} to ${last} of ${channel}`;
+    return `${number === undefined ? `the ${record}` : `${record} ${number}`} of ${channel}`;
+  });
+  return unlisted === 0 ? listed : [...listed, `${unlisted} more records`];
 }
 
 /**

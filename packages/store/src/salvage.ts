@@ -2,27 +2,39 @@
  * Copies the intact records of a damaged data file into a new one, without letting LMDB read the
  * damaged file. One bad page then costs only the records that it hides, not the whole ledger.
  *
- * The orderer keeps its Raft identity with the new file, so the file must not contain outdated
- * votes or logs. The store detects a missing record, but an outdated record passes its checksum. An
- * outdated record can come from:
+ * The store detects a missing record, but an outdated record passes its checksum. The orderer may
+ * keep its Raft identity only if the copy cannot contain outdated votes or logs, which can come from:
  *
- * - a freed page, which `findDamagedPage` finds in the free list;
+ * - the older meta page, which `newestMeta` excludes;
+ * - a freed page, which `readLeaves` finds in the free list;
  * - the unused space of a leaf, which `liveNodesOf` excludes;
- * - a page whose last write the disk lost. The salvage fails if it finds two versions of a record,
- *   and `readChannelState` rejects a state that is older than the log.
+ * - a page whose last write the disk lost. This leaves two versions of a record, or a state that is
+ *   older than the log, which `readChannelState` rejects.
+ *
+ * If one of these cannot be excluded, the records are still copied, and the result says so.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { equalBytes, toHex } from '@cairn/ledger';
+import { removeTree } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
-import { currentFormatView, readStoreRecord } from './catalog.ts';
-import { damagedFile, PAGE_HEADER_BYTES, u16, u32, u64 } from './data-file.ts';
-import { BIG, findDamagedPage, keyOf, liveNodesOf } from './data-pages.ts';
+import { currentFormatView, readStoreRecord, rebuiltStoreRecord } from './catalog.ts';
+import {
+  damagedFile,
+  type Meta,
+  newestMeta,
+  PAGE_HEADER_BYTES,
+  u16,
+  u32,
+  u64,
+  usableMetas,
+} from './data-file.ts';
+import { BIG, keyOf, type Leaf, liveNodesOf, readLeaves } from './data-pages.ts';
 import { type Disk, type DiskOperation, type DiskRecord, KEY_BYTES_MAX } from './disk.ts';
 import { isDamage } from './errors.ts';
-import { hasOwnChecksum } from './keys.ts';
+import { hasOwnChecksum, REST_AT, TABLES } from './keys.ts';
 import { type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
-import { isSound } from './records.ts';
+import { blockChecksum, FORMS, isSound, open as openRecord } from './records.ts';
 import { allUnverified } from './unverified.ts';
 
 const BATCH_BYTES = 16 * 1024 * 1024;
@@ -30,54 +42,120 @@ const BATCH_BYTES = 16 * 1024 * 1024;
 const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Writes the intact records of the file at `path` to a new data directory. Returns false if the
- * result is not a usable store, or does not fit on the disk.
+ * - `current`: every copied record is the latest version.
+ * - `doubtful`: the latest writes may be missing, so the data needs a new identity.
+ * - `failed`: the result is not a usable store, or does not fit on the disk.
  */
-export async function salvageRecords(path: string, options: LmdbDiskOptions): Promise<boolean> {
-  const { directory, fatal, signal, onCheckProgress: onProgress } = options;
+export type Salvage = 'current' | 'doubtful' | 'failed';
+
+/** Writes the intact records of the file at `path` to a new data directory. */
+export async function salvageRecords(path: string, options: LmdbDiskOptions): Promise<Salvage> {
   const file = await open(path, 'r');
-  const disk = await openLmdbDisk({ directory, fatal });
   try {
-    const salvageLeaves = (leaves: readonly Buffer[]) => copyLeaves(path, file, leaves, disk);
-    const check = { includeValues: false, salvageLeaves, signal, onProgress };
-    if ((await findDamagedPage(path, check)) !== null) return false;
-    await new Promise<void>((done) => disk.commit(allUnverified(disk), done));
-    return readStoreRecord(currentFormatView(disk)) !== null;
-  } catch (error) {
-    if (isDamage(error)) return false;
-    throw error;
+    const newest = await unlessDamaged(() => newestMeta(path, file.fd));
+    const usable = (await unlessDamaged(() => usableMetas(path, file.fd))) ?? [];
+    const isNewest = ({ trees }: Meta): boolean => trees[1]!.root === newest?.trees[1]?.root;
+    for (const meta of [...usable.filter(isNewest), ...usable.filter((it) => !isNewest(it))]) {
+      await removeTree(options.directory);
+      const isCurrent = await unlessDamaged(() => copyTree(path, file, meta, options));
+      if (isCurrent !== null) return isCurrent && isNewest(meta) ? 'current' : 'doubtful';
+    }
+    return 'failed';
   } finally {
-    await disk.close();
     await file.close();
   }
 }
 
-async function copyLeaves(path: string, file: FileHandle, leaves: readonly Buffer[], disk: Disk) {
-  const batch = new Map<string, DiskOperation & DiskRecord>();
-  let batchBytes = 0;
-  const flush = (): Promise<void> => {
-    if (freeBytesAt(dirname(path)) < 2 * batchBytes) throw damagedFile(path, 'no copy of it fits');
-    const operations = [...batch.values()];
-    batch.clear();
-    batchBytes = 0;
-    return new Promise((done) => disk.commit(operations, done));
-  };
-  for (const leaf of leaves) {
-    for (const node of liveNodesOf(leaf)) {
-      const record = await readIntactRecord(file, leaf, node);
-      if (record === null) continue;
-      const { key, value } = record;
-      const name = toHex(key);
-      const other = hasOwnChecksum(key) ? (batch.get(name)?.value ?? disk.get(key)) : undefined;
-      if (other !== undefined && !equalBytes(other, value)) {
-        throw damagedFile(path, 'it has two versions of a record');
-      }
-      batch.set(name, { type: 'put', key, value });
-      batchBytes += value.length;
-      if (batchBytes >= BATCH_BYTES) await flush();
-    }
+async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result> | null> {
+  try {
+    return await work();
+  } catch (error) {
+    if (isDamage(error)) return null;
+    throw error;
   }
-  await flush();
+}
+
+/** Returns whether the copy is known to be current, or null if it is not a store. */
+async function copyTree(path: string, file: FileHandle, meta: Meta, options: LmdbDiskOptions) {
+  const { directory, fatal, signal, onCheckProgress: onProgress } = options;
+  const disk = await openLmdbDisk({ directory, fatal });
+  try {
+    const copy = new RecordCopy(path, file, disk);
+    const salvageLeaves = (leaves: readonly Leaf[]) => copy.add(leaves);
+    const reading = { includeValues: false, salvageLeaves, signal, onProgress };
+    const isCurrent = await readLeaves(file, meta, reading);
+    await copy.finish();
+    const rebuilt = rebuiltStoreRecord(disk);
+    if (rebuilt.length > 0) await new Promise<void>((done) => disk.commit(rebuilt, done));
+    if (readStoreRecord(currentFormatView(disk)) === null) return null;
+    await new Promise<void>((done) => disk.commit(allUnverified(disk), done));
+    return isCurrent && !copy.hasTwoVersions && rebuilt.length === 0;
+  } finally {
+    await disk.close();
+  }
+}
+
+class RecordCopy {
+  hasTwoVersions = false;
+  readonly #path: string;
+  readonly #file: FileHandle;
+  readonly #disk: Disk;
+  readonly #batch = new Map<string, DiskOperation & DiskRecord>();
+  #batchBytes = 0;
+  /** Blocks whose key was already taken. One of the two keys is damaged. */
+  readonly #rivals: { readonly page: Buffer; readonly node: number }[] = [];
+
+  constructor(path: string, file: FileHandle, disk: Disk) {
+    this.#path = path;
+    this.#file = file;
+    this.#disk = disk;
+  }
+
+  async add(leaves: readonly Leaf[]): Promise<void> {
+    for (const { page, isSound } of leaves) {
+      for (const node of liveNodesOf(page)) {
+        const record = await readIntactRecord(this.#file, page, node);
+        if (record === null) continue;
+        const { key, value } = record;
+        const other = this.#batch.get(toHex(key))?.value ?? this.#disk.get(key);
+        if (other === undefined) await this.#put(record);
+        else if (equalBytes(other, value)) continue;
+        else if (!hasOwnChecksum(key)) this.#rivals.push({ page, node });
+        else {
+          this.hasTwoVersions = true;
+          if (isSound) await this.#put(record);
+        }
+      }
+    }
+    await this.#flush();
+  }
+
+  /** Of two blocks with the same key, keeps the one that matches the stored checksum. */
+  async finish(): Promise<void> {
+    for (const { page, node } of this.#rivals) {
+      const { key, value } = (await readIntactRecord(this.#file, page, node))!;
+      const numberKey = Uint8Array.from(key).fill(TABLES.number, REST_AT - 1, REST_AT);
+      const expected = openRecord(numberKey, this.#disk.get(numberKey), FORMS.number);
+      if (expected?.checksum === blockChecksum(key, value)) await this.#put({ key, value });
+    }
+    await this.#flush();
+  }
+
+  async #put({ key, value }: DiskRecord): Promise<void> {
+    this.#batch.set(toHex(key), { type: 'put', key, value });
+    this.#batchBytes += key.length + value.length;
+    if (this.#batchBytes >= BATCH_BYTES) await this.#flush();
+  }
+
+  #flush(): Promise<void> {
+    if (freeBytesAt(dirname(this.#path)) < 2 * this.#batchBytes) {
+      throw damagedFile(this.#path, 'no copy of it fits');
+    }
+    const operations = [...this.#batch.values()];
+    this.#batch.clear();
+    this.#batchBytes = 0;
+    return new Promise((done) => this.#disk.commit(operations, done));
+  }
 }
 
 /**

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-flips.ts';
 import { type DiskOperation, downgradeData, openLmdbDisk, restoreData } from '../src/index.ts';
 import { numberedKey, slotRange, TABLES } from '../src/keys.ts';
 import { changeData } from '../src/lmdb-disk.ts';
@@ -27,8 +28,8 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(folder, { recursive: true }));
 
-const restore = (replacedName: string | null = null) =>
-  restoreData({ from, to: join(folder, 'data'), number: 9, replacedName });
+const restore = (isLossAccepted = false) =>
+  restoreData({ from, to: join(folder, 'data'), number: 9, replacedName: null, isLossAccepted });
 
 /** Flips a bit of a key in the backup, which puts the key out of order. */
 function damageKey(key: Uint8Array): void {
@@ -48,7 +49,7 @@ async function openRestored() {
 
 test('a damaged key in the id index is reported, and the backup is restored', async () => {
   damageKey(numberedKey(0, TABLES.indexPage, 2));
-  expect(await restore()).toEqual(['mychannel']);
+  expect(await restore()).toEqual({ damagedIndexes: ['mychannel'], damage: [] });
 });
 
 test('a damaged index of release 0.5 is rebuilt with a secret hash key', async () => {
@@ -65,7 +66,24 @@ test('a damaged index of release 0.5 is rebuilt with a secret hash key', async (
   expect(manifest.hashKey.some((byte) => byte !== 0)).toBe(true);
 });
 
-test('a damaged key of a block fails the restore', async () => {
+test('a block that is lost with a damaged page is named, and the loss must be accepted', async () => {
   damageKey(numberedKey(0, TABLES.block, 2));
-  await expect(restore()).rejects.toMatchObject({ code: 'DATA_FILE_DAMAGED' });
+  await expect(restore()).rejects.toThrow('damaged pages, which affect block 2 of mychannel.');
+  expect((await restore(true)).damage).toEqual(['block 2 of mychannel']);
+});
+
+test('damaged blocks in intact pages are named as ranges', async () => {
+  const keys = [1, 2, 3, 5].map((number) => numberedKey(0, TABLES.block, number));
+  await changeData(from, () => keys.map((key) => ({ type: 'put', key, value: Uint8Array.of(1) })));
+  expect((await restore()).damage).toEqual(['blocks 1 to 3 of mychannel', 'block 5 of mychannel']);
+});
+
+test('a backup with a damaged free list is restored with all its blocks', async () => {
+  const path = join(from, 'data.mdb');
+  const regions = regionsOf(readDataFile(path));
+  const { start } = regions.find(({ name }) => name === 'header of free-list page')!;
+  flipBits(path, [(start + 18) * 8 + 6]);
+  const { damage } = await restore(true);
+  expect(damage).toEqual(['the data file, whose latest write may be missing']);
+  expect((await openRestored()).directory).toBe(9);
 });

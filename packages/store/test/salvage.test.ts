@@ -10,9 +10,10 @@ import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-fli
 import type { DataSetAside } from '../src/damaged-data.ts';
 import { dataSetAsideMs, openDataDirectory, openLmdbDisk } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
-import { firstWrong, nextWrite, openStore } from './support/fixture.ts';
+import { blockBytes, firstWrong, nextWrite, openStore } from './support/fixture.ts';
 
 const BLOCKS = 25;
+const RENUMBERED = { isSalvaged: true, isRenumbered: true };
 const root = temporaryDirectory(afterAll);
 const fatal = (error: Error): never => {
   throw error;
@@ -63,7 +64,9 @@ async function reopen(directory: string) {
     },
   );
   try {
-    return { setAside, fault: firstWrong(await openStore(disk), BLOCKS) };
+    const channel = await openStore(disk);
+    expect(channel.directory === 2).toBe(setAside[0]?.isRenumbered ?? false);
+    return { setAside, fault: firstWrong(channel, BLOCKS) };
   } catch (error) {
     return { setAside, fault: (error as Error).message };
   } finally {
@@ -76,6 +79,7 @@ describe('a damaged data file', () => {
     ['a page flag', 'header of leaf page', 18, 6],
     ['the flags of the data tree', 'newer meta page', 100, 1],
     ["the end of a page's unused space", 'header of leaf page', 22, 6],
+    ['the depth of the data tree', 'newer meta page', 102, 1],
     ['a page count', 'newer meta page', 106, 0],
     ['a magic number', 'older meta page', 24, 0],
   ])(
@@ -86,12 +90,52 @@ describe('a damaged data file', () => {
       const damaged = readDataFile(path);
       const { setAside, fault } = await reopen(directory);
       expect(fault).toBeNull();
-      expect(setAside).toMatchObject([{ isSalvaged: true }]);
+      expect(setAside).toMatchObject([{ isSalvaged: true, isRenumbered: false }]);
       expect(readDataFile(setAside[0]!.path).equals(damaged)).toBe(true);
     },
   );
 
-  test('is not salvaged if a pointer leads to an outdated page, which may hold an old vote', async () => {
+  test.each([
+    ['the free list', 'header of free-list page', 18, 6],
+    ['the id of the newer header, which then looks older', 'newer meta page', 152, 1],
+    ["the store's first record", 'value of store', 5, 0],
+    ['the id of the older header', 'older meta page', 153, 0],
+    ['the length in the newer header', 'newer meta page', 148, 0],
+  ])(
+    'keeps every record, but gets a new identity, after a bit flip in %s',
+    async (name, region, byte, bit) => {
+      const { directory, path, file, startOf } = await createLedger(name);
+      // Clearing bit 1 turns transaction n into n - 2.
+      expect(file[startOf('newer meta page') + 152]! & 2).toBe(2);
+      flipBits(path, [(startOf(region) + byte) * 8 + bit]);
+      expect(await reopen(directory)).toMatchObject({ setAside: [RENUMBERED], fault: null });
+    },
+  );
+
+  test.each([
+    ['older', null],
+    ['newer', `newest number ${BLOCKS - 2}`],
+  ])('gets a new identity if its %s header is lost', async (which, fault) => {
+    const { directory, path, file, startOf } = await createLedger(which);
+    const start = startOf(`${which} meta page`);
+    writeFileSync(path, file.fill(0, start, start + 4_096));
+    expect(await reopen(directory)).toMatchObject({ setAside: [RENUMBERED], fault });
+  });
+
+  test.each([
+    [2, 3],
+    [3, 2],
+  ])('keeps the intact block if the key of block %i becomes %i', async (damaged, intact) => {
+    const { directory, path, file } = await createLedger(`key ${damaged}`);
+    const { start, length } = regionsOf(file).filter(({ name }) => name === 'key of B')[damaged]!;
+    flipBits(path, [(start + length - 1) * 8]);
+    expect((await reopen(directory)).fault).toContain(`block ${damaged} is missing`);
+    const disk = await openLmdbDisk({ directory, fatal });
+    expect((await openStore(disk)).block(intact)).toEqual(blockBytes(intact));
+    await disk.close();
+  });
+
+  test('gets a new identity if a pointer leads to an outdated page, which may hold an old vote', async () => {
     const { directory, path, file, startOf } = await createLedger('outdated');
     const pageBytes = file.readUInt32LE(48);
     const pageOf = (offset: number): number => Math.floor(offset / pageBytes);
@@ -107,7 +151,7 @@ describe('a damaged data file', () => {
     )!;
     file.writeUInt32LE(pageOf(outdated), pointer.start);
     writeFileSync(path, file);
-    expect((await reopen(directory)).setAside).toMatchObject([{ isSalvaged: false }]);
+    expect((await reopen(directory)).setAside).toMatchObject([RENUMBERED]);
   });
 
   test.each(['record count', 'record offset'])(
@@ -135,13 +179,13 @@ describe('a damaged data file', () => {
     },
   );
 
-  test('is not salvaged if a lost write left a second version of the vote in another page', async () => {
+  test('gets a new identity if a lost write left a second version of the vote in another page', async () => {
     const ledger = await createLedger('lost write');
     const { directory, path, file, startOf } = ledger;
     const { page } = previousState(ledger);
     page.copy(file, startOf('node of p') - (startOf('node of p') % page.length));
     writeFileSync(path, file);
-    expect((await reopen(directory)).setAside).toMatchObject([{ isSalvaged: false }]);
+    expect((await reopen(directory)).setAside).toMatchObject([RENUMBERED]);
   });
 
   test('does not open a channel whose state is older than its log', async () => {

@@ -11,7 +11,7 @@ import {
   requireOrderer,
 } from '@cairn/cluster';
 import { realRandom } from '@cairn/platform';
-import { drawDirectory, restoreData, StoreError } from '@cairn/store';
+import { drawDirectory, LOST_RECORDS, type Restored, restoreData, StoreError } from '@cairn/store';
 import { refused, usageError } from '@cairn/toolkit';
 import type { BackupReply } from '@cairn/transport';
 import { z } from 'zod';
@@ -108,6 +108,12 @@ function targetOf(
   throw refused(message);
 }
 
+function adviceFor({ code, details }: StoreError): string {
+  if (code === 'DATA_FILE_EXISTS') return ' Add --force to keep that data under another name.';
+  if (details.record !== LOST_RECORDS) return '';
+  return ' Use another backup, or add --force to restore the intact records.';
+}
+
 export const restoreCommand = defineCommand({
   name: 'orderer restore',
   formerly: 'restore',
@@ -125,19 +131,18 @@ export const restoreCommand = defineCommand({
     const { backup: from, orderer, force } = input;
     const to = targetOf(input, clusterDir);
     const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
-    let damagedIndexes: string[];
+    let restored: Restored;
     try {
       const number = drawDirectory(realRandom.bytes(8));
-      damagedIndexes = await withProgress(terminal, 'restoring (percent)', 100, (progress) => {
+      restored = await withProgress(terminal, 'restoring (percent)', 100, (progress) => {
         const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
-        return restoreData({ from, to, number, replacedName, onProgress });
+        return restoreData({ from, to, number, replacedName, isLossAccepted: force, onProgress });
       });
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      const isTaken = error.code === 'DATA_FILE_EXISTS';
-      const advice = isTaken ? ' Add --force to keep that data under another name.' : '';
-      throw refused(`${error.message}${advice}`);
+      throw refused(`${error.message}${adviceFor(error)}`);
     }
+    const { damagedIndexes, damage } = restored;
     const start =
       orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
     const next = `  ${start}. It fetches newer blocks from the other members and then regains its vote.`;
@@ -146,10 +151,15 @@ export const restoreCommand = defineCommand({
         `  The id index of ${name} is damaged. The orderer will rebuild it from the blocks.`,
     );
     const text = [
-      `${tick} Restored the backup to ${to}.`,
+      ...(damage.length === 0
+        ? [`${tick} Restored the backup to ${to}.`]
+        : [
+            `The backup is damaged: ${damage.join(', ')}. Its intact records were restored to ${to}.`,
+            '  The orderer can repair a block only from another member or an archive. If neither has the block, restore another backup.',
+          ]),
       ...notes,
       withTypedCommands(terminal, next),
     ];
-    return { json: { data: to, from, damagedIndexes }, text };
+    return { json: { data: to, from, damagedIndexes, damage }, text };
   },
 });

@@ -96,7 +96,7 @@ export async function openDamaged(
       setAside: ({ isSalvaged }) => {
         outcome = isSalvaged ? 'salvaged' : 'emptied';
       },
-      numbers: () => ({ known: 1, fresh: 2 }),
+      numbers: () => ({ known: 1, fresh: 987_654_321 }),
       migrated: () => {},
     },
   );
