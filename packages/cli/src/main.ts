@@ -106,6 +106,9 @@ export async function run(given: readonly string[], session: Session): Promise<n
   }
 }
 
+/** After Ctrl-C, the process waits only this long for a slow reader of its output. */
+const INTERRUPTED_FLUSH_MS = 1_000;
+
 /** Runs a command line, by default this process's arguments, and exits. */
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {
   bypassProxyForLoopback(process.env);
@@ -114,6 +117,12 @@ export async function main(words: readonly string[] = process.argv.slice(2)): Pr
   process.once('SIGINT', () => controller.abort());
   process.once('SIGTERM', () => controller.abort());
   const exitCode = await run(words, { terminal, signal: controller.signal });
-  await new Promise((resolve) => process.stdout.write('', resolve));
-  process.exit(exitCode);
+  await new Promise((resolve) => {
+    process.stdout.write('', resolve);
+    const giveUp = () => setTimeout(resolve, INTERRUPTED_FLUSH_MS);
+    if (controller.signal.aborted) giveUp();
+    else controller.signal.addEventListener('abort', giveUp);
+  });
+  // Output that was cut short must not look like a success.
+  process.exit(process.stdout.writableLength > 0 ? exitCodes.interrupted : exitCode);
 }

@@ -48,8 +48,12 @@ function onWriteFailure(end: () => void): void {
 
 /** Watches the pipe with `tail`. If `tail` does not support this, the next write fails instead. */
 function onTailExit(end: () => void): void {
-  const parameters = ['-f', '/dev/null', `--pid=${process.pid}`];
-  const tail = spawn('tail', parameters, { stdio: ['ignore', 'inherit', 'ignore'] });
+  // Passing the pipe as standard output would switch it to blocking mode for this process too. A
+  // slow reader would then stall the event loop, including its signal handlers.
+  const script = `exec tail -f /dev/null --pid=${process.pid} >&3`;
+  const tail = spawn('/bin/sh', ['-c', script], {
+    stdio: ['ignore', 'ignore', 'ignore', STANDARD_OUTPUT],
+  });
   tail.on('error', () => {});
   tail.on('exit', (_code, signal) => {
     if (signal === 'SIGPIPE') end();

@@ -10,6 +10,7 @@
  */
 import { randomInt } from 'node:crypto';
 import { styleText } from 'node:util';
+import { unlessInterrupted } from '@cairn/toolkit';
 import { watchOutputReader } from './output-reader.ts';
 
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan' | 'blue' | 'magenta';
@@ -29,6 +30,11 @@ export interface Terminal {
   /** Writes raw bytes to standard output. Commands must not call this if `liveOutput` is true. */
   printBytes(bytes: Uint8Array): void;
   note(line: string): void;
+  /**
+   * Resolves once the readers have taken any backlog of output, and rejects if `signal` is aborted
+   * first. A command that prints in a loop must await this, or unread output fills its memory.
+   */
+  drain(signal: AbortSignal): Promise<void>;
   /**
    * For streaming commands: exits with this code as soon as the reader of standard output goes
    * away, even if there is nothing to print.
@@ -82,15 +88,25 @@ export function terminalOn(
   const { stdout, stderr, env } = streams;
   const color = wantsColor(streams) ? '$1$2' : '';
   const printable = (text: string): string => text.replace(unsafe, escaped).replace(marked, color);
+  const congested = new Set<Streams['stderr']>();
+  const write = (stream: Streams['stderr'], chunk: string | Uint8Array): void => {
+    if (!stream.write(chunk)) congested.add(stream);
+  };
   return {
     environment: env,
     interactive: stderr.isTTY === true,
     liveOutput: stdout.isTTY === true,
     columns: stdout.columns ?? 100,
-    print: (line) => void stdout.write(`${printable(line)}\n`),
-    redraw: (text) => void stdout.write(`${CLEAR}${printable(text)}\n`),
-    printBytes: (bytes) => void stdout.write(bytes),
-    note: (line) => void stderr.write(`${printable(line)}\n`),
+    print: (line) => write(stdout, `${printable(line)}\n`),
+    redraw: (text) => write(stdout, `${CLEAR}${printable(text)}\n`),
+    printBytes: (bytes) => write(stdout, bytes),
+    note: (line) => write(stderr, `${printable(line)}\n`),
+    drain: async (signal) => {
+      for (const stream of congested) {
+        await unlessInterrupted(signal, new Promise((resolve) => stream.write('', resolve)));
+        congested.delete(stream);
+      }
+    },
     endWithReader,
   };
 }

@@ -1,3 +1,5 @@
+import { PassThrough } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -70,4 +72,21 @@ test('colored cells do not shift table columns', () => {
     ]),
   );
   expect(stripVTControlCharacters(written.out)).toBe('a     x\nlong  y\n');
+});
+
+test.each(['print', 'note'] as const)('drain waits for a slow reader of %s', async (method) => {
+  const stream = Object.assign(new PassThrough({ highWaterMark: 4 }), {
+    isTTY: false,
+    columns: 80,
+  });
+  const slow = terminalOn({ stdout: stream, stderr: stream, env: {} });
+  slow[method]('more than the stream buffers');
+  const interruption = new AbortController();
+  const interrupted = slow.drain(interruption.signal);
+  const drained = slow.drain(new AbortController().signal).then(() => 'drained');
+  expect(await Promise.race([drained, setImmediate('waiting')])).toBe('waiting');
+  interruption.abort();
+  await expect(interrupted).rejects.toMatchObject({ exitCode: 130 });
+  stream.resume();
+  expect(await drained).toBe('drained');
 });

@@ -61,6 +61,7 @@ export const historyCommand = defineCommand({
         const shown = { version: entry.version, ...jsonOfCommitted(entry) };
         terminal.print(json ? JSON.stringify(shown) : entryLine(entry));
         printed++;
+        await terminal.drain(signal);
       }
       if (printed > 0) return {};
       const missing = `The key ${key.name} of ${input.channel} has no versions`;

@@ -39,25 +39,25 @@ function pathsOf({ orderer }: Input, clusterDir: ClusterDirectory): string[] {
   return requireClusterFile(clusterDir).orderers.map(({ log }) => log);
 }
 
-async function printInput(print: (line: string) => void): Promise<void> {
+async function printInput(print: (line: string) => Promise<void>): Promise<void> {
   for await (const { bytes } of linesOf(process.stdin)) {
-    if (bytes.length > 0) print(bytes.toString('utf8'));
+    if (bytes.length > 0) await print(bytes.toString('utf8'));
   }
 }
 
 async function printFiles(
   input: Input,
   { clusterDir, signal, terminal }: CommandSession,
-  print: (line: string) => void,
+  print: (line: string) => Promise<void>,
 ): Promise<void> {
   const logs = pathsOf(input, clusterDir).map((path) => new LogFile(path));
   const old = merged(logs.map((log) => log.last(input.lines)));
-  for (const line of input.lines === 0 ? [] : old.slice(-input.lines)) print(line);
+  for (const line of input.lines === 0 ? [] : old.slice(-input.lines)) await print(line);
   if (!input.follow) return;
   terminal.endWithReader(exitCodes.done);
   for (;;) {
     await sleep(POLL_INTERVAL_MS, undefined, { signal });
-    for (const line of merged(logs.map((log) => log.next()))) print(line);
+    for (const line of merged(logs.map((log) => log.next()))) await print(line);
   }
 }
 
@@ -75,9 +75,12 @@ export const logsCommand = defineCommand({
     '': ['orderer', 'follow', 'lines'],
   },
   run: async (input, session) => {
-    const { terminal } = session;
+    const { terminal, signal } = session;
     const isPretty = input.pretty ?? terminal.liveOutput;
-    const print = (line: string): void => terminal.print(isPretty ? prettyLine(line) : line);
+    const print = (line: string): Promise<void> => {
+      terminal.print(isPretty ? prettyLine(line) : line);
+      return terminal.drain(signal);
+    };
     if (input.orderer !== '-') await printFiles(input, session, print);
     else await printInput(print);
     return {};
