@@ -25,6 +25,7 @@ import { countDown } from './read/deadline.ts';
 import { type KeyEntry, KeyHistory } from './read/key-history.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
+import { endingOnReturn } from './signals.ts';
 import { checkKeyName, eventIdIn, requireEventId, versionCheck } from './submit/versions.ts';
 import type { ChannelWriter } from './submit/writer.ts';
 
@@ -146,7 +147,9 @@ export class ChannelKey {
   history(options: HistoryOptions = {}): AsyncIterableIterator<KeyEntry> {
     checkOptions('history', options, historyChecks);
     if (Number(options.until) < Number(options.since)) throw malformed(TIMES_SWAPPED);
-    return this.#read(options, { timeoutMs: options.timeoutMs, signal: options.signal });
+    const { timeoutMs } = options;
+    const read = this.#prepareRead(options);
+    return endingOnReturn(options.signal, (signal) => read({ timeoutMs, signal }));
   }
 
   /**
@@ -159,16 +162,17 @@ export class ChannelKey {
   async newest(options: ReadOptions = {}): Promise<KeyEntry | null> {
     checkOptions('newest', options, readChecks);
     const limits = countDown(this.#ports.clock, options);
-    for await (const entry of this.#read({ reverse: true, limit: 1 }, limits)) return entry;
+    for await (const entry of this.#prepareRead({ reverse: true, limit: 1 })(limits)) return entry;
     return null;
   }
 
-  #read(range: HistoryOptions, limits: ReadOptions): AsyncIterableIterator<KeyEntry> {
+  #prepareRead(range: HistoryOptions): (limits: ReadOptions) => AsyncIterable<KeyEntry> {
     const { after = 0, reverse = false, limit = Number.POSITIVE_INFINITY } = range;
     const before = Math.min(range.before ?? Number.POSITIVE_INFINITY, VERSION_MAX + 1);
     const [since, until] = [blockTimeOf(range.since), blockTimeOf(range.until)];
     const query = { key: this.name, after, before, since, until, reverse, limit };
-    return new KeyHistory(this.#openLedger().reader, limits).read(query);
+    const { reader } = this.#openLedger();
+    return (limits) => new KeyHistory(reader, limits).read(query);
   }
 
   async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {

@@ -65,6 +65,26 @@ export async function* endingWith<T>(
   }
 }
 
+/**
+ * Makes `return` and `throw` cancel a pending `next`. A plain generator queues them behind that
+ * call, which never settles on a quiet channel.
+ */
+export function endingOnReturn<T>(
+  signal: AbortSignal | undefined,
+  open: (either: AbortSignal) => AsyncIterable<T>,
+): AsyncGenerator<T, void, undefined> {
+  const stop = new AbortController();
+  const iterator = endingWith(stop.signal, signal, open);
+  for (const name of ['return', 'throw'] as const) {
+    const queue = iterator[name].bind(iterator);
+    iterator[name] = (value: undefined) => {
+      stop.abort();
+      return queue(value);
+    };
+  }
+  return iterator;
+}
+
 /** Resolves when `begin` calls `done`. Aborting any of the signals cancels the operation. */
 export function untilDoneOrAborted(
   signals: readonly AbortSignal[],
