@@ -74,9 +74,9 @@ export interface CopyResult {
   readonly repaired: readonly string[];
   /**
    * The channel's height, if the newest blocks were requested. Any blocks beyond `blocks` are not
-   * yet certified.
+   * yet certified. Null if there is no leader to confirm the height.
    */
-  readonly height: number;
+  readonly height: number | null;
 }
 
 type Progress = (done: number, total: number) => void;
@@ -126,7 +126,7 @@ export class Archiver {
   async copy(withRest: boolean, progress: Progress = () => {}): Promise<CopyResult> {
     const { directory } = this.#options;
     const height = withRest ? await this.#height() : 0;
-    const checkpoint = await this.#checkpointCovering(height);
+    const checkpoint = await this.#checkpointCovering(height ?? 0);
     const { size } = checkpoint;
     const same = { directory, height, lost: this.#lost, repaired: this.#repaired };
     const complete = size - (size % TILE_WIDTH);
@@ -165,12 +165,13 @@ export class Archiver {
     return { ...same, blocks: withRest ? size : complete };
   }
 
-  /** Returns the leader's height, because the orderer that responds may still be catching up. */
-  async #height(): Promise<number> {
+  /** Returns null if there is no leader. The blocks that are certified can still be copied. */
+  async #height(): Promise<number | null> {
     const { channel, signal } = this.#options;
-    const found = await channel.info({ signal });
-    if (found.leader === null || found.state === 'leader') return found.height;
-    return (await channel.infoOf(found.leader, { signal })).height;
+    return await channel.height({ signal }).catch((error: unknown) => {
+      if (error instanceof CairnError && error.code === 'NO_LEADER') return null;
+      throw error;
+    });
   }
 
   /**

@@ -94,7 +94,8 @@ export async function verifyMirror(
 
 /** How far the tables lag behind the channel, and the state of the outbox. */
 export interface TablesState extends TablesStatus {
-  readonly blocksBehind: number;
+  /** Null if the channel has no leader. */
+  readonly blocksBehind: number | null;
 }
 
 /** Reads the tables before the channel height, so that the tables never appear to be ahead. */
@@ -113,8 +114,9 @@ export const areTablesHealthy = ({ problem, refused }: TablesState): boolean =>
 
 export function tablesView(state: TablesState): string {
   const { channel, blocksBehind: behind, waiting, refused, problem } = state;
+  const lag = behind === null ? 'lag unknown' : `${formatCount(behind, 'block')} behind`;
   const facts = [
-    behind === 0 ? 'has all blocks' : `${formatCount(behind, 'block')} behind`,
+    behind === 0 ? 'has all blocks' : lag,
     `${formatCount(waiting, 'row')} waiting`,
     ...(refused > 0 ? [paint('yellow', `${formatCount(refused, 'row')} rejected`)] : []),
   ];

@@ -251,7 +251,8 @@ export class ChannelClient {
    * Iterates over a range of blocks, in order and without gaps. Select the range by number (`from`,
    * `to`), by time (`since`, `until`) or both. The default range is from the oldest block to the
    * newest. Blocks are fetched only as the iteration advances. Afterward, `complete` reports whether
-   * the range is final.
+   * the range is final. Without a leader, a range that ends at the newest block yields the blocks
+   * that are known to exist, and then fails with `NO_LEADER`.
    *
    * @example
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);
@@ -271,7 +272,7 @@ export class ChannelClient {
   /**
    * Iterates over blocks in order and without gaps, and then waits for new ones. Continues across
    * reconnects and leader changes. The default start, `next`, is the block after the one that is
-   * newest when the iteration begins.
+   * newest when the iteration begins. Only a leader knows that block, so the iteration waits for one.
    *
    * @example
    * for await (const { transactions } of payments.follow({ from: 'oldest', until: stop.signal })) {
@@ -291,7 +292,7 @@ export class ChannelClient {
 
   /**
    * Rejects with `BLOCK_NOT_FOUND` if the block does not exist. If the application has seen that
-   * block before, the channel has been re-created.
+   * block before, the channel has been re-created. Rejects with `NO_LEADER` if no orderer can tell.
    */
   requireBlock(number: number, options: ReadOptions = {}): Promise<void> {
     return this.#reader.requireBlock(number, options);
@@ -299,13 +300,25 @@ export class ChannelClient {
 
   /**
    * Returns the channel's height, leader and members, as known to the responding orderer. That
-   * orderer has every block for which this client has received a receipt.
+   * orderer has every block for which this client has received a receipt, unless `leader` is null:
+   * the other fields may then be out of date.
    *
    * @example
    * const { height, leader } = await payments.info();
    */
   info(options: ReadOptions = {}): Promise<InfoReply> {
     return this.#reader.info(options);
+  }
+
+  /**
+   * Returns the number of blocks, including every block for which any client had a receipt before
+   * the call. Rejects with `NO_LEADER` if no leader confirms the number in time.
+   *
+   * @example
+   * const blocks = payments.follow({ from: await payments.height() });
+   */
+  height(options: ReadOptions = {}): Promise<number> {
+    return this.#reader.height(options);
   }
 
   /** Returns one specific orderer's view of the channel, for audits. */

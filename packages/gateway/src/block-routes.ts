@@ -231,7 +231,7 @@ async function readPage(
   const texts = [JSON.stringify(first)];
   let bytes = texts[0]!.length;
   caller.reserve(bytes);
-  const { height } = await channel.info(reading);
+  const { height, leader } = await channel.info(reading);
   const last = Math.min(to ?? height - 1, height - 1);
   const next = () => from + texts.length;
   if (next() <= last && limit > 1) {
@@ -245,7 +245,10 @@ async function readPage(
       bytes += text.length;
     }
   }
-  return { texts, next: next() <= last ? next() : null, complete: to !== null && next() > to };
+  const complete = to !== null && next() > to;
+  // Without a leader, there may be blocks beyond the height that this orderer knows.
+  const isLast = complete || (next() > last && leader !== null);
+  return { texts, next: isLast ? null : next(), complete };
 }
 
 function parseNumber(text: string, message: string): number {

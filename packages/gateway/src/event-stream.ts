@@ -11,12 +11,20 @@ import { CairnError, type ErrorCode } from '@cairn/transport';
 const COMMENT_EVERY_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
 
-/** Streams `events`. Calls `ended` when they finish or fail, or when the client disconnects. */
-export function eventStreamResponse(events: AsyncIterator<string>, ended: () => void): Response {
+/**
+ * Streams `events`. Calls `ended` when they finish or fail, or when the client disconnects.
+ * `startId` is sent without an event, so that a client can resume even before its first block.
+ */
+export function eventStreamResponse(
+  events: AsyncIterator<string>,
+  startId: number | null,
+  ended: () => void,
+): Response {
+  const preamble = `retry: ${RECONNECT_AFTER_MS}\n${startId === null ? '' : `id: ${startId}\n`}\n`;
   let coming: Promise<IteratorResult<string>> | null = null;
   const body = new ReadableStream<Uint8Array>(
     {
-      start: (controller) => controller.enqueue(utf8(`retry: ${RECONNECT_AFTER_MS}\n\n`)),
+      start: (controller) => controller.enqueue(utf8(preamble)),
       pull: async (controller) => {
         // An error ends the body, and the client reconnects with Last-Event-ID.
         coming ??= events.next().catch(() => endOfEvents);

@@ -54,7 +54,7 @@ export const streamRoutes: readonly Route[] = [
     parameters: streamParameters,
     isList: true,
     answer:
-      'One `block` event per block, with the block number as its id and the block JSON as its data. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
+      'One `block` event per block, with the block number as its id and the block JSON as its data. A new stream starts with the id of the newest block, without an event, and requires a leader. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
     handle: (context, request) =>
@@ -106,13 +106,17 @@ async function stream(
   try {
     const { reading } = request;
     const { channel, last } = await channels.use(selector, async (channel) => {
-      if (seen === null) return { channel, last: (await channel.info(reading)).height - 1 };
-      await channel.requireBlock(seen.number, reading);
+      if (seen === null) return { channel, last: (await channel.height(reading)) - 1 };
+      // EventSource stops reconnecting after an error status, so resume even without a leader.
+      const { leader, height } = await channel.info(reading);
+      if (leader !== null && seen.number >= height)
+        await channel.requireBlock(seen.number, reading);
       return { channel, last: seen.number };
     });
     const headers = channel.followHeaders({ from: last + 1, signal: gone.signal });
     const blocks = blockEvents(headers, { number: last, channelId: channel.channelId });
-    return eventStreamResponse(eventsOf(channel, blocks, gone.signal), end);
+    const startId = seen === null ? last : null;
+    return eventStreamResponse(eventsOf(channel, blocks, gone.signal), startId, end);
   } catch (error) {
     end();
     throw error;

@@ -89,6 +89,30 @@ describe('event streams over HTTP', () => {
   test('end cleanly when the gateway closes, so that readers reconnect to another one', async () => {
     const { response } = await openStream(await serveOneStream());
     served.gateway.close();
-    expect(await response.text()).toBe('retry: 1000\n\n');
+    expect(await response.text()).toMatch(/^retry: 1000\n/);
+  });
+
+  test('start with an id, so that a reader can resume before its first block', async () => {
+    const { response } = await openStream(await serveOneStream());
+    served.gateway.close();
+    expect(await response.text()).toBe('retry: 1000\nid: 4\n\n');
+  });
+
+  test('resume without a leader, but do not start until there is one', async () => {
+    served = await serveGateway();
+    const info = infoOf('mychannel', 'ab'.repeat(32));
+    const lagging = { ...info, height: 2, leader: null, state: 'follower' };
+    let laggingReplies = Number.POSITIVE_INFINITY;
+    answerOn(served.orderers, subjects.info('mychannel'), () =>
+      laggingReplies-- > 0 ? lagging : info,
+    );
+    const url = `${served.url}/mychannel/events`;
+    const resumed = await openStream(`${url}?lastEventId=3`);
+    expect(resumed.response.status).toBe(200);
+    resumed.close();
+    laggingReplies = 4;
+    const { response } = await openStream(url);
+    served.gateway.close();
+    expect(await response.text()).toContain('id: 4\n');
   });
 });

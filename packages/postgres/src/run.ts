@@ -149,7 +149,7 @@ const suggestsDivergence = (error: unknown): boolean =>
  */
 async function findLostBlocks(channel: ChannelClient, database: Database): Promise<Error | null> {
   // Check the height first, because a request for a block beyond it would wait until it times out.
-  const { height } = await channel.info();
+  const height = await channel.height();
   const hasBlock = async ({ number, hash }: Place): Promise<boolean> =>
     number < height && (await channel.block(number)).hash === hash;
   const newest = await newestPlace(database);

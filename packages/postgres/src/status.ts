@@ -48,8 +48,12 @@ async function problemOf(status: TablesStatus, database: Database): Promise<stri
   return `The oldest outbox row has been waiting for ${Math.round(waitingSeconds)} s.${await describeAdditions(database)}`;
 }
 
-/** Reads the channel's height after `status` was read, so that the tables never appear ahead. */
-export async function blocksBehind(status: TablesStatus, client: Client): Promise<number> {
-  const { height, channelId } = await client.info(status.channel);
+/**
+ * Reads the channel's height after `status` was read, so that the tables never appear ahead.
+ * Returns null if the channel has no leader, because its height is then unknown.
+ */
+export async function blocksBehind(status: TablesStatus, client: Client): Promise<number | null> {
+  const { height, channelId, leader } = await client.info(status.channel);
+  if (leader === null) return null;
   return channelId === status.channelId ? Math.max(0, height - status.height) : height;
 }

@@ -98,6 +98,10 @@ async function archive(
     const { blocks, directory, height, lost, repaired } = copied;
     const json = { channel: name, blocks, directory, ...(repaired.length > 0 && { repaired }) };
     if (lost.length > 0) return { json: { ...json, lost }, failure: lostFiles(lost) };
+    if (height === null) {
+      const message = `Archived ${formatCount(blocks, 'block')}, but ${name} has no leader, so newer blocks may exist. Repeat this command once it has a leader.`;
+      return { json, failure: unavailable('NO_LEADER', message) };
+    }
     if (blocks < height) return { json, failure: unsigned(blocks, height - 1) };
     const text = [`${tick} ${name}: ${formatCount(blocks, 'block')} in ${directory}`];
     if (repaired.length > 0)

@@ -111,18 +111,23 @@ export const followCommand = defineCommand({
         throw usageError('--until reads existing blocks, so it cannot start at --from next.');
       }
       terminal.endWithReader(exitCodes.done);
-      if (!json && until === undefined)
-        terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
       const lostConnection = noteLostConnection(bus, terminal, realClock);
       const channel = client.channel(input.channel);
-      const from = after ?? (input.from === 'next' ? undefined : input.from);
-      const range = { from, since, kind, signal };
-      const bounded = until === undefined ? null : channel.blocks({ ...range, until });
       let printed = 0;
       try {
+        let from = after ?? (input.from === 'next' ? undefined : input.from);
+        if (!json && until === undefined) {
+          // Fix the start first, so that every block after this note is printed.
+          if (from === 'newest') from = (await channel.height({ signal })) - 1;
+          else if (since === undefined) from ??= await channel.height({ signal });
+          terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
+        }
+        const range = { from, since, kind, signal };
+        const bounded = until === undefined ? null : channel.blocks({ ...range, until });
         for await (const block of bounded ?? channel.follow(range)) {
           terminal.print(json ? JSON.stringify(block) : blockLine(block));
           if (++printed === count) return {};
+          await terminal.drain(signal);
         }
         if (bounded?.complete === false) terminal.note(INCOMPLETE_NOTE);
         return {};

@@ -32,6 +32,8 @@ export interface Configuration {
   /** The hex hash of the block that last changed the settings. Pass it with the next change. */
   readonly settledBy: string;
   readonly config: ChannelConfig;
+  /** False if no leader is reachable, in which case newer settings may exist. */
+  readonly confirmed: boolean;
 }
 
 /** Allows for a commit on a slow disk. A retry returns the outcome of the earlier attempt. */
@@ -50,13 +52,13 @@ export async function readConfiguration(
 ): Promise<Configuration> {
   checkOptions('configuration', options, readChecks);
   const limits = countDown(clock, options);
-  const { configNumber, settledBy } = await reader.info(limits);
+  const { configNumber, settledBy, leader } = await reader.info(limits);
   let block = await reader.knownBlock(configNumber, limits);
   // A lagging or dishonest orderer may report an older configuration than the certified one.
   const certified = reader.certified.height.head?.configNumber ?? 0;
   if (certified > configNumber) block = await reader.knownBlock(certified, limits);
   const { config } = orThrow(parseConfig(block.transactions[0]!.payload));
-  return { block: block.number, settledBy, config };
+  return { block: block.number, settledBy, config, confirmed: leader !== null };
 }
 
 /** Resolves with the receipt, or null for a successful dry run. Rejects with a `CairnError`. */

@@ -9,7 +9,7 @@ import {
   time,
 } from '../checks.ts';
 import type { BlocksOptions, FollowOptions, SearchOptions, Time } from '../options.ts';
-import { endingWith, isSignal } from '../signals.ts';
+import { endingOnReturn, endingWith, isSignal } from '../signals.ts';
 import type { ChannelReader, StreamRange } from './reader.ts';
 import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts';
 import type { VerifiedBlock } from './verified-block.ts';
@@ -38,7 +38,13 @@ export async function firstBlockSince(reader: ChannelReader, since: Time, option
   checkOptions('firstBlockSince', options, searchChecks);
   const expected = time(since);
   if (expected !== null) throw malformed(`The argument of firstBlockSince must be ${expected}.`);
-  const { first, end } = await findFirstSince(reader, since, options);
+  let found = await findFirstSince(reader, since, options);
+  if (found.first === found.end && !found.isComplete) {
+    // Once the leader has reported its height, every search covers at least that many blocks.
+    await reader.height({ timeoutMs: options.timeoutMs, signal: options.signal });
+    found = await findFirstSince(reader, since, { ...options, from: found.end });
+  }
+  const { first, end } = found;
   return first < end ? first : null;
 }
 
@@ -68,6 +74,9 @@ function openStream<T extends HeaderJson>(
     since === undefined && end === undefined && typeof range.to !== 'number'
       ? open({ ...range, signal })
       : streamTimeRange(reader, { ...range, since, until: end, timeoutMs, signal }, open);
-  if (!isSignal(until)) return start(until, signal);
-  return endingWith(until, signal, (either) => start(undefined, either));
+  return endingOnReturn(signal, (ended) =>
+    isSignal(until)
+      ? endingWith(until, ended, (either) => start(undefined, either))
+      : start(until, ended),
+  );
 }

@@ -39,15 +39,10 @@ import {
   proveChecks,
   readChecks,
 } from '../checks.ts';
-import {
-  READ_ATTEMPT_TIMEOUT_MS,
-  READ_PROMPT_MS,
-  READ_WAIT_MS,
-  STRANGE_REPLIES_MAX,
-} from '../limits.ts';
+import { READ_ATTEMPT_TIMEOUT_MS, READ_WAIT_MS, STRANGE_REPLIES_MAX } from '../limits.ts';
 import type { BlockOptions, FollowOptions, Place, ProveOptions, ReadOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
-import { eitherSignal, throwIfAborted } from '../signals.ts';
+import { eitherSignal } from '../signals.ts';
 import { type AskingPorts, ask, type Question, signalsOf } from './asking.ts';
 import { splitBatch } from './block-batch.ts';
 import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
@@ -64,6 +59,7 @@ import {
   transactionReplyIn,
 } from './replies.ts';
 import { type Check, type StreamContent, streamBlocks } from './stream.ts';
+import { findFirstSince } from './time-range.ts';
 import { nullIfMissing } from './tree-source.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
@@ -72,6 +68,13 @@ import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-bl
  * have no leader only after this many such replies.
  */
 const LEADERLESS_MAX = 2;
+
+/** How long `follow` waits for a leader: the longest delay that a timer supports. */
+const FOLLOW_WAIT_MS = 2 ** 31 - 1;
+
+/** Only a leader that has passed a quorum check knows that no later block exists. */
+const isFromLeader = ({ leader, state }: InfoReply): boolean =>
+  leader !== null && state === 'leader';
 
 export type BlockName = number | 'newest' | 'oldest' | 'config';
 
@@ -187,6 +190,26 @@ export class ChannelReader {
       if (info === undefined || !(error instanceof CairnError) || !error.retryable) throw error;
       return info;
     }
+  }
+
+  /** See `ChannelClient.height`. */
+  async height(options: ReadOptions): Promise<number> {
+    checkOptions('height', options, readChecks);
+    return (await this.#confirmedInfo(options)).height;
+  }
+
+  /** Retries until the leader answers, or until any orderer reports that it has block `number`. */
+  #confirmedInfo(options: ReadOptions, number = Number.POSITIVE_INFINITY): Promise<InfoReply> {
+    const { pin, channel } = this.#options;
+    const { receiptHeight } = pin;
+    const read = this.#withRecoveryCheck((message) => {
+      const info = infoIn(message, pin);
+      if (number < info.height) return info;
+      if (isFromLeader(info)) return presentInfo(info, pin, receiptHeight);
+      const why = `The newest block of ${channel} is unknown because no leader is reachable. Retry, or read blocks by number: at least ${info.height} exist.`;
+      throw cairnError('NO_LEADER', { channel, message: why });
+    });
+    return this.#ask(this.#source('info'), { payload: NOTHING, read, isPrompt: true }, options);
   }
 
   async transaction(id: string, options: ReadOptions): Promise<TransactionReply> {
@@ -307,11 +330,12 @@ export class ChannelReader {
       const infoFrom = (orderer: string) => subjects.infoFrom(channel, orderer);
       const { clock } = this.#ports;
       const limits = { signal, timeoutMs: range.stallTimeoutMs ?? undefined };
-      const places = await waitWithin(clock, limits, this.#resolve(range));
       const checkInTime: Check<T> = (bytes, at) => waitWithin(clock, limits, check(bytes, at));
-      const options = { ...range, ...places, subject, infoFrom, content, pin, signal };
-      for await (const block of streamBlocks(this.#ports, options, checkInTime)) {
-        if (range.kind === undefined || block.kind === range.kind) yield block;
+      for await (const places of this.#resolve(range, limits)) {
+        const options = { ...range, ...places, subject, infoFrom, content, pin, signal };
+        for await (const block of streamBlocks(this.#ports, options, checkInTime)) {
+          if (range.kind === undefined || block.kind === range.kind) yield block;
+        }
       }
     } catch (error) {
       if (isMismatch(error)) pin.giveUpFor(error.refusal.channelId);
@@ -323,43 +347,51 @@ export class ChannelReader {
 
   /**
    * Resolves the bounds of a range to block numbers, so that the stream can resume after an
-   * interruption.
+   * interruption. Without a leader, a range that ends at `newest` has two parts: the blocks that are
+   * known to exist, and the rest once a leader has confirmed the height.
    */
-  async #resolve({ from, to, signal }: StreamRange): Promise<{ from: number; to: number | null }> {
+  async *#resolve({ from, to }: StreamRange, limits: ReadOptions) {
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
-    const { height } = await this.extent({ signal });
-    const names = { oldest: 0, newest: height - 1, next: height } as const;
-    const end = to === 'newest' ? names.newest : to;
-    if (typeof from === 'string') return { from: names[from], to: end };
-    if (typeof from === 'object') {
-      await this.#requirePlace(from, { signal });
-      return { from: from.number + 1, to: end };
-    }
-    if (from > height) await this.requireBlock(from - 1, { signal });
-    return { from, to: end };
+    const { clock } = this.#ports;
+    const { signal, timeoutMs = FOLLOW_WAIT_MS } = limits;
+    const beganMs = clock.wallMs();
+    const known = await waitWithin(clock, limits, this.extent({ signal }));
+    const confirmed = async () =>
+      known.isConfirmed ? known.height : await this.height({ signal, timeoutMs });
+    const first = async (): Promise<number> => {
+      if (from === 'oldest') return 0;
+      if (typeof from === 'number') {
+        if (known.isConfirmed && from > known.height) await this.requireBlock(from - 1, { signal });
+        return from;
+      }
+      if (typeof from === 'object') {
+        await waitWithin(clock, limits, this.#requirePlace(from, { signal }));
+        return from.number + 1;
+      }
+      const height = await confirmed();
+      if (from === 'newest') return height - 1;
+      if (height <= known.height) return height;
+      // Blocks that a new leader committed while this call was waiting for it must not be skipped.
+      return (await findFirstSince(this, beganMs, { from: known.height, signal })).first;
+    };
+    const start = await first();
+    yield { from: start, to: to === 'newest' ? known.height - 1 : to };
+    if (to === 'newest') yield { from: Math.max(start, known.height), to: (await confirmed()) - 1 };
   }
 
   /**
-   * Returns the first block that is not pruned, and the channel's height. The height comes from the
-   * leader, because another orderer may still be catching up.
+   * Returns the first block that is not pruned, and the channel's height. Unless `isConfirmed` is
+   * true, the height is only a lower bound.
    */
-  async extent(options: ReadOptions): Promise<{ readonly kept: number; readonly height: number }> {
-    const { signal } = options;
+  async extent(options: ReadOptions) {
     const { pin } = this.#options;
-    const { leader, state, height, kept = 0 } = await this.info(options);
-    let newest = height;
-    if (leader !== null && state !== 'leader') {
-      const timeoutMs = Math.min(READ_PROMPT_MS, options.timeoutMs ?? READ_PROMPT_MS);
-      const ofLeader = await this.info({ signal, timeoutMs }, leader).catch(() =>
-        throwIfAborted(signal),
-      );
-      newest = Math.max(height, ofLeader?.height ?? 0);
-    }
-    if (leader !== null && newest < pin.height) {
+    const info = await this.info(options);
+    const isConfirmed = isFromLeader(info);
+    if (isConfirmed && info.height < pin.height) {
       await waitWithin(this.#ports.clock, options, this.certified.followRecovery());
     }
-    return { kept, height: pin.height };
+    return { kept: info.kept ?? 0, height: pin.height, isConfirmed };
   }
 
   /**
@@ -376,18 +408,11 @@ export class ChannelReader {
     if (found?.hash !== hash) throw this.#notInThisLedger(place, found);
   }
 
-  /**
-   * Rejects with `BLOCK_NOT_FOUND` if the channel does not have this block yet. The leader decides,
-   * because other orderers may lag. Resolves if there is no leader.
-   */
+  /** See `ChannelClient.requireBlock`. */
   async requireBlock(number: number, options: ReadOptions): Promise<void> {
     checkOptions('requireBlock', options, readChecks);
-    const limits = countDown(this.#ports.clock, options);
-    const found = await this.info(limits);
-    if (number < found.height || found.leader === null) return;
-    const { height } = found.state === 'leader' ? found : await this.info(limits, found.leader);
+    const { channel, channelId, height } = await this.#confirmedInfo(options, number);
     if (number < height) return;
-    const { channel, channelId } = found;
     const message =
       `${channel} has ${height} blocks, so no reader can have seen block ${number} of it: the channel was probably ` +
       `removed and created again. Its id is ${channelId}. Read from block 0, or check the server address.`;

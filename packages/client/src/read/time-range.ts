@@ -14,7 +14,8 @@ import type { ChannelReader, StreamRange } from './reader.ts';
 
 /**
  * Finds the first block from `from` to `to` with a timestamp at or after `since`. If there is none,
- * `first` equals `end`, the number after the last block searched.
+ * `first` equals `end`, the number after the last block searched. `isComplete` is false if the
+ * range may have later blocks, because no leader has confirmed the height.
  *
  * The search runs backward, and reads pruned blocks only if the range may start among them. An
  * unreadable block fails the search only if the result depends on its timestamp.
@@ -23,8 +24,8 @@ export async function findFirstSince(
   reader: Pick<ChannelReader, 'extent' | 'knownBlock'>,
   since: Time,
   { from = 0, to = Number.POSITIVE_INFINITY, timeoutMs, signal }: SearchOptions,
-): Promise<{ readonly first: number; readonly end: number }> {
-  const { kept, height } = await reader.extent({ timeoutMs, signal });
+): Promise<{ readonly first: number; readonly end: number; readonly isComplete: boolean }> {
+  const { kept, height, isConfirmed } = await reader.extent({ timeoutMs, signal });
   const end = Math.max(from, Math.min(height, to + 1));
   const unreadable = new Map<number, unknown>();
   const isInRange = async (number: number): Promise<boolean> => {
@@ -52,7 +53,7 @@ export async function findFirstSince(
     if (older < from || !(await isInRange(older))) throw error;
     first = await search(from, older);
   }
-  return { first, end };
+  return { first, end, isComplete: isConfirmed || to < height };
 }
 
 export interface TimeRange extends StreamRange {

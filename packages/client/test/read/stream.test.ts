@@ -131,12 +131,11 @@ describe('reading a range of blocks', () => {
     const world = stage();
     const channel = channelOf(6);
     const behind = { ...channel, blocks: channel.blocks.slice(0, 3) };
-    serveInfo(world, behind, () => 'orderer2');
-    serveFetch(world, channel);
-    world.ordererBus.subscribe(subjectsOf().infoFrom(CHANNEL, 'orderer2'), ({ reply }) => {
-      const info = { ...infoReply(channel), leader: 'orderer2', state: 'leader' };
-      world.ordererBus.publish(reply!, utf8(JSON.stringify(info)));
+    const replies = [{ ...infoReply(behind), leader: 'orderer2', state: 'follower' }];
+    world.ordererBus.subscribe(subjectsOf().info(CHANNEL), ({ reply }) => {
+      world.ordererBus.publish(reply!, utf8(JSON.stringify(replies.pop() ?? infoReply(channel))));
     });
+    serveFetch(world, channel);
     serveDeliver(world, channel);
     const seen = collect(world.client.channel(CHANNEL).blocks());
     await world.time.pass(1_000);

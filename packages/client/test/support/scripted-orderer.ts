@@ -88,12 +88,13 @@ export function serveBatch(
 export function serveInfo(
   { ordererBus }: Stage,
   channel?: SampleChannel,
-  leader: () => string | null = () => null,
+  leader: () => string | null = () => (channel ? 'orderer1' : null),
   /** Leave this undefined to imitate orderers of an earlier release. */
   leaderForMs: () => number | undefined = () => undefined,
 ): Subscription {
   return ordererBus.subscribe(subjectsOf().info(CHANNEL), (message) => {
-    const reply = { ...infoReply(channel), leader: leader(), state: 'follower' };
+    const name = leader();
+    const reply = { ...infoReply(channel), leader: name, state: name ? 'leader' : 'follower' };
     const forMs = leaderForMs();
     const headers = forMs === undefined ? {} : { [headerNames.leaderForMs]: `${forMs}` };
     ordererBus.publish(message.reply!, utf8(JSON.stringify(reply)), { headers });

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { Client } from '@cairn/client';
 import { readInput } from '@cairn/platform';
 import { makeDirectory, removeFile, writeFile } from '@cairn/platform/files';
+import { CairnError } from '@cairn/transport';
 import type { BlockSigner } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
@@ -132,8 +133,12 @@ export class Adapter {
     const { cairn, signer } = this.#options;
     // If the Cairn channel already has a start record, which marks where the Fabric chain migrated,
     // copy only the blocks before that point. Later blocks are derived from Cairn.
-    const { height } = await cairn.info(name).catch(() => ({ height: 0 }));
-    const first = height > 1 ? await cairn.channel(name).block(1) : null;
+    const orders = cairn.channel(name);
+    const height = await orders.height().catch((error: unknown) => {
+      if (error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND') return 0;
+      throw error;
+    });
+    const first = height > 1 ? await orders.block(1) : null;
     const payload = first?.transactions[0]?.payload;
     const end = payload === undefined ? null : readStartRecord(Buffer.from(payload)).next;
     const store = this.#storeOf(name);

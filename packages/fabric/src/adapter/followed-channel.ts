@@ -39,7 +39,7 @@ import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
 import { Pacer } from './pacer.ts';
 
-export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'info' | 'transaction' | 'block'>;
+export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'height' | 'transaction' | 'block'>;
 
 export interface FollowedChannelOptions {
   readonly channelId: string;
@@ -255,7 +255,7 @@ export class FollowedChannel {
     if (first !== null) await this.#submitStartRecord(first);
     this.#state = place === null ? null : this.#restoreState();
     this.#checkSigner();
-    const { height } = await orders.info({ signal });
+    const height = await orders.height({ signal });
     this.#cairnHeightAtStart = height;
     const { block: number, previousHash: hash } = place ?? {};
     const from = number === undefined || hash === undefined ? 1 : { number: number - 1, hash };

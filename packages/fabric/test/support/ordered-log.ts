@@ -48,6 +48,7 @@ export class OrderedLog {
   client(): Cairn {
     const channel = {
       info: async () => ({ height: this.#blocks.length, channelId: 'ab'.repeat(32) }),
+      height: async () => this.#blocks.length,
       submit: async (
         payload: Uint8Array | string,
         { id = '', [LINGER]: mayLinger = false } = {},

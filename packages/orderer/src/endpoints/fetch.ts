@@ -28,7 +28,7 @@ import { respondBytes, respondJson, respondRefusal } from './replies.ts';
 import { formOfTreeRead, handleTreeRead, treeReadOf } from './tree-reads.ts';
 
 const NEWEST_UNKNOWN =
-  'The newest block is unknown because no leader is reachable. Retry, or fetch a block by its number.';
+  'The newest block is unknown because no leader is reachable. Retry, fetch a block by its number, or ask one orderer by name.';
 
 /**
  * Resolves a block number or name, or returns null if it is invalid. `newest` and `config` refer to
@@ -97,9 +97,6 @@ export function handleFetch(
   if (whyLeft === null || !['newest', 'config'].includes(text)) return answer(number);
   context.askLeader(request, user, (known) => {
     if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);
-    // Serve the configuration even without a leader. Administrators need it to diagnose the outage,
-    // and it cannot change until a leader is elected.
-    else if (text === 'config') answer(number);
     else respondRefusal(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
   });
 }

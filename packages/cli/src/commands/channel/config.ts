@@ -25,6 +25,7 @@ import { writeFile } from '@cairn/platform/files';
 import { formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { savedChangeResult } from '../../channel-changes/change-command.ts';
+import { showConfiguration } from '../../channel-changes/current-configuration.ts';
 import { differencesOf } from '../../channel-changes/differences.ts';
 import { editUntilAccepted } from '../../channel-changes/editor.ts';
 import { withNumericSettings } from '../../channel-changes/set.ts';
@@ -59,19 +60,24 @@ const onChannel = <T>(
   work: (channel: ChannelClient) => Promise<T>,
 ): Promise<T> => withAdministration(input, session, ({ client }) => work(client.channel(name)));
 
-const read = (input: ChannelInput, session: CommandSession) =>
-  onChannel(input, channelIn(input), session, async (channel) => {
-    const configuration = await channel.configuration();
-    // Show the administrator's own key, which is needed to write a policy.
-    const [ownKey] = loadSigners(input, session.clusterDir).map(keyOf);
-    const text = formatChangeFile(changeFileOf(configuration, channel.channelId!), ownKey);
-    return { configuration, text };
-  });
-
-export async function showConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
-  const { configuration, text } = await read(input, session);
-  return { json: configuration, text: text.trimEnd() };
+function formatSettings(
+  input: ChannelInput,
+  session: CommandSession,
+  channel: ChannelClient,
+  configuration: Configuration,
+): string {
+  // Show the administrator's own key, which is needed to write a policy.
+  const [ownKey] = loadSigners(input, session.clusterDir).map(keyOf);
+  return formatChangeFile(changeFileOf(configuration, channel.channelId!), ownKey);
 }
+
+export const showConfig = (input: ChannelInput, session: CommandSession): Promise<Result> =>
+  onChannel(input, channelIn(input), session, (channel) =>
+    showConfiguration(channel, (json) => ({
+      json,
+      text: formatSettings(input, session, channel, json).trimEnd(),
+    })),
+  );
 
 function changeResult(
   { dryRun }: ChannelInput,
@@ -153,14 +159,13 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
 
 export async function diffConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const { settings } = readChangeFile(requireFile(input));
-  return await onChannel(input, settings.channel, session, async (channel) => {
-    const { config } = await channel.configuration();
-    const differences = differencesOf(config, settings);
-    return {
-      json: { differences },
-      text: differences.length === 0 ? 'No differences.' : differences,
-    };
-  });
+  return await onChannel(input, settings.channel, session, (channel) =>
+    showConfiguration(channel, ({ config }) => {
+      const differences = differencesOf(config, settings);
+      const text = differences.length === 0 ? 'No differences.' : differences;
+      return { json: { differences }, text };
+    }),
+  );
 }
 
 /** The timeout is short because signing also works offline. */
@@ -176,6 +181,8 @@ async function signedDifferences(
     return await onChannel({ ...input, timeoutMs }, settings.channel, session, async (channel) => {
       const before = await channel.configuration();
       if (before.settledBy === settledBy) return differencesOf(before.config, settings);
+      // Without a leader, the orderer may be the one that is out of date.
+      if (!before.confirmed) return null;
       throw cairnError('CONFIG_STALE', { channel: settings.channel });
     });
   } catch (error) {
@@ -197,7 +204,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
   const approvals = merged(given, signApprovals(signers, change, change.settings));
   writeFile(file, formatChangeFile({ ...change, approvals }));
   const dropped = outdated.filter((old) => !approvals.some(({ key }) => key === old.key));
-  const unknown = `No orderer responded, so the differences cannot be shown. Review ${file} yourself.`;
+  const unknown = `The current settings are unavailable, so the differences cannot be shown. Review ${file} yourself.`;
   const keys = signers.map(keyOf).join(', ');
   return {
     json: { file, approvals, differences },
@@ -217,7 +224,10 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
 export async function editConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const name = channelIn(input);
   // Editing can take a long time, so no connection is kept open.
-  const { configuration: before, text } = await read(input, session);
+  const { before, text } = await onChannel(input, name, session, async (channel) => {
+    const before = await channel.configuration();
+    return { before, text: formatSettings(input, session, channel, before) };
+  });
   const file = {
     name: `${name}.yaml`,
     text,

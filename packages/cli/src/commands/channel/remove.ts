@@ -68,7 +68,8 @@ async function remove(removal: Removal): Promise<Result> {
   const members = before.config.members.map(({ name }) => `${name}`);
   if (before.config.removed !== true) {
     if (!dryRun && input.out === undefined) {
-      const { height, archivedHeight } = await client.channel(channel).info();
+      const height = await client.channel(channel).height();
+      const { archivedHeight } = await client.channel(channel).info();
       const rest = `To archive the latest blocks first, run "cairn archive -c ${channel} --to DIRECTORY --once".`;
       const loss =
         `${formatCount(height, 'block')} of ${channel} will be deleted on ${members.join(', ')}. This cannot be undone.` +

@@ -4,6 +4,7 @@ import type { ChannelStatus } from '@cairn/client';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
+import { showConfiguration } from '../../channel-changes/current-configuration.ts';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
 import { columns, factTable, noChannels } from '../../present.ts';
@@ -44,31 +45,32 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
   const name = channelIn(input);
   return await withConnection(input, session, async ({ client }) => {
     const channel = client.channel(name);
-    const { block, config } = await channel.configuration();
-    const channelId = channel.channelId!;
-    const { height: certified, problem } = await certificateOf(await channel.light());
-    const blocks = formatCount(certified, 'block');
-    const certificate =
-      problem === null
-        ? `${blocks}, by a majority of the voters`
-        : paint('yellow', `${blocks}. ${problem}`);
-    const members = config.members.map((member) => [
-      `  ${member.name}`,
-      member.role,
-      describeNode(nodeOf(config, member.name)),
-      paint('dim', member.key),
-    ]);
-    const facts = factTable([
-      ['channel id', channelId],
-      ['configuration', `block ${block}`],
-      ['certified', certificate],
-      ...factsOf(config),
-    ]);
-    const view = `${paint('bold', name)}\n${facts}\n\n${columns(members)}`;
-    return {
-      json: { channel: name, channelId, block, config, certified, problem },
-      text: withTypedCommands(session.terminal, view),
-    };
+    return await showConfiguration(channel, async ({ block, config }) => {
+      const channelId = channel.channelId!;
+      const { height: certified, problem } = await certificateOf(await channel.light());
+      const blocks = formatCount(certified, 'block');
+      const certificate =
+        problem === null
+          ? `${blocks}, by a majority of the voters`
+          : paint('yellow', `${blocks}. ${problem}`);
+      const members = config.members.map((member) => [
+        `  ${member.name}`,
+        member.role,
+        describeNode(nodeOf(config, member.name)),
+        paint('dim', member.key),
+      ]);
+      const facts = factTable([
+        ['channel id', channelId],
+        ['configuration', `block ${block}`],
+        ['certified', certificate],
+        ...factsOf(config),
+      ]);
+      const view = `${paint('bold', name)}\n${facts}\n\n${columns(members)}`;
+      return {
+        json: { channel: name, channelId, block, config, certified, problem },
+        text: withTypedCommands(session.terminal, view),
+      };
+    });
   });
 }
 
