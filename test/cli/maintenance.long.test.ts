@@ -5,6 +5,7 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
   chmodSync,
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -21,7 +22,8 @@ import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { lookAtNats } from '@cairn/transport';
 import { afterEach, expect, test } from 'vitest';
-import { cairn, cairnProgram } from '../support/command.ts';
+import { checkout } from '../docs/checkout.ts';
+import { cairn } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
@@ -274,14 +276,41 @@ test('a change waits in a file until enough administrators have signed it', asyn
   await done('channel', 'unfreeze', '-c', 'mychannel');
 }, 300_000);
 
+test('a cluster with its own subject prefix starts, and keeps ordering when users change', async () => {
+  const { done, here, dir } = await startedCluster(1);
+  await done('down');
+  const file = join(dir, 'orderers/orderer1.yaml');
+  writeFileSync(file, readFileSync(file, 'utf8').replace('prefix: cairn', 'prefix: shop'));
+  const up = await cairn(['up', '--detach', '--json', '--dir', dir]);
+  expect(up.exitCode, up.stderr).toBe(0);
+  await done('user', 'add', 'billing');
+  expect((await here('user', 'add', 'other', '--prefix', 'cairn')).exitCode).toBe(2);
+  await done('submit', '-c', 'mychannel', 'first', '--prefix', 'shop', '--user', 'billing');
+  await done('user', 'remove', 'billing');
+  await done('submit', '-c', 'mychannel', 'second', '--prefix', 'shop');
+  const response = await fetch(`${JSON.parse(up.stdout).console}/v1/channels/mychannel`);
+  expect(await response.json()).toMatchObject({ height: 3 });
+}, 300_000);
+
 test.runIf(process.getuid?.() === 0)(
   'after a first start as root, another user is told how to proceed',
   async () => {
     const { done, dir } = await startedCluster(1);
     await done('down');
     chmodSync(join(dir, '..'), 0o755);
-    const words = [cairnProgram, 'up', '--detach', '--dir', dir];
-    const failed = promisify(execFile)(process.execPath, words, { uid: 65_534, gid: 65_534 });
+    // Other users may be unable to reach the checkout, as on GitHub's runners, so the CLI is copied.
+    const copy = join(dir, '..', 'checkout');
+    for (const path of [
+      'cli/bin',
+      'cli/dist/bundle',
+      'cli/package.json',
+      'platform/package.json',
+    ]) {
+      cpSync(join(checkout, 'packages', path), join(copy, 'packages', path), { recursive: true });
+    }
+    const words = [join(copy, 'packages/cli/bin/cairn.js'), 'up', '--detach', '--dir', dir];
+    const user = { uid: 65_534, gid: 65_534, cwd: copy };
+    const failed = promisify(execFile)(process.execPath, words, user);
     await expect(failed).rejects.toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/root previously ran Cairn here. .* "sudo chown -R 65534 /),

@@ -89,6 +89,14 @@ export const jsonOption = toggle('Print only JSON on standard output');
 
 export const commonOptions = { dir: dirOption, json: jsonOption };
 
+const prefixSchema = z.string().regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be one NATS subject token');
+
+/** For commands that change the NATS permissions of a cluster directory. */
+export const clusterPrefixOption = setting(
+  prefixSchema.optional(),
+  "First token of every subject; default: the cluster's prefix, which this option must match",
+);
+
 /** "admin" is reserved because it appears in NATS subjects. */
 const userSchema = z
   .string()
@@ -139,13 +147,7 @@ export const connectionOptions = {
     'Start with the TLS handshake, for NATS servers that set handshake_first',
     { variables: ['CAIRN_NATS_TLS_HANDSHAKE_FIRST'] },
   ),
-  prefix: setting(
-    z
-      .string()
-      .regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be one NATS subject token')
-      .default('cairn'),
-    'First token of every subject',
-  ),
+  prefix: setting(prefixSchema.default('cairn'), 'First token of every subject'),
   timeoutMs: setting(wholeNumber(1, 600_000).default(10_000), 'Timeout in milliseconds'),
 };
 

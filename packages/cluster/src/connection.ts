@@ -13,13 +13,13 @@ import { readSeedFile } from '@cairn/settings';
 import {
   type Bus,
   connectNatsBus,
-  defaultSubjectPrefix,
   inboxPrefixOf,
   type Subjects,
   subjectsOf,
 } from '@cairn/transport';
 import { type ClusterFile, requireClusterFile } from './directory/cluster-file.ts';
 import { type administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
+import { prefixInEffect } from './directory/prefix.ts';
 
 export interface ConnectionTarget extends Pick<ServerTarget, 'servers'> {
   /** The subjects, which include the user name if it is known. */
@@ -94,6 +94,6 @@ export async function withClusterUser<T>(
     inboxPrefix: inboxPrefixOf(user),
     credentials: { kind: 'nkeySeed', nkeySeed },
   });
-  const subjects = subjectsOf(defaultSubjectPrefix, isClient ? user : undefined);
+  const subjects = subjectsOf(prefixInEffect(clusterDir, cluster), isClient ? user : undefined);
   return await runAndClose(createConnection(bus, clusterDir, { servers, subjects, cluster }), work);
 }

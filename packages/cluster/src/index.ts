@@ -1,4 +1,5 @@
 /** Manages a local cluster: its directory, processes, users, keys and channel configuration. */
+
 export * from './channels/administration.ts';
 export * from './channels/change.ts';
 export * from './channels/change-file.ts';
@@ -16,6 +17,7 @@ export * from './directory/move-directory.ts';
 export * from './directory/orderer-file.ts';
 export * from './directory/paths.ts';
 export * from './directory/ports.ts';
+export { prefixInEffect } from './directory/prefix.ts';
 export * from './directory/processes.ts';
 export * from './directory/program.ts';
 export * from './directory/stored-data.ts';

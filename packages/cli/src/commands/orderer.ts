@@ -6,6 +6,7 @@
 
 import {
   type Connection,
+  prefixInEffect,
   requireAccess,
   requireClusterFile,
   requireOrderer,
@@ -29,6 +30,7 @@ import { withAdministration } from '../connection.ts';
 import { ordererEnvironment } from '../doctor/systemd-unit.ts';
 import {
   argument,
+  clusterPrefixOption,
   commonOptions,
   connectionOptions,
   optionalOrdererArgument,
@@ -70,7 +72,7 @@ const schema = z.object({
     'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
   ),
   ...commonOptions,
-  prefix: connectionOptions.prefix,
+  prefix: clusterPrefixOption,
   timeoutMs: connectionOptions.timeoutMs,
   signWith: changeOptions.signWith,
 });
@@ -103,9 +105,11 @@ async function withClusterLock<T>(
   work: (connection: Connection) => Promise<T>,
 ): Promise<T> {
   const { clusterDir } = session;
-  if (input.name === undefined) requireClusterFile(clusterDir);
-  else requireOrderer(clusterDir, input.name);
-  return await withProcessLock(clusterDir, () => withAdministration(input, session, work));
+  if (input.name !== undefined) requireOrderer(clusterDir, input.name);
+  const prefix = input.prefix ?? prefixInEffect(clusterDir, requireClusterFile(clusterDir));
+  return await withProcessLock(clusterDir, () =>
+    withAdministration({ ...input, prefix }, session, work),
+  );
 }
 
 async function remove(input: Input, session: CommandSession): Promise<Result> {

@@ -22,7 +22,7 @@ import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../command.ts';
 import { canAsk, confirm } from '../confirm.ts';
-import { argument, commonOptions, connectionOptions, names, option, toggle } from '../options.ts';
+import { argument, clusterPrefixOption, commonOptions, names, option, toggle } from '../options.ts';
 import { columns, tick } from '../present.ts';
 import { warningLine } from '../terminal.ts';
 import { quotedCommand, typedCommand } from '../typed-commands.ts';
@@ -38,7 +38,7 @@ const schema = z.object({
   http: toggle('For add: create a REST API token instead of a NATS user'),
   yes: toggle('For the first --http user: skip the confirmation prompt', { alias: 'y' }),
   ...commonOptions,
-  prefix: connectionOptions.prefix,
+  prefix: clusterPrefixOption,
 });
 
 const factLines = (facts: Readonly<Record<string, string>>): string[] =>
@@ -55,7 +55,7 @@ async function addNatsUser(
   cluster: ClusterFile | null,
   spec: UserSpec,
 ): Promise<Result> {
-  const { name, access, prefix } = spec;
+  const { name, access } = spec;
   const user = await addUser(clusterDir, spec);
   const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
   const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
@@ -70,7 +70,7 @@ async function addNatsUser(
   ];
   if (place === 'elsewhere') {
     text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
-    text.push(userBlock(natsUserOf(prefix, user)));
+    text.push(userBlock(natsUserOf(user.prefix, user)));
   } else {
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
@@ -128,12 +128,8 @@ function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
   return { json: users, text: users.length === 0 ? none : columns(rows) };
 }
 
-async function remove(
-  { clusterDir, terminal }: CommandSession,
-  spec: Omit<UserSpec, 'access'>,
-): Promise<Result> {
-  const { name } = spec;
-  const { isLast, ...removed } = await removeUser(clusterDir, spec);
+async function remove({ clusterDir, terminal }: CommandSession, name: string): Promise<Result> {
+  const { isLast, ...removed } = await removeUser(clusterDir, name);
   const { isCutOff, signingKey } = removed;
   const text = [`${tick} Removed user ${name}.`];
   if (signingKey !== undefined) {
@@ -157,7 +153,8 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   const { action, name, channels = null, readOnly, prefix } = input;
   if (action === 'list') return listUsersResult(session);
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
-  if (action === 'remove') return await remove(session, { name, prefix });
+  // A prefix that does not match must not keep a user from being removed.
+  if (action === 'remove') return await remove(session, name);
   const cluster = readClusterFile(clusterDir);
   const spec = { name, prefix, access: { maySubmit: !readOnly, channels } };
   const unknown = (channels ?? []).filter((each) => cluster?.channels.includes(each) === false);

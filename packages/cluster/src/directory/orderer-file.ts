@@ -6,7 +6,6 @@ import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { parseYaml, yamlDocumentIn } from '@cairn/settings';
 import { clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
-import { defaultSubjectPrefix } from '@cairn/transport';
 import type { Document } from 'yaml';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
 import type { ClusterDirectory } from './paths.ts';
@@ -47,13 +46,19 @@ function setValue(document: Document, path: Path, value: unknown): void {
   document.setIn(path, document.createNode(value));
 }
 
+/** Returns a top-level setting from the orderer's file, or undefined if either is missing. */
+export function settingOf(clusterDir: ClusterDirectory, name: string, key: string): unknown {
+  const path = clusterDir.ordererFile(name);
+  return existsSync(path) ? readDocument(path).get(key) : undefined;
+}
+
 /**
  * Returns the orderer's configured data directory, which the operator may have moved to another
  * disk.
  */
 export function dataDirectoryOf(clusterDir: ClusterDirectory, name: string): string {
   const path = clusterDir.ordererFile(name);
-  const directory = existsSync(path) ? readDocument(path).get('directory') : undefined;
+  const directory = settingOf(clusterDir, name, 'directory');
   return typeof directory === 'string' ? resolve(dirname(path), directory) : clusterDir.data(name);
 }
 
@@ -90,7 +95,7 @@ export function writeOrdererFile(
   clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
   { name, http, operations }: OrdererEntry,
-  prefix = defaultSubjectPrefix,
+  prefix: string,
 ): void {
   const path = clusterDir.ordererFile(name);
   const isNew = !existsSync(path);

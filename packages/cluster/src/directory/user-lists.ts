@@ -1,6 +1,6 @@
 /**
  * Manages the user lists: `users.json` for NATS, and `http-users.json` for the REST API, which
- * orderers reload whenever it changes. Write them only inside `changeFiles`.
+ * orderers reload whenever it changes. Write them only inside `withFileLock`.
  *
  * Every NATS connection authenticates with a key. Permissions use only allow lists, because
  * nats-server does not apply `deny` to overlapping wildcards. NATS monitoring is disabled because
@@ -187,6 +187,10 @@ export const hasNatsEntry = (clusterDir: ClusterDirectory, name: string): boolea
   [...readTextOrFail(clusterDir.natsConfiguration).matchAll(USER_BLOCK)].some(
     ([, user]) => user === name,
   );
+
+/** Reads the prefix from a generated configuration. Every release lets clients request `info`. */
+export const permittedPrefixIn = (configuration: string): string | undefined =>
+  /"([\w-]+)\.\*\.info[."]/.exec(configuration)?.[1];
 
 export const natsUserOf = (prefix: string, { name, nkey, access }: ClientUser): NatsUser => ({
   name,

@@ -15,7 +15,7 @@ import {
   readTextOrFail,
   writeIfDifferent,
 } from '@cairn/toolkit';
-import { defaultSubjectPrefix, exitCodes } from '@cairn/transport';
+import { exitCodes } from '@cairn/transport';
 import { requireAccess } from '../directory/access.ts';
 import {
   channelFilesIn,
@@ -48,6 +48,7 @@ import {
   type PortBases,
   requireFreePorts,
 } from '../directory/ports.ts';
+import { configuredPrefix, prefixInEffect } from '../directory/prefix.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import {
   ensureHttpUsers,
@@ -159,9 +160,10 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
         ? (present?.channelsDirectory ?? resolve('channels'))
         : channelsDirectory,
   };
-  writeNatsConfiguration(clusterDir, cluster, defaultSubjectPrefix);
+  const prefix = configuredPrefix(clusterDir, cluster) ?? prefixInEffect(clusterDir, cluster);
+  writeNatsConfiguration(clusterDir, cluster, prefix);
   warnings.push(...ensureHttpUsers(clusterDir, present !== null && !isFirstRelease));
-  for (const orderer of cluster.orderers) writeOrdererFile(clusterDir, cluster, orderer);
+  for (const orderer of cluster.orderers) writeOrdererFile(clusterDir, cluster, orderer, prefix);
   writeClusterFile(clusterDir, cluster);
   const channelsEdited = edited.map(({ channel }) => channel);
   return { cluster, keysMade: keys.length, warnings, channelsEdited, spareAdministrator };

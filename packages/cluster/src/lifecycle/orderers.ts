@@ -16,9 +16,11 @@ import {
   administratorName,
   type ClusterDirectory,
   clientName,
+  consoleName,
   natsServerName,
 } from '../directory/paths.ts';
 import { chooseNextPorts } from '../directory/ports.ts';
+import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { listUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
@@ -32,11 +34,12 @@ import { nameRule, reloadUsers, signalNatsReload } from './users.ts';
  */
 export async function addOrderer(
   clusterDir: ClusterDirectory,
-  { name, prefix }: { readonly name: string; readonly prefix: string },
+  { name, prefix: requested }: { readonly name: string; readonly prefix?: string | undefined },
 ) {
   await withFileLock(clusterDir, async () => {
     const before = requireClusterFile(clusterDir);
     requireOrdererName(clusterDir, name);
+    const prefix = requirePrefix(clusterDir, before, requested);
     const present = before.orderers.find((each) => each.name === name);
     // Generate keys only for a new orderer. If an existing orderer has lost its key, report that
     // instead of replacing the key.
@@ -69,6 +72,10 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
   if (!isName(name)) {
     throw usageError(`${JSON.stringify(name)} is not a valid orderer name: ${nameRule}.`);
   }
+  // The orderer would share that process's log and pid file.
+  if (name === consoleName || name === natsServerName) {
+    throw usageError(`The name ${name} belongs to a process of the cluster. Choose another name.`);
+  }
   const others = [administratorName, clientName, ...listUsers(clusterDir).map((user) => user.name)];
   if (others.includes(name))
     throw usageError(`The name ${name} belongs to a user. Choose another name.`);
@@ -79,7 +86,7 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
  * `cluster.json` last.
  */
 export async function removeOrderer(name: string, connection: Connection, observer: Observer) {
-  const { clusterDir, client, subjects } = connection;
+  const { clusterDir, client } = connection;
   for (const { channel } of await describeAllChannels(connection)) {
     const { config } = await client.channel(channel).configuration();
     if (![...config.members, ...config.nodes].some((each) => each.name === name)) continue;
@@ -101,7 +108,11 @@ export async function removeOrderer(name: string, connection: Connection, observ
     const kept = moveToRemoved(clusterDir, name);
     removeFile(clusterDir.signingKey(name));
     const orderers = present.orderers.filter((each) => each.name !== name);
-    writeNatsConfiguration(clusterDir, { ...present, orderers }, subjects.prefix);
+    writeNatsConfiguration(
+      clusterDir,
+      { ...present, orderers },
+      prefixInEffect(clusterDir, present),
+    );
     signalNatsReload(clusterDir);
     writeClusterFile(clusterDir, { ...present, orderers });
     return kept;

@@ -17,6 +17,7 @@ import {
   consoleName,
   natsServerName,
 } from '../directory/paths.ts';
+import { prefixInEffect } from '../directory/prefix.ts';
 import {
   isRunning,
   type Launch,
@@ -141,11 +142,12 @@ export async function startNatsServer(
 /** Starts the gateway with the web console, whose buttons control this cluster. */
 export async function startConsole(clusterDir: ClusterDirectory, url: string): Promise<void> {
   const options = ['--controls', '--dir', clusterDir.directory, '--port', new URL(url).port];
+  const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
   const gateway = {
     name: consoleName,
     command: process.execPath,
     parameters: [cairnExecutable, 'gateway', ...options],
-    environment: environmentWithoutSettings(process.env),
+    environment: { ...environmentWithoutSettings(process.env), CAIRN_PREFIX: prefix },
   };
   const isReady = () => fetch(url).then(({ ok }) => ok);
   await launchAndWait(clusterDir, gateway, CONSOLE_READY_TIMEOUT_MS, isReady);

@@ -38,6 +38,7 @@ import {
   clientName,
   natsServerName,
 } from '../directory/paths.ts';
+import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
 import { findProcess, runningProcess } from '../directory/processes.ts';
 import {
   deleteNatsEntry,
@@ -53,16 +54,19 @@ import {
 
 export interface UserSpec {
   readonly name: string;
-  readonly prefix: string;
+  /** Defaults to the cluster's prefix. */
+  readonly prefix?: string | undefined;
   readonly access: UserAccess;
 }
 
 /** Adds a NATS user. Updates the NATS configuration only if the directory contains a cluster. */
-export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: UserSpec) {
+export function addUser(clusterDir: ClusterDirectory, spec: UserSpec) {
+  const { name, access } = spec;
   requireUserName(name);
   return withFileLock(clusterDir, () => {
     const cluster = readClusterFile(clusterDir);
     requireUser(clusterDir, cluster, { name, kind: 'nats', access });
+    const prefix = requirePrefix(clusterDir, cluster, spec.prefix);
     const before = readUsers(clusterDir);
     const generated = generateMissingKeys(clusterDir, [name]);
     const isKnown = before.some((other) => other.name === name);
@@ -80,6 +84,7 @@ export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: 
     const signingKey = publicKeyOf(signingSeedFile);
     return {
       ...user,
+      prefix,
       seedFile,
       signingSeedFile,
       usersFile: clusterDir.natsUsers,
@@ -130,17 +135,14 @@ export function addHttpUser(
  * A problem with one file must not leave the user with access. A damaged file is therefore only
  * reported in `warnings`, and a failed write is thrown only after all other steps have been tried.
  */
-export async function removeUser(
-  clusterDir: ClusterDirectory,
-  { name, prefix }: Omit<UserSpec, 'access'>,
-) {
+export async function removeUser(clusterDir: ClusterDirectory, name: string) {
   if (!existsSync(clusterDir.directory)) throw noSuchUser(clusterDir, name);
   const faults: Faults = { damage: [], failures: [] };
   const { damage, failures } = faults;
   const remove = () => {
     const http = tolerate(damage, () => readHttpUsers(clusterDir));
     if (!http?.users.some((user) => user.name === name)) {
-      return removeNatsUser(clusterDir, { name, prefix }, faults);
+      return removeNatsUser(clusterDir, name, faults);
     }
     tolerate(failures, () => removeFile(clusterDir.token(name)));
     const users = http.users.filter((user) => user.name !== name);
@@ -193,11 +195,7 @@ function tolerate<Result>(errors: unknown[], work: () => Result): Result | undef
   }
 }
 
-function removeNatsUser(
-  clusterDir: ClusterDirectory,
-  { name, prefix }: Omit<UserSpec, 'access'>,
-  { damage, failures }: Faults,
-) {
+function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, failures }: Faults) {
   requireOwnDirectory(clusterDir);
   const save = saveDespite(failures);
   const users = tolerate(damage, () => readUsers(clusterDir)) ?? [];
@@ -205,7 +203,13 @@ function removeNatsUser(
   const isListed = others.length < users.length;
   const cluster = tolerate(damage, () => readClusterFile(clusterDir));
   const regenerate = (): boolean => {
-    writeNatsConfiguration(clusterDir, cluster!, prefix, others, save);
+    writeNatsConfiguration(
+      clusterDir,
+      cluster!,
+      prefixInEffect(clusterDir, cluster!),
+      others,
+      save,
+    );
     return failures.length === 0;
   };
   const isBuiltIn =
