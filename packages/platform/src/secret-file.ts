@@ -1,5 +1,5 @@
 /** Checks whether a secret file is readable by other users or has been replaced. */
-import { statSync } from 'node:fs';
+import { accessSync, constants, statSync } from 'node:fs';
 import { isWindows } from './system.ts';
 
 interface Stats {
@@ -7,22 +7,31 @@ interface Stats {
   readonly uid: number;
 }
 
-/**
- * Returns whether other users can access the file. As in OpenSSH, group permissions count only if
- * this user owns the file. A seed that root provides, such as a Kubernetes secret or a systemd
- * credential, must be readable through a group (or an ACL that looks like one), or this process
- * could not read it.
- */
-function isExposed({ mode, uid }: Stats): boolean {
-  const isOwn = uid === process.getuid?.();
-  return !isWindows() && (mode & (isOwn ? 0o077 : 0o027)) !== 0;
+function isOnReadOnlyMount(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EROFS';
+  }
 }
 
-/** Returns a warning with the fix if other users can read the file, and null otherwise. */
-export function exposureOf(path: string, stats: Stats = statSync(path)): string | null {
-  if (!isExposed(stats)) return null;
-  const mode = (stats.mode & 0o777).toString(8);
-  return `The key file ${path} can be read by other users (mode ${mode}); run: chmod 600 ${path}`;
+/**
+ * Returns a warning with the fix if other users can access the file, and null otherwise.
+ *
+ * As in OpenSSH, a group may read the file only if it is provided to this user, as a Kubernetes
+ * secret or a systemd credential is. Such a file belongs to another user, or is mounted read-only,
+ * and its group (or an ACL that looks like one) is how the provider grants access.
+ */
+export function exposureOf(path: string, { mode, uid }: Stats = statSync(path)): string | null {
+  if (isWindows() || (mode & 0o077) === 0) return null;
+  const isMounted = isOnReadOnlyMount(path);
+  const isProvided = isMounted || uid !== process.getuid?.();
+  if (isProvided && (mode & 0o027) === 0) return null;
+  const fact = `The key file ${path} can be read by other users (mode ${(mode & 0o777).toString(8)})`;
+  const canChange = !isProvided || (!isMounted && process.getuid?.() === 0);
+  if (canChange) return `${fact}; run: chmod 600 ${path}`;
+  return `${fact}. Provide it with mode 440 or 400. For a Kubernetes Secret, set "defaultMode: 0440".`;
 }
 
 /**
