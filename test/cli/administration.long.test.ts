@@ -274,6 +274,9 @@ describe('settings', () => {
       stderr: expect.stringMatching(/1 of 2 required signatures are present/),
     });
     const kept = /is saved in (\S+)\. Have/.exec(refused.stderr)![1]!;
+    const second = await edit('s/timeoutMs: 43/timeoutMs: 46/');
+    expect(second.stderr).toContain('is saved in mychannel.change-2.yaml');
+    renameSync('mychannel.change-2.yaml', join(directory.path, 'second.yaml'));
     const elsewhere = join(directory.path, 'kept.yaml');
     renameSync(kept, elsewhere);
     expect(await done('channel', 'config', 'sign', '-f', elsewhere, '--sign-with', others)).toMatch(

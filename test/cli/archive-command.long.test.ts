@@ -2,8 +2,9 @@
  * Tests the archive of a channel whose voters change. The archive is written, resumed, damaged and
  * repaired, and then read over HTTP by the CLI and by a generic tile client.
  */
+
 import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import {
   existsSync,
@@ -160,7 +161,7 @@ test('an archive resumes across a replacement of all voters, and verifies from b
     [6, 0],
   ]);
   channel.grow(300);
-  const [left, fresh] = ['left', 'fresh'].map((name) => at('blocks', `000.${name}.part`));
+  const [left, fresh] = [randomUUID(), randomUUID()].map((id) => at('blocks', `000.${id}.part`));
   for (const part of [left!, fresh!]) writeFileSync(part, 'of an archiver that was killed');
   utimesSync(left!, 0, 0);
   expect(await archive()).toMatchObject({ exitCode: 0, text: expect.not.stringContaining(note) });

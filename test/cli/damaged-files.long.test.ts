@@ -366,15 +366,16 @@ describe.runIf(process.getuid?.() === 0)("root, in another user's data directory
 
   function prepare() {
     const folder = temporaryFolder();
-    const [data, secret] = [join(folder, 'data'), join(folder, 'private/old.part')];
+    const unfinished = '2026-01-01T00-00-00.000Z.part';
+    const [data, secret] = [join(folder, 'data'), join(folder, 'private', unfinished, 'data.mdb')];
     fs.cpSync(backup, data, { recursive: true });
-    for (const path of [join(data, 'lock'), join(folder, 'private')])
+    for (const path of [join(data, 'lock'), join(secret, '..')])
       fs.mkdirSync(path, { recursive: true, mode: 0o700 });
     spawnSync('chown', ['-R', `${NOBODY}:${NOBODY}`, data]);
     fs.writeFileSync(secret, 'private');
     onTestFinished(() => {
       expect([textOf(secret), fs.statSync(secret).uid]).toEqual(['private', 0]);
-      expect(fs.readdirSync(join(folder, 'private'))).toEqual(['old.part']);
+      expect(fs.readdirSync(join(folder, 'private'))).toEqual([unfinished]);
     });
     return { folder, data, secret };
   }

@@ -8,7 +8,7 @@
 
 import { fstatSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { makeDirectory, movePath, openFile } from '@cairn/platform/files';
+import { isStream, makeDirectory, movePath, openFile } from '@cairn/platform/files';
 import pino from 'pino';
 
 /** The buffer limit for lines that the file or pipe has not accepted. Further lines are dropped. */
@@ -77,8 +77,12 @@ export function openLogFile(file: string, bytesMax: number): LogFile {
   };
   const rotate = (): void => {
     try {
-      movePath(file, `${file}.1`, { unsyncedBecause: 'logging must not wait for the disk' });
-      reopen();
+      // A stream such as /dev/stdout is not this process's file to rename.
+      if (isStream(file)) size = 0;
+      else {
+        movePath(file, `${file}.1`, { unsyncedBecause: 'logging must not wait for the disk' });
+        reopen();
+      }
     } catch {
       // Keep logging to the same file, and try again after another `bytesMax` bytes.
       size = 0;

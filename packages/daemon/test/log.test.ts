@@ -1,17 +1,21 @@
 import {
+  closeSync,
   existsSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createLog } from '../src/log.ts';
+import { openLogFile } from '../src/log-file.ts';
 import { until } from './support/running-cluster.ts';
 
 let folder = '';
@@ -47,6 +51,20 @@ describe('a log', () => {
     expect(lines().filter(({ channel }) => channel !== undefined)).toEqual(
       Array.from({ length: 1000 }, () => expect.objectContaining(ofChannel)),
     );
+  });
+
+  test('does not rotate a stream such as /dev/stdout', async () => {
+    const [stdout, redirected] = [join(folder, 'stdout'), join(folder, 'job.log')];
+    const descriptor = openSync(redirected, 'a');
+    symlinkSync(`/dev/fd/${descriptor}`, stdout);
+    const log = openLogFile(stdout, 1);
+    for (const count of [1, 2, 3]) {
+      log.write('{}\n');
+      log.flush();
+      await until(async () => linesIn(redirected).length === count);
+    }
+    closeSync(descriptor);
+    expect(readdirSync(folder).sort()).toEqual(['job.log', 'stdout']);
   });
 
   test('can be flushed right after it is created, before anything is written', () => {

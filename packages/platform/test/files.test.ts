@@ -1,4 +1,5 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ import {
   withSafeFiles,
   writeFile,
   writeLargeFile,
+  writeOutput,
 } from '../src/files/index.ts';
 import { readTextFile } from '../src/text.ts';
 
@@ -106,8 +108,13 @@ describe.each(Object.entries(writers))('%s', (_, write) => {
 
 test('a write deletes the temporary files of killed processes, and no others', () => {
   const { pid: ended } = spawnSync('true');
-  const others = [`key.${process.ppid}-ab.tmp`, `other.${ended}.tmp`, 'key.old.tmp'];
-  for (const name of [`key.${ended}.tmp`, `key.${ended}-ab.tmp`, ...others]) {
+  const others = [
+    `key.${process.ppid}-0123abcd.tmp`,
+    `other.${ended}-0123abcd.tmp`,
+    `key.${ended}.tmp`,
+    `key.${ended}-12.tmp`,
+  ];
+  for (const name of [`key.${ended}-0123abcd.tmp`, ...others]) {
     fs.writeFileSync(at(name), 'ha');
   }
   writeFile(at('key'), 'secret', { mode: 0o600 });
@@ -125,8 +132,102 @@ test('a pipe or device is written directly, and a directory is rejected', async 
   expect(() => writeFile(folder, 'x')).toThrow(/it is a directory/);
 });
 
-test('missing directories are not created if the caller forbids it', () => {
-  const write = () => writeFile(at('missing/file'), 'x', { createParents: false });
+test('a large write deletes its own abandoned partial files, and no others', async () => {
+  const others = ['database.tar.001.part', 'file.part'];
+  for (const name of [`file.${randomUUID()}.part`, ...others]) {
+    fs.writeFileSync(at(name), 'old');
+    fs.utimesSync(at(name), 0, 0);
+  }
+  await writers.writeLargeFile(at('file'), 'new');
+  expect(fs.readdirSync(folder).sort()).toEqual(['file', ...others].sort());
+});
+
+test.each(['a', 'w'])('output to a descriptor opened with "%s" keeps the other lines', (flags) => {
+  const descriptor = fs.openSync(at('job.log'), flags);
+  onTestFinished(() => fs.closeSync(descriptor));
+  fs.symlinkSync(`/dev/fd/${descriptor}`, at('stdout'));
+  fs.writeSync(descriptor, 'earlier\n');
+  writeOutput(at('stdout'), 'proof\n');
+  fs.writeSync(descriptor, 'later\n');
+  expect(read('job.log')).toBe('earlier\nproof\nlater\n');
+});
+
+test.runIf(process.platform === 'linux')("output is appended to another process's log", () => {
+  fs.writeFileSync(at('job.log'), 'earlier\n');
+  const log = fs.openSync(at('job.log'), 'a');
+  const other = spawn('cat', { stdio: ['pipe', log, 'ignore'] });
+  onTestFinished(() => void other.kill());
+  fs.closeSync(log);
+  writeOutput(`/proc/${other.pid}/fd/1`, 'proof\n');
+  expect(read('job.log')).toBe('earlier\nproof\n');
+});
+
+test('a mount point is overwritten with output, but never with data that must be atomic', () => {
+  fs.writeFileSync(at('file'), 'a longer text');
+  failWith('rename', 'EBUSY');
+  expect(() => writeFile(at('file'), 'state')).toThrow(/it is a mount point/);
+  expect(read('file')).toBe('a longer text');
+  writeOutput(at('file'), 'proof');
+  expect([fs.readdirSync(folder), read('file')]).toEqual([['file'], 'proof']);
+});
+
+/** Runs `work` without root's exemption from file permissions. */
+function unprivileged(work: () => void): void {
+  if (!isRoot) return work();
+  fs.chownSync(folder, NOBODY, NOBODY);
+  process.seteuid!(NOBODY);
+  try {
+    work();
+  } finally {
+    process.seteuid!(0);
+  }
+}
+
+test('files are written and moved into a directory that cannot be read', () => {
+  unprivileged(() => {
+    fs.mkdirSync(at('drop'), 0o300);
+    writeOutput(at('drop/proof'), 'proof');
+    writeFile(at('backup/data'), 'blocks');
+    movePath(at('backup'), at('drop/backup'));
+    makeDirectory(at('drop/new'));
+  });
+  fs.chmodSync(at('drop'), 0o700);
+  expect([read('drop/proof'), read('drop/backup/data')]).toEqual(['proof', 'blocks']);
+});
+
+test('output overwrites a writable file in a directory that is not writable', () => {
+  unprivileged(() => {
+    writeFile(at('fixed/proof'), 'a longer text');
+    fs.chmodSync(at('fixed'), 0o500);
+    writeOutput(at('fixed/proof'), 'proof');
+    expect(() => writeOutput(at('fixed/other'), 'x')).toThrow(/permission denied/);
+  });
+  fs.chmodSync(at('fixed'), 0o700);
+  expect(read('fixed/proof')).toBe('proof');
+});
+
+test.runIf(isRoot && process.platform === 'linux')(
+  "root opens another user's files without a temporary directory, or explains what it needs",
+  () => {
+    fs.chownSync(folder, NOBODY, NOBODY);
+    fs.writeFileSync(at('data'), 'blocks');
+    vi.stubEnv('TMPDIR', at('missing'));
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const open = () =>
+      withSafeFiles(folder, { names: ['data'], mode: 0o600 }, (safe) =>
+        fs.readFileSync(join(safe, 'data'), 'utf8'),
+      );
+    expect(open()).toBe('blocks');
+    vi.spyOn(fs, 'mkdtempSync').mockImplementation(() => {
+      throw Object.assign(new Error('EROFS'), { code: 'EROFS' });
+    });
+    applyMocks();
+    expect(open).toThrow(/missing: the file system is read-only. Set TMPDIR/);
+  },
+);
+
+test('output creates no directories', () => {
+  const write = () => writeOutput(at('missing/file'), 'x');
   expect(write).toThrow(/no such file or directory/);
   expect(fs.readdirSync(folder)).toEqual([]);
 });

@@ -41,5 +41,5 @@ export type {
   StoredEntry,
   SubtreeRoot,
 } from './types.ts';
-export { BACKUPS } from './unfinished.ts';
+export { BACKUPS, isUnfinishedBackup } from './unfinished.ts';
 export { type StoreFinding, verifyStore } from './verify.ts';

@@ -1,22 +1,34 @@
 /**
  * Deletes partial backups and restores that a killed process left in a data directory. Only the
  * holder of the directory lock creates them, so any that exist when the lock is acquired are stale.
+ * Other programs use the suffix `.part` too, so only Cairn's own names are deleted.
  */
 
-import { join } from 'node:path';
-import { errnoOf, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
+import { lstatSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { errnoOf, namesIn, removeTree } from '@cairn/platform/files';
 
 /** The subdirectory in which a running orderer writes its backups. */
 export const BACKUPS = 'backups';
 
+/** Matches the working copies of a restore, a salvage and a downgrade. */
+const isWorkingCopy = (path: string): boolean =>
+  /^(restored|salvaged|sorted-\d+)\.part$/.test(basename(path));
+
+/** Recognizes an incomplete backup by its name, which is a timestamp, and by its contents. */
+export const isUnfinishedBackup = (path: string): boolean =>
+  /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.part$/.test(basename(path)) &&
+  lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === true &&
+  namesIn(path).every((name) => /^(data|lock)\.mdb\b/.test(name));
+
 export async function removeUnfinished(directory: string): Promise<void> {
-  for (const folder of [directory, join(directory, BACKUPS)]) {
-    for (const name of namesIn(folder).filter((each) => each.endsWith(PARTIAL_SUFFIX))) {
-      await removeTree(join(folder, name)).catch((error: unknown) => {
-        // Ignore file system errors. For example, root refuses to follow a `backups` link that
-        // another user owns, and that user's orderer then cleans up instead.
-        if (errnoOf(error) !== '') throw error;
-      });
-    }
+  const pathsIn = (folder: string) => namesIn(folder).map((name) => join(folder, name));
+  const backups = pathsIn(join(directory, BACKUPS)).filter(isUnfinishedBackup);
+  for (const path of [...pathsIn(directory).filter(isWorkingCopy), ...backups]) {
+    await removeTree(path).catch((error: unknown) => {
+      // Ignore file system errors. For example, root refuses to follow a `backups` link that
+      // another user owns, and that user's orderer then cleans up instead.
+      if (errnoOf(error) !== '') throw error;
+    });
   }
 }

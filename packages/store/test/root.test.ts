@@ -42,8 +42,11 @@ test('the next process that opens a data directory removes unfinished copies, an
   const open = (readOnly: boolean) =>
     openLmdbDisk({ directory: data, mapBytes: 2 ** 30, fatal, readOnly });
   await (await open(false)).close();
-  const unfinished = ['restored.part', 'backups/two.part'].map((name) => join(data, name));
-  for (const path of [...unfinished, join(data, 'backups/one')]) {
+  const unfinished = ['restored.part', 'backups/2026-01-01T00-00-00.000Z.part'].map((name) =>
+    join(data, name),
+  );
+  const others = ['backups/one', 'backups/two.part', 'notes.part'].map((name) => join(data, name));
+  for (const path of [...unfinished, ...others]) {
     mkdirSync(path, { recursive: true });
     writeFileSync(join(path, 'data.mdb'), 'half');
   }
@@ -51,5 +54,5 @@ test('the next process that opens a data directory removes unfinished copies, an
   expect(unfinished.filter((path) => existsSync(path))).toEqual(unfinished);
   await (await open(false)).close();
   expect(unfinished.filter((path) => existsSync(path))).toEqual([]);
-  expect(readdirSync(join(data, 'backups'))).toEqual(['one']);
+  expect(others.filter((path) => existsSync(path))).toEqual(others);
 });

@@ -7,7 +7,7 @@ import {
   jsonOfCommitted,
   type VerifiedBlock,
 } from '@cairn/client';
-import { writeFile } from '@cairn/platform/files';
+import { writeOutput } from '@cairn/platform/files';
 import { nameSchema } from '@cairn/settings';
 import { formatCount, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -150,7 +150,7 @@ export const fetchCommand = defineCommand({
       return { notes };
     }
     if (out === undefined) return { json, text: shown.text(terminal.columns), notes };
-    writeFile(out, bytes, { createParents: false });
+    writeOutput(out, bytes);
     const written = `${name} (${formatCount(bytes.length, 'byte')}, verified) written to ${out}.`;
     return { json, notes: [...notes, written] };
   },

@@ -6,7 +6,7 @@
 import type { ChannelClient } from '@cairn/client';
 import { addHandovers } from '@cairn/client/verification';
 import { nodeCrypto } from '@cairn/platform';
-import { writeFile } from '@cairn/platform/files';
+import { writeOutput } from '@cairn/platform/files';
 import { proveWithWitness } from '@cairn/witness';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
@@ -72,7 +72,7 @@ export const proveCommand = defineCommand({
     });
     const json = { status: 200, channel, id, proof };
     if (out === undefined) return { json, text: proof.trimEnd() };
-    writeFile(out, proof, { createParents: false });
+    writeOutput(out, proof);
     return { json, notes: howToVerify({ ...input, out }, session.terminal) };
   },
 });

@@ -28,7 +28,7 @@ import {
   settingsOf,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { writeFile } from '@cairn/platform/files';
+import { writeOutput } from '@cairn/platform/files';
 import { readSeedFile } from '@cairn/settings';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
@@ -135,7 +135,7 @@ export async function sendChange(
       settings,
     );
     if (typeof out === 'string' && !sameSettings(before.config, settings)) {
-      writeFile(out, formatChangeFile({ ...place, approvals, settings }), { createParents: false });
+      writeOutput(out, formatChangeFile({ ...place, approvals, settings }));
       return { before, settings, receipt: null, isUnchanged: false, keptIn: out };
     }
     try {

@@ -1,5 +1,5 @@
 /**
- * Moves a directory of files, even across file systems. The target appears complete or not at all,
+ * Moves a backup directory, even across file systems. The target appears complete or not at all,
  * and the source is removed only afterwards.
  */
 
@@ -16,13 +16,14 @@ import {
   removeTree,
   writeLargeFile,
 } from '@cairn/platform/files';
+import { isUnfinishedBackup } from '@cairn/store';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /** Moves `from` into `folder` and returns the new path. */
 export async function moveDirectory(from: string, folder: string): Promise<string> {
   makeDirectory(folder);
-  await removeStalePartials(folder);
+  await removeStalePartials(folder, isUnfinishedBackup);
   const target = resolve(folder, basename(from));
   try {
     movePath(from, target);

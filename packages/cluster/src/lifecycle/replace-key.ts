@@ -45,7 +45,9 @@ export async function replaceKeyHere(
   orderer: Orderer & Pick<OrdererConfig, 'keys'>,
 ): Promise<string> {
   const seed = orderer.keys.signingSeedFile;
-  const files = { seed, next: `${seed}.next`, old: `${seed}.old` };
+  // Operators name their own copies `.old`. Such a copy must not be destroyed, or be mistaken for
+  // the sign of a finished replacement.
+  const files = { seed, next: `${seed}.next`, old: `${seed}.cairn-replaced` };
   const isReplaced = existsSync(files.old) && !existsSync(files.next);
   if (!isReplaced) {
     await requireNoMember(orderer);

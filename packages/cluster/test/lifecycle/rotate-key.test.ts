@@ -73,9 +73,21 @@ test('an interrupted replacement resumes with the seed that it generated', async
 test('an interrupted deletion of the old seed is completed, and the new seed is kept', async () => {
   const { seedFile, words } = await orderer();
   const key = publicKeyOf(seedFile);
-  writeFileSync(`${seedFile}.old`, `${encodeSeed(new Uint8Array(32).fill(3))}\n`, { mode: 0o600 });
+  writeFileSync(`${seedFile}.cairn-replaced`, `${encodeSeed(new Uint8Array(32).fill(3))}\n`, {
+    mode: 0o600,
+  });
   expect((await cairn(words)).out).toBe(`The signing key is ${key}.`);
-  expect(existsSync(`${seedFile}.old`)).toBe(false);
+  expect(existsSync(`${seedFile}.cairn-replaced`)).toBe(false);
+});
+
+test("the operator's copy of a seed is kept, and does not pass for a finished replacement", async () => {
+  const { directory, seedFile, words } = await orderer();
+  await (await opened(directory)).disk.close();
+  const before = readFileSync(seedFile, 'utf8');
+  writeFileSync(`${seedFile}.old`, before, { mode: 0o600 });
+  expect((await cairn(words)).exitCode).toBe(0);
+  expect(readFileSync(seedFile, 'utf8')).not.toBe(before);
+  expect(readFileSync(`${seedFile}.old`, 'utf8')).toBe(before);
 });
 
 test('nothing changes if CAIRN_DIRECTORY is needed to find the data but is not set', async () => {

@@ -19,6 +19,7 @@ const systemReasons: Readonly<Record<string, string>> = {
   EROFS: 'the file system is read-only',
   ENOENT: 'no such file or directory',
   ENOTDIR: 'a part of the path is not a directory',
+  EBUSY: 'it is a mount point or is in use',
   EISDIR: 'it is a directory',
   ENOSPC: 'the disk is full',
   EMFILE: 'too many files are open',

@@ -15,6 +15,7 @@ export { resolveLinks } from './links.ts';
 export { openFile, openInput, withSafeFiles } from './open.ts';
 export {
   createFile,
+  isStream,
   linkFile,
   makeDirectory,
   movePath,
@@ -23,4 +24,5 @@ export {
   removeFile,
   syncPath,
   writeFile,
+  writeOutput,
 } from './write.ts';

@@ -15,6 +15,8 @@ type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** The suffix of a large file or a directory that is still being written. */
 export const PARTIAL_SUFFIX = '.part';
+/** The name under which `writeLargeFile` writes a file. */
+const PARTIAL_FILE = /\.[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.part$/;
 /** A partial file that has not been modified for this long is considered abandoned. */
 const STALE_AFTER_MS = 3_600_000;
 const SYNC_INTERVAL_MS = 100;
@@ -52,7 +54,7 @@ export async function writeLargeFile(
   makeDirectory(dirname(path));
   const target = resolveLinks(path);
   const directory = dirname(target);
-  await removeStalePartials(directory);
+  await removeStalePartials(directory, (each) => PARTIAL_FILE.test(each));
   await withEntry('write', target, async (pinned) => {
     if (directoriesWithoutRename.has(directory)) return await fill(truncate(path, mode), gather);
     const partial = `${pinned}.${randomUUID()}${PARTIAL_SUFFIX}`;
@@ -106,11 +108,14 @@ export async function removeTree(path: string): Promise<void> {
   await syncDirectory(resolveLinks(dirname(path)));
 }
 
-/** Deletes partial files that a killed process left, but not those that are still being written. */
-export async function removeStalePartials(directory: string): Promise<void> {
+/**
+ * Deletes partial files that a killed process left, but not those that are still being written.
+ * Other programs use the same suffix, so `isOwn` must recognize the whole name.
+ */
+export async function removeStalePartials(directory: string, isOwn: (path: string) => boolean) {
   for (const name of await readdir(directory).catch(() => [])) {
-    if (!name.endsWith(PARTIAL_SUFFIX)) continue;
     const path = join(directory, name);
+    if (!isOwn(path)) continue;
     // A directory's own modification time does not change while its files grow.
     const isStale = [path, ...namesIn(path).map((inside) => join(path, inside))].every((each) => {
       const modifiedMs = fs.lstatSync(each, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();

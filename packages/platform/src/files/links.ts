@@ -44,6 +44,10 @@ export const needsPinning = (directory: string): boolean =>
 
 export const pathOfDescriptor = (descriptor: number): string => `/proc/self/fd/${descriptor}`;
 
+/** Returns whether a resolved path names an open file, as /dev/stdout does. */
+export const isDescriptorPath = (path: string): boolean =>
+  /^\/(dev|proc\/\d+(\/task\/\d+)?)\/fd\/\d+$/.test(path);
+
 export const untrustedLink = (path: string): FileError =>
   new FileError(
     `${path} is a link in a directory that another user can write to, so root does not follow it. Remove the link, or run the command as that user.`,
@@ -79,9 +83,8 @@ export function resolveLinks(path: string, { isInput = false } = {}): string {
   // The link can be replaced at any moment. The check must apply to the link that was read.
   const { ino, uid } = lstatSync(entry);
   if (ino !== own.ino || uid !== own.uid) return resolveLinks(path, { isInput });
-  // Links in /proc describe a pipe, socket or deleted file with a text that is not a path.
-  const hasNoPath =
-    entry.startsWith('/proc/') && /^(pipe|socket):\[\d+\]$| \(deleted\)$/.test(text);
+  // A descriptor stands for an open file, which may have no name, and is not the same as that name.
+  const hasNoPath = isDescriptorPath(entry) && !statSync(entry).isDirectory();
   const next = isAbsolute(text) ? text : `${directory}/${text}`;
   const resolved = hasNoPath ? entry : resolveLinks(next, { isInput });
   const target = (hasNoPath ? statSync : lstatSync)(resolved, { throwIfNoEntry: false });

@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { attempt, errnoOf, ignoreUnsupported } from './errors.ts';
+import { attempt, errnoOf, FileError, ignoreUnsupported, systemReason } from './errors.ts';
 import {
   isRoot,
   needsPinning,
@@ -114,6 +114,20 @@ function openWithFlags(path: string, flags: number, mode: number): number {
   });
 }
 
+/** A container with a read-only root file system can usually still write to /dev/shm. */
+function makeStandIn(directory: string): string {
+  let cause: unknown;
+  for (const parent of [tmpdir(), '/dev/shm']) {
+    try {
+      return mkdtempSync(join(parent, 'cairn-'));
+    } catch (error) {
+      cause ??= error;
+    }
+  }
+  const message = `Root needs a temporary directory to open ${directory} safely, but cannot write to ${tmpdir()}: ${systemReason(cause)}. Set TMPDIR to a writable directory, or run the command as the owner of the data.`;
+  throw new FileError(message, { cause });
+}
+
 /**
  * Lets a library such as LMDB open files by name without following another user's links. `open`
  * receives a directory that contains the named files, and must open them before it returns.
@@ -126,7 +140,7 @@ export function withSafeFiles<Result>(
   if (!isRoot()) return open(directory);
   const paths = names.map((name) => resolveLinks(join(directory, name)));
   if (!needsPinning(resolveLinks(directory))) return open(directory);
-  const standIn = mkdtempSync(join(tmpdir(), 'cairn-'));
+  const standIn = makeStandIn(directory);
   const descriptors: number[] = [];
   try {
     for (const [at, path] of paths.entries()) {

@@ -22,7 +22,7 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { isWindows } from '../system.ts';
 import { attempt, errnoOf, ignoreUnsupported, isRenameUnsupported } from './errors.ts';
-import { isRoot, resolveLinks, withEntry } from './links.ts';
+import { isDescriptorPath, isRoot, resolveLinks, withEntry } from './links.ts';
 import { createEntry, inheritOwner, openFile } from './open.ts';
 
 type Content = string | Uint8Array;
@@ -37,8 +37,6 @@ export interface WriteOptions extends SyncOptions {
   readonly mode?: number;
   /** A file whose mode and owner to copy. Defaults to the file that is replaced. */
   readonly like?: string | undefined;
-  /** Whether to create missing directories. Defaults to true. */
-  readonly createParents?: boolean;
 }
 
 function withDescriptor(descriptor: number, work: (descriptor: number) => void): void {
@@ -63,6 +61,19 @@ export function syncPath(path: string): void {
   if (isWindows() && statSync(path).isDirectory()) return;
   const open = () => openSync(path, isWindows() ? 'r+' : 'r');
   attempt('sync', path, () => withDescriptor(open(), syncDescriptor));
+}
+
+/**
+ * Syncs the directory entry of `path`. A drop directory cannot be opened without read permission.
+ * There, syncing the file itself is the most that can be done.
+ */
+function syncEntry(path: string): void {
+  try {
+    syncPath(dirname(path));
+  } catch (error) {
+    if (errnoOf(error) !== 'EACCES') throw error;
+    syncPath(path);
+  }
 }
 
 /** Writes all the content and closes the file. Unlike `writeSync`, resumes after a short write. */
@@ -92,23 +103,55 @@ export function makeDirectory(path: string, mode = 0o777): void {
       // Another process has created the directory, but may not have synced it yet.
       if (errnoOf(error) !== 'EEXIST') throw error;
     }
-    syncPath(dirname(path));
+    syncEntry(path);
   });
 }
 
+/** Returns whether `path` is a pipe, a device or an open file, which must never be replaced. */
+export function isStream(path: string): boolean {
+  const target = resolveLinks(path);
+  const stats = statSync(target, { throwIfNoEntry: false });
+  return isDescriptorPath(target) || stats?.isFile() === false;
+}
+
+function writeStream(path: string, content: Content): void {
+  const target = resolveLinks(path);
+  // Reopening a redirected file would give it a second offset, and the shell's next write would
+  // overwrite this one. A pipe is reopened, because its descriptor may be non-blocking.
+  const isOwnFile = statSync(target).isFile() && dirname(target) === resolveLinks('/dev/fd');
+  if (isOwnFile) writeFileSync(Number(basename(target)), content);
+  else fill(openFile(path, 'a'), content, false);
+}
+
 /**
- * Replaces a file atomically. If `path` is a symbolic link, the link's target is replaced. A pipe
- * or device is written directly.
+ * Replaces a file atomically, and creates missing directories. If `path` is a symbolic link, the
+ * link's target is replaced. A stream is written directly.
  */
 export function writeFile(path: string, content: Content, options: WriteOptions = {}): void {
-  const { mode = 0o644, like = path, createParents = true, unsyncedBecause } = options;
+  makeDirectory(dirname(path));
+  replaceFile(path, content, options);
+}
+
+/**
+ * Writes a command's result to the file that the user named. Creates no directories. A file that is
+ * writable but not replaceable, such as a mount point, is overwritten in place.
+ */
+export function writeOutput(path: string, content: Content): void {
+  try {
+    replaceFile(path, content, {});
+  } catch (error) {
+    const isFixed = ['EBUSY', 'EROFS', 'EACCES'].includes(errnoOf(error));
+    if (!isFixed || !existsSync(path) || isStream(path)) throw error;
+    attempt('write', path, () => fill(openFile(path, 'w'), content));
+  }
+}
+
+function replaceFile(path: string, content: Content, options: WriteOptions): void {
+  const { mode = 0o644, like = path, unsyncedBecause } = options;
   const isSynced = unsyncedBecause === undefined;
-  if (createParents) makeDirectory(dirname(path));
   attempt('write', path, () => {
+    if (isStream(path)) return writeStream(path, content);
     const target = resolveLinks(path);
-    if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) {
-      return fill(openFile(path, 'w'), content, false);
-    }
     const model = statSync(resolveLinks(like), { throwIfNoEntry: false });
     const replace = (pinned: string): void => {
       const temporary = `${pinned}.${process.pid}-${randomBytes(4).toString('hex')}.tmp`;
@@ -130,7 +173,7 @@ export function writeFile(path: string, content: Content, options: WriteOptions 
       else if (errnoOf(error) === 'ENOENT') withEntry(target, replace);
       else throw error;
     }
-    if (isSynced) syncPath(dirname(target));
+    if (isSynced) syncEntry(target);
   });
 }
 
@@ -138,7 +181,7 @@ export function writeFile(path: string, content: Content, options: WriteOptions 
 function removeStaleTemporaries(target: string): void {
   const start = `${basename(target)}.`;
   for (const name of namesIn(dirname(target)).filter((each) => each.startsWith(start))) {
-    const pid = /^(\d+)(-[0-9a-f]+)?\.tmp$/.exec(name.slice(start.length))?.[1];
+    const pid = /^(\d+)-[0-9a-f]{8}\.tmp$/.exec(name.slice(start.length))?.[1];
     if (pid === undefined || isOtherLiveProcess(Number(pid))) continue;
     rmSync(join(dirname(target), name), { force: true });
   }
@@ -196,7 +239,8 @@ export function movePath(from: string, to: string, { unsyncedBecause }: SyncOpti
     withEntry(from, (source) => withEntry(to, (target) => renameSync(source, target))),
   );
   if (unsyncedBecause !== undefined) return;
-  for (const directory of new Set([dirname(to), dirname(from)])) syncPath(directory);
+  syncEntry(to);
+  if (dirname(from) !== dirname(to)) syncPath(dirname(from));
 }
 
 /** Creates `path` as a link to `target`. */

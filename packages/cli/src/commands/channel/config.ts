@@ -1,5 +1,6 @@
 /** `cairn channel config`, `freeze` and `unfreeze`: change the settings of a running channel. */
 
+import { existsSync } from 'node:fs';
 import type { ChannelClient, Configuration } from '@cairn/client';
 import {
   byKey,
@@ -21,7 +22,7 @@ import {
   waitForMembership,
 } from '@cairn/cluster';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
-import { writeFile } from '@cairn/platform/files';
+import { writeFile, writeOutput } from '@cairn/platform/files';
 import { formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { savedChangeResult } from '../../channel-changes/change-command.ts';
@@ -202,7 +203,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
   const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
   const given = change.approvals.filter((approval) => !outdated.includes(approval));
   const approvals = merged(given, signApprovals(signers, change, change.settings));
-  writeFile(file, formatChangeFile({ ...change, approvals }));
+  writeOutput(file, formatChangeFile({ ...change, approvals }));
   const dropped = outdated.filter((old) => !approvals.some(({ key }) => key === old.key));
   const unknown = `The current settings are unavailable, so the differences cannot be shown. Review ${file} yourself.`;
   const keys = signers.map(keyOf).join(', ');
@@ -240,7 +241,9 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
         return await apply(change, channel, input, session);
       } catch (error) {
         if (!isNotApproved(error)) throw error;
-        const kept = `${name}.change.yaml`;
+        // An earlier change may still be collecting signatures.
+        let kept = `${name}.change.yaml`;
+        for (let count = 2; existsSync(kept); count++) kept = `${name}.change-${count}.yaml`;
         const approvals = allApprovals(change, before, input, session);
         writeFile(kept, formatChangeFile({ ...change, approvals }));
         const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
