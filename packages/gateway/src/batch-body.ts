@@ -1,5 +1,5 @@
 /** Reads and parses the JSON body of the routes that submit several transactions. */
-import { CairnError, cairnError } from '@cairn/transport';
+import { type CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { RouteRequest } from './route.ts';
 
