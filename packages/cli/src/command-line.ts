@@ -7,11 +7,11 @@ import { parseArgs } from 'node:util';
 import { nearestOf } from '@cairn/client';
 import { usageError } from '@cairn/toolkit';
 import {
-  areExclusive,
   type Command,
   type Named,
   type Option,
   type RawValues,
+  readOptionText,
   valuesOf,
 } from './command.ts';
 import { labelOf } from './modes.ts';
@@ -181,8 +181,8 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
 }
 
 /** Returns the typed values by key. Throws if one of them would silently replace another. */
-function collectValues(command: Command, words: readonly Word[]): Record<string, string | boolean> {
-  const typed: Record<string, string | boolean> = {};
+function collectValues(command: Command, words: readonly Word[]): RawValues {
+  const typed: Record<string, unknown> = {};
   const fault = (text: string) => usageError(`${text}. See "cairn ${command.name} --help".`);
   for (const { option, name, value } of words) {
     if (option === undefined) throw fault(`Unknown argument: ${name}`);
@@ -192,11 +192,13 @@ function collectValues(command: Command, words: readonly Word[]): Record<string,
     if (!isOverridable && (typed[key] ?? value) !== value) {
       throw fault(`--${flag} can be given only once`);
     }
-    const rival = command.options.find((other) => areExclusive(option, other) && typed[other.key]);
-    if (rival !== undefined && value !== false) {
-      throw fault(`${labelOf(rival)} cannot be combined with ${labelOf(option)}`);
-    }
-    typed[key] = value;
+    typed[key] = kind === 'boolean' ? readOptionText(kind, String(value)) : value;
+  }
+  const given = command.options.filter(({ key }) => typed[key]);
+  for (const option of given) {
+    const rival = given.find(({ key }) => key === option.excludes);
+    if (rival !== undefined)
+      throw fault(`${labelOf(option)} cannot be combined with ${labelOf(rival)}`);
   }
   return typed;
 }

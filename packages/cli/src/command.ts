@@ -244,7 +244,7 @@ const booleanWords = new Map([
   ...['0', 'false', 'no', 'off'].map((word) => [word, false] as const),
 ]);
 
-export const areExclusive = (one: Option, other: Option): boolean =>
+const areExclusive = (one: Option, other: Option): boolean =>
   one.excludes === other.key || other.excludes === one.key;
 
 /** Collects the values for the schema. The command line overrides environment variables. */

@@ -2,11 +2,11 @@
  * Validates the options of API calls at run time, because JavaScript callers and casts bypass the
  * types.
  *
- * Each table has an entry for every option, so a new option does not compile without its check.
+ * Each call declares its options in one table. A new option does not compile without its check, and
+ * `test/inputs.test.ts` fails until a probe shows its effect.
  */
 import { asBytes, isPlausibleUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
-import { rejectCondition } from './conditions.ts';
 import { nearestOf } from './nearest.ts';
 import type {
   BlockOptions,
@@ -21,8 +21,8 @@ import type {
   SubmitManyOptions,
   SubmitOptions,
 } from './options.ts';
+import { rejectHarmful, releasedCalls } from './released-options.ts';
 import { isSignal } from './signals.ts';
-import { findIntendedOption } from './typos.ts';
 
 /** Returns null for a valid value, or a description of valid values that follows "must be". */
 export type Check = (value: unknown) => string | null;
@@ -177,36 +177,17 @@ export const followChecks: Checks<FollowOptions> = {
   onConnectionChange: must((value) => typeof value === 'function', 'a function'),
 };
 
-/** Calls in which an ignored typo could silently change what is written, or to which ledger. */
-const strictCalls: ReadonlySet<string> = new Set([
-  'connect',
-  'channel',
-  'submit',
-  'submitMany',
-  'submitAtomic',
-  'append',
-  'history',
-  'configure',
-]);
-
 /**
- * Calls that reject every unknown option. For example, if `history` ignored a filter, it would
- * return versions that the caller has already processed. Calls that are not listed only warn,
- * because released applications may pass them unknown options.
- */
-const closedCalls: ReadonlySet<string> = new Set(['history', 'submitAtomic', 'An item']);
-
-/**
- * Validates options. Unknown options only cause a warning, because applications written for the
- * first release pass them. Conditions and filters (`conditions.ts`) are always rejected, and
- * likely typos (`typos.ts`) are rejected in strict calls.
+ * Validates options. A call rejects every option that `checks` does not declare, unless
+ * `released-options.ts` lists it, because released applications may pass it unknown options.
  */
 export function checkOptions<Options extends object>(
   call: string,
   options: Options,
   checks: Checks<Options>,
 ): void {
-  const isStrict = strictCalls.has(call);
+  const released = releasedCalls[call];
+  const isStrict = released === undefined || released.typos !== undefined;
   if (options === null || typeof options !== 'object' || (isStrict && isWrongContainer(options))) {
     throw malformed(`${call} takes its options as an object, not ${kindOf(options)}.`);
   }
@@ -218,7 +199,7 @@ export function checkOptions<Options extends object>(
   // `for...in` skips the getters and methods that a class defines.
   for (const name of namesOfClasses(options)) {
     if (Object.hasOwn(checks, name)) checkOption(call, name as keyof Options, options, checks);
-    else rejectHarmful(call, name, options, checks);
+    else rejectHarmful(call, name, options, Object.keys(checks));
   }
 }
 
@@ -238,19 +219,11 @@ function checkOption<Options extends object>(
 }
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {
-  const isClosed = closedCalls.has(call);
-  if (!isClosed) rejectHarmful(call, name, options, checks);
+  const { isClosed } = releasedCalls[call] ?? { isClosed: true };
+  if (!isClosed) rejectHarmful(call, name, options, Object.keys(checks));
   const message = `${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`;
   if (isClosed) throw malformed(message);
   warnOnce(message);
-}
-
-function rejectHarmful(call: string, name: string, options: object, checks: object): void {
-  const known = Object.keys(checks);
-  const missing = known.filter((each) => Reflect.get(options, each) === undefined);
-  const meant = strictCalls.has(call) ? findIntendedOption(name, missing) : null;
-  if (meant === null) return rejectCondition(call, name, options, known);
-  throw malformed(`${call} has no option ${JSON.stringify(name)}. Did you mean ${meant}?`);
 }
 
 /** Also recognizes plain objects from another realm, which has its own `Object.prototype`. */

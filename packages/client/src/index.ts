@@ -23,7 +23,6 @@ export {
   connect,
   createClient,
 } from './client.ts';
-export { rejectConditions } from './conditions.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
 export {
@@ -61,13 +60,13 @@ export type {
   Time,
   TraceHeaders,
 } from './options.ts';
-
 export { jsonOf, textOf } from './payload.ts';
 export type { FoundState } from './read/find-state.ts';
 export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
 export type { BlockRange } from './read/ranges.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
+export { rejectConditions } from './released-options.ts';
 export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';

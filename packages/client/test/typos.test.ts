@@ -2,7 +2,7 @@
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { SubmitOptions } from '../src/index.ts';
-import { findIntendedOption } from '../src/typos.ts';
+import { findIntendedOption } from '../src/released-options.ts';
 import { CHANNEL } from './support/sample-channel.ts';
 import { receiptOf, serveBatch, stage } from './support/scripted-orderer.ts';
 

@@ -137,7 +137,6 @@ export const atomicRoute: Route = {
     ...channelParameters,
     ...submissionHeaders.filter(({ name }) => !signatureHeaders.includes(name)),
   ],
-  isStrict: true,
   body: `\`${EXAMPLE}\`, at most 1 MiB. Each transaction has either an \`id\`, or a \`key\` and \`after\`. For binary data, send \`payload\` in base64 instead of \`text\`. A signed transaction also has \`author\` and \`signature\`. Repeating the same request is always safe.`,
   bodyContent: { [contentTypes.json]: atomicBatchSchema },
   answer:

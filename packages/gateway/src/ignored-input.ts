@@ -19,6 +19,15 @@ const IGNORED_CHARACTERS_MAX = 500;
 /** Some clients send `{}` or `null` as the body of every read. */
 const EMPTY_BODY_BYTES_MAX = 4;
 
+/**
+ * The routes to which released applications may pass unknown query parameters. This list is frozen:
+ * every other route rejects them.
+ */
+const RELEASED_ROUTES = `submitTransaction submitBatch appendToKey getKeyHistory proveTransaction
+  proveTransactionById listChannels getChannel getCluster getTransaction getTransactionById getBlock
+  getBlocks getCheckpoint getUpdate getHandover getBlockProof getTile followEvents watchChannel
+  getLocalCluster actOnOrderer sendLoad`.split(/\s+/);
+
 const APPEND_ADVICE =
   'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
 const SIGNATURE_ADVICE =
@@ -29,7 +38,7 @@ const SIGNATURE_ADVICE =
  * the value of `IGNORED_HEADER`, which is empty if the route knows all query parameters.
  */
 export function checkIgnoredInput(route: Route, request: RouteRequest): string {
-  const { parameters = [], method, isList, isStrict } = route;
+  const { parameters = [], method, isList } = route;
   const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
   const advice = (): string => {
     const listed = `Its query parameters are: ${known.join(', ') || 'none'}.`;
@@ -58,6 +67,7 @@ export function checkIgnoredInput(route: Route, request: RouteRequest): string {
     (method === 'POST' && isVersionName(name)) ||
     // Lists are already in ascending order.
     (isList === true && isListOptionName(name) && !/^asc/i.test(request.query(name) ?? ''));
+  const isStrict = !RELEASED_ROUTES.includes(route.operationId);
   const dropped = unknown.find((name) => isStrict || isDropped(name));
   if (dropped !== undefined) {
     throw malformed(

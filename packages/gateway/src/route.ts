@@ -60,8 +60,6 @@ export interface Route {
   readonly parameters?: readonly RouteParameter[];
   /** True for a list or stream, which callers may try to filter or sort. */
   readonly isList?: true;
-  /** Rejects every unknown query parameter. Required for routes added after release 0.6. */
-  readonly isStrict?: true;
   /** Describes the request body. Omitted if the route takes no body. */
   readonly body?: string;
   /** The body's schema for each content type, or null for binary data. */

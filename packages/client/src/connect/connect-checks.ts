@@ -23,6 +23,7 @@ const path: Check = (value) => {
 const credentials: Check = (value) => {
   if (value === null || typeof value !== 'object') return path(value);
   const { nkeySeed, credsFile } = value as Record<string, unknown>;
+  if (nkeySeed && credsFile) return 'either { nkeySeed } or { credsFile }, not both';
   if (typeof nkeySeed === 'string') {
     return loginInText(nkeySeed)?.kind === 'nkeySeed'
       ? null

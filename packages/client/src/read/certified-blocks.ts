@@ -155,7 +155,8 @@ export class CertifiedBlocks {
 
   /** Creates a separate light client for the application, over the same connection. */
   async openLight(options: LightOptions): Promise<LightClient> {
-    return new LightClient({ ...(await this.#source()), state: this.#options.state, ...options });
+    const { state = this.#options.state } = options;
+    return new LightClient({ ...(await this.#source()), ...options, state });
   }
 
   /**

@@ -46,7 +46,7 @@ import {
   verifyConsistency,
 } from '@cairn/ledger';
 import { type CairnError, cairnError, type ErrorCode } from '@cairn/transport/errors';
-import { rejectConditions } from '../conditions.ts';
+import { rejectConditions } from '../released-options.ts';
 import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
@@ -95,7 +95,16 @@ export interface CertifiedBlock {
 }
 
 const MAX_AGE_MS = 300_000;
-const OPTION_NAMES = ['genesis', 'state', 'checkpoint', 'fetch', 'signatures', 'crypto', 'now'];
+export const UPDATE_OPTIONS: readonly (keyof UpdateOptions)[] = ['maxAgeMs'];
+export const LIGHT_OPTIONS: readonly (keyof LightClientOptions)[] = [
+  'genesis',
+  'state',
+  'checkpoint',
+  'fetch',
+  'signatures',
+  'crypto',
+  'now',
+];
 
 const CHECKPOINT_RETRIES: FromSeveralOptions = {
   answersMax: 5,
@@ -123,12 +132,16 @@ export class LightClient {
 
   /** Throws `VERIFICATION_FAILED` if the genesis block, state or checkpoint is invalid. */
   constructor(options: LightClientOptions) {
-    rejectConditions('LightClient', options, OPTION_NAMES);
+    rejectConditions('LightClient', options, LIGHT_OPTIONS);
     const { genesis, state = null, checkpoint = null, crypto = nobleCrypto } = options;
     this.#crypto = crypto;
     this.#tree = new TreeSource(crypto, options.fetch);
     this.#now = options.now ?? Date.now;
-    this.#signatures = options.signatures ?? 0;
+    this.#signatures = Number(options.signatures ?? 0);
+    if (Number.isNaN(this.#signatures)) {
+      const message = 'signatures must be an integer: the number of voters that must have signed.';
+      throw cairnError('MALFORMED_REQUEST', { message });
+    }
     this.#genesis = trustIn(crypto, genesis);
     this.#state = { trust: this.#genesis, checkpoint: null };
     try {
@@ -200,7 +213,7 @@ export class LightClient {
    * each checkpoint must be compared with the result of the previous call.
    */
   async update(options: UpdateOptions = {}): Promise<CertifiedHead> {
-    rejectConditions('update', options, ['maxAgeMs']);
+    rejectConditions('update', options, UPDATE_OPTIONS);
     const { maxAgeMs = MAX_AGE_MS } = options;
     const ask = () =>
       this.#attempt(maxAgeMs).catch((error) => {

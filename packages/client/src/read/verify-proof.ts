@@ -32,7 +32,7 @@ import {
 } from '@cairn/ledger';
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
-import { rejectConditions } from '../conditions.ts';
+import { rejectConditions } from '../released-options.ts';
 import { unverified } from './fork-error.ts';
 
 /** A witness, identified by its verifier key (`name+id+base64`). */
@@ -68,7 +68,14 @@ export interface VerifyProofOptions {
   readonly crypto?: Crypto;
 }
 
-const PROOF_OPTIONS = ['genesis', 'state', 'signatures', 'witnesses', 'transaction', 'crypto'];
+export const PROOF_OPTIONS: readonly (keyof VerifyProofOptions)[] = [
+  'genesis',
+  'state',
+  'signatures',
+  'witnesses',
+  'transaction',
+  'crypto',
+];
 
 /**
  * Verifies offline that a transaction is in a channel. `proof` is the content of a `.tlog-proof`

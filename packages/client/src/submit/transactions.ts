@@ -20,8 +20,7 @@ import {
 import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, type Refusal, refusal } from '@cairn/transport';
 import { kindOf, malformed, warnOnce, writeChecks } from '../checks.ts';
-import { rejectCondition } from '../conditions.ts';
-import { findIntendedOption } from '../typos.ts';
+import { findIntendedOption, rejectCondition, releasedItem } from '../released-options.ts';
 
 export interface Submission {
   /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */
@@ -95,7 +94,7 @@ const HARMLESS_FIELDS_MAX = 100;
 function rejectConditionalItem(submission: Submission): void {
   for (const name in submission) {
     if (harmlessFields.has(name)) continue;
-    rejectCondition('A submission', name, submission, ['id', 'payload']);
+    rejectCondition('A submission', name, submission, ['id', 'payload'], releasedItem);
     // A condition with a falsy value may have been accepted because it has no effect. Cache the
     // name as harmless only if it was accepted with a truthy value.
     const hasValue = Boolean(Reflect.get(submission, name));
