@@ -6,10 +6,24 @@
  * the proof is therefore reported in the receipt (`unproved`). The only exception is when the
  * voters have certified a different transaction at the receipt's position.
  */
-import type { Transaction } from '@cairn/ledger';
+import {
+  type Crypto,
+  decodeBlock,
+  decodeHeader,
+  encodeTransaction,
+  formatProof,
+  inclusionProofs,
+  leafHash,
+  leavesOf,
+  orThrow,
+  parseProof,
+  type Transaction,
+  verifyInclusion,
+} from '@cairn/ledger';
 import { CairnError, type Receipt, refusal } from '@cairn/transport';
 import type { ReadOptions } from '../options.ts';
 import type { CertifiedBlocks } from '../read/certified-blocks.ts';
+import type { ChannelReader } from '../read/reader.ts';
 
 /** Modifies the given receipt, because a copy would lose its non-enumerable timestamp. */
 export async function withProof(
@@ -30,4 +44,54 @@ export async function withProof(
     const unproved = refusal(code, { message }).error;
     return Object.assign(receipt, { unproved });
   }
+}
+
+/**
+ * Adds proofs to the receipts of an atomic batch. The proofs differ only in the path within the
+ * block, so one proof and the block replace a round trip for each item.
+ */
+export async function withProofs(
+  { reader, crypto }: { readonly reader: ChannelReader; readonly crypto: Crypto },
+  receipts: readonly Receipt[],
+  transactions: readonly Transaction[],
+  options: ReadOptions,
+): Promise<void> {
+  let derived: readonly (string | null)[] = [];
+  for (const [at, receipt] of receipts.entries()) {
+    const [proof, unproved] = [derived[at], receipts[at - 1]?.unproved];
+    if (proof) Object.assign(receipt, { proof });
+    // After one proof could not be fetched, further requests would only exceed the timeout.
+    else if (unproved !== undefined) Object.assign(receipt, { unproved });
+    // This also reports why a proof could not be derived, for example a false receipt.
+    else await withProof(reader.certified, receipt, transactions[at]!, options);
+    if (at > 0 || receipts.length === 1 || receipt.proof === undefined) continue;
+    derived = await reader
+      .block(receipt.block, options)
+      .then(({ bytes }) => deriveProofs(crypto, receipt.proof!, bytes, transactions))
+      .catch(() => []);
+  }
+}
+
+/**
+ * Derives the proofs of consecutive transactions from the verified proof of the first. The block is
+ * not trusted: a result is null unless its path leads to the root in the verified header.
+ */
+function deriveProofs(
+  crypto: Crypto,
+  first: string,
+  block: Uint8Array,
+  transactions: readonly Transaction[],
+): (string | null)[] {
+  const { content, ...shared } = orThrow(parseProof(crypto, first));
+  if (content.kind !== 'transaction') return [];
+  const { transactionsRoot: root, transactionCount } = orThrow(decodeHeader(content.header));
+  const leaves = leavesOf(crypto, orThrow(decodeBlock(crypto, block)));
+  const positions = transactions.map((_, at) => content.position + at);
+  return inclusionProofs(crypto, leaves, positions).map((path, at) => {
+    const [position, transaction] = [positions[at]!, encodeTransaction(transactions[at]!)];
+    const leaf = leafHash(crypto, transaction);
+    const claim = { leaf, index: position, treeSize: transactionCount, proof: path, root };
+    if (!verifyInclusion(crypto, claim)) return null;
+    return formatProof(crypto, { ...shared, content: { ...content, position, path, transaction } });
+  });
 }

@@ -40,7 +40,7 @@ import {
   type Pending,
   pendingOf,
 } from './pending.ts';
-import { withProof } from './proof-of-receipt.ts';
+import { withProof, withProofs } from './proof-of-receipt.ts';
 import type { ReceiptAudit } from './receipt-audit.ts';
 import { frameLimits } from './request.ts';
 import { signed, signerOf } from './signing.ts';
@@ -161,13 +161,8 @@ export class ChannelWriter {
     this.#audit.received(first);
     const receipts = receiptsOf(first, checked);
     if (options.certified !== true) return receipts;
-    for (const [at, receipt] of receipts.entries()) {
-      // If the previous proof could not be fetched, skip the remaining proofs, because those
-      // requests would only exceed the timeout.
-      const unproved = receipts[at - 1]?.unproved;
-      if (unproved !== undefined) Object.assign(receipt, { unproved });
-      else await withProof(this.#reader.certified, receipt, transactions[at]!, limits);
-    }
+    const source = { reader: this.#reader, crypto: this.#options.crypto };
+    await withProofs(source, receipts, transactions, limits);
     return receipts;
   }
 

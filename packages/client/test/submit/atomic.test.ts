@@ -1,7 +1,9 @@
 import { nodeCrypto } from '@cairn/platform';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { startTestLedger, type TestLedger } from '../../../../test/support/test-ledger.ts';
 import { type AtomicItem, CairnError, jsonOf } from '../../src/index.ts';
+import { CertifiedBlocks } from '../../src/read/certified-blocks.ts';
+import { ChannelReader } from '../../src/read/reader.ts';
 import { verifyProof } from '../../src/verification.ts';
 
 let ledger: TestLedger;
@@ -88,6 +90,30 @@ test('each item is signed and certified individually', async () => {
     expect(verifyProof(proof!, { genesis })).toMatchObject({ id });
     expect(channel.isSignedByAuthor((await channel.lookup(id))!)).toBe(true);
   }
+});
+
+test('the proofs of a certified batch take the same number of requests, whatever its size', async () => {
+  const { channel, genesis } = ledger;
+  const prove = vi.spyOn(CertifiedBlocks.prototype, 'prove');
+  onTestFinished(() => prove.mockRestore());
+  const items = Array.from({ length: 37 }, (_, at) => ({ id: `salary-${at}`, payload: 'pay 5' }));
+  const receipts = await channel.submitAtomic(items, { certified: true });
+  expect(prove).toHaveBeenCalledTimes(1);
+  for (const { id, index, proof } of receipts) {
+    expect(verifyProof(proof!, { genesis })).toMatchObject({ id, index });
+  }
+});
+
+test('proofs are not derived from a block that differs from the certified one', async () => {
+  const { channel, genesis } = ledger;
+  await channel.submitAtomic(transfer('other', 0));
+  const block = vi.spyOn(ChannelReader.prototype, 'block');
+  onTestFinished(() => block.mockRestore());
+  block.mockResolvedValueOnce(await channel.block(1));
+  const receipts = await channel.submitAtomic(transfer('pay-1', 1), { certified: true });
+  expect(block).toHaveBeenCalledWith(2, expect.anything());
+  for (const { id, proof } of receipts)
+    expect(verifyProof(proof!, { genesis })).toMatchObject({ id });
 });
 
 const valid = { id: 'a', payload: 'x' };
