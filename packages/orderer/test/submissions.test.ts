@@ -83,6 +83,13 @@ describe('the life cycle of a submission', () => {
     expect(idsIn(desk.submissions.queue.take(2))).toEqual([]);
   });
 
+  test('a transaction does not overtake an earlier one whose id record is damaged', () => {
+    const desk = new Desk();
+    desk.found.set('b', { kind: 'unreadable' });
+    desk.submit(['a', 'b', 'c'].map((id) => [id, 'x']));
+    expect(idsIn(desk.submissions.queue.take(3))).toEqual(['a']);
+  });
+
   test('lowering a limit does not revoke an earlier receipt', () => {
     const desk = new Desk();
     desk.submit([['a', 'x'.repeat(100)]]);
@@ -199,6 +206,16 @@ describe('deadlines', () => {
       { status: 504, error: { code: 'DEADLINE_PASSED', proposed: false } },
     ]);
     expect(early.lines).toBeNull();
+  });
+
+  test('a retry keeps its order if only a part of the expired request was taken for a block', () => {
+    const desk = new Desk();
+    const { submissions } = desk;
+    const frame = ['a', 'b', 'c'].map((id): [string, string] => [id, 'x']);
+    desk.submit(frame, 100);
+    expect(submissions.dropInvalid(submissions.queue.take(1), 100)).toEqual([]);
+    desk.submit(frame, 1_000, 100);
+    expect(idsIn(submissions.queue.take(3))).toEqual(['a', 'b', 'c']);
   });
 
   test('a transaction without waiters leaves the queue', () => {

@@ -95,8 +95,8 @@ export class SubmitRequest {
   number = 0;
   queued = 0;
   /**
-   * Set when a transaction is rejected for lack of room. Later new transactions are then rejected
-   * too, even if they would fit, so that they cannot overtake it.
+   * Set when a transaction is rejected temporarily, such as for lack of room. Later new
+   * transactions are then rejected too, even if they would fit, so that they cannot overtake it.
    */
   hasOverflowed = false;
   readonly #states: Uint8Array;

@@ -35,7 +35,7 @@
  */
 import type { Block, WriteRules } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
-import type { SubmissionCode } from '@cairn/transport';
+import { type SubmissionCode, VERIFY_BATCH_SIZE } from '@cairn/transport';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
 import { locationIn } from '../blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../record/record.ts';
@@ -70,12 +70,6 @@ const BATCHED = { kind: 'batched' } as const;
  * damaged.
  */
 const UNREADABLE = { kind: 'unreadable' } as const;
-
-/**
- * Number of signatures verified as one batch. Batches are small so that a request's first
- * transactions are ordered while the rest wait, even when the CPU is busy.
- */
-const VERIFY_BATCH_SIZE = 64;
 
 /**
  * The number of waiting duplicates allowed per queue slot. It leaves room for several retries by
@@ -252,6 +246,7 @@ export class Submissions {
     if (found === null) return false;
     const transaction = request.refTo(position);
     if (found.kind === 'unreadable') {
+      request.hasOverflowed = true;
       this.outcomes.refuse(transaction, 'DATA_DAMAGED');
       return true;
     }
@@ -300,6 +295,9 @@ export class Submissions {
         else this.#refuseQueued(part, (position) => codeAt(position)!);
       }
     }
+    // The rest of an expired request must leave the queue too. Otherwise a retry would wait for the
+    // rest, and queue the dropped transactions behind it.
+    if (runs.some(({ request }) => request.deadlineAtMs <= nowMs)) this.#endExpired(nowMs);
     return due;
   }
 
@@ -358,6 +356,10 @@ export class Submissions {
     for (const late of this.#unverified.takeLate(nowMs)) this.#refuseUnverified(...late);
     // The queue may have room again even though no block was committed.
     this.#unverified.advance();
+    this.#endExpired(nowMs);
+  }
+
+  #endExpired(nowMs: number): void {
     let swept = false;
     // One lookup per id is enough: this loop ends only expired requests, so it never changes
     // whether someone is still waiting for an id.

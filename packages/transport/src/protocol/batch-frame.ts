@@ -32,6 +32,12 @@ import type { RequestProblem } from './request-headers.ts';
 
 export const BATCH_TRANSACTIONS_MAX = 2_000;
 export const BATCH_BYTES_MAX = 512 * 1024;
+/**
+ * The number of signed transactions that a leader verifies and admits together. It is small so that
+ * a frame's first transactions are ordered while the rest wait. Clients rely on it to keep
+ * transactions in order, so it must never be lowered.
+ */
+export const VERIFY_BATCH_SIZE = 64;
 export const BATCH_HEAD_BYTES = 5;
 const VERSION = 0x01;
 const ATOMIC_VERSION = 0x02;
