@@ -3,12 +3,18 @@ import { dataFolder, type Flags, UsageError, type Values } from '../options.ts';
 
 export const flags = {
   parts: {
-    value: 'ids,start,paired,reads,operations,kills,rebuild,filters',
+    value: 'ids,start,paired,imports,reads,operations,kills,rebuild,filters',
     meaning: 'parts to run, separated by commas',
   },
-  against: { value: '', meaning: 'paired, reads, kills: an older built checkout to compare with' },
+  against: {
+    value: '',
+    meaning: 'paired, imports, reads, kills: an older built checkout to compare with',
+  },
   size: { value: 256, meaning: 'payload size in bytes' },
-  'warm-up': { value: 200_000, meaning: 'ids, paired: unmeasured transactions before round 1' },
+  'warm-up': {
+    value: 200_000,
+    meaning: 'ids, paired, imports: unmeasured transactions before round 1',
+  },
   ids: { value: 20_000_000, meaning: 'ids, rebuild: ids that each channel holds at the end' },
   kinds: {
     value: 'ascending,uuid,customer',
@@ -17,8 +23,8 @@ export const flags = {
   steps: { value: 20, meaning: 'ids: steps in which the channels grow, taking turns' },
   megabytes: { value: 10_000, meaning: 'start: minimum size of the data directory, in MB' },
   starts: { value: 3, meaning: 'start: cold starts of each orderer' },
-  rounds: { value: 5, meaning: 'paired: rounds' },
-  transactions: { value: 300_000, meaning: 'paired: transactions of one throughput round' },
+  rounds: { value: 5, meaning: 'paired, imports: rounds' },
+  transactions: { value: 300_000, meaning: 'paired, imports: transactions of one round' },
   lone: { value: 300, meaning: 'paired: lone transactions of one round' },
   idle: { value: 3, meaning: 'paired: idle seconds of one round' },
   blocks: { value: 500_000, meaning: 'reads: one-transaction blocks in the channel' },

@@ -1,8 +1,9 @@
 /**
  * Compares this checkout with another on throughput with ascending ids, the latency of single
- * transactions, and idle CPU time. Both clusters stay up throughout. They are loaded alternately,
- * each through its own client library.
+ * transactions, idle CPU time and imports. Both clusters stay up throughout. They are loaded
+ * alternately, each through its own client library and CLI.
  */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
@@ -28,44 +29,77 @@ interface Side {
 /** The results of one round, by title. */
 type Figures = Record<string, number>;
 
-export async function measurePaired(folder: string, options: ScaleOptions): Promise<void> {
-  say(`\npaired: this checkout / ${options.against}`);
+/** Runs `compare` on two new clusters: this checkout's, and then the other's. */
+async function withSides(
+  folder: string,
+  { against }: ScaleOptions,
+  compare: (sides: readonly Side[]) => Promise<void>,
+): Promise<void> {
+  const run = async (clusters: readonly ScaleCluster[]): Promise<void> => {
+    await Promise.all(clusters.map((cluster) => addChannel(cluster, CHANNEL)));
+    const clients = await Promise.all(clusters.map((cluster) => cluster.connect()));
+    await compare(
+      clusters.map((cluster, at) => ({ cluster, channel: clients[at]!.channel(CHANNEL) })),
+    );
+    await Promise.all(clients.map((client) => client.close()));
+  };
   await ScaleCluster.run({ folder: join(folder, 'this') }, (own) =>
-    ScaleCluster.run({ folder: join(folder, 'other'), checkout: options.against }, (other) =>
-      compare([own, other], options),
+    ScaleCluster.run({ folder: join(folder, 'other'), checkout: against }, (other) =>
+      run([own, other]),
     ),
   );
 }
 
-async function compare(clusters: readonly ScaleCluster[], options: ScaleOptions): Promise<void> {
-  await Promise.all(clusters.map((cluster) => addChannel(cluster, CHANNEL)));
-  const clients = await Promise.all(clusters.map((cluster) => cluster.connect()));
-  const sides = clusters.map((cluster, at) => ({
-    cluster,
-    channel: clients[at]!.channel(CHANNEL),
-  }));
-  const takeTurns = (measure: (side: Side) => Promise<Figures>) => async (round: number) => {
+const takeTurns =
+  (sides: readonly Side[], measure: (side: Side, round: number) => Promise<Figures>) =>
+  async (round: number) => {
     const figures = new Map<Side, Figures>();
-    for (const side of alternate(sides, round)) figures.set(side, await measure(side));
+    for (const side of alternate(sides, round)) figures.set(side, await measure(side, round));
     return sides.map((side) => figures.get(side)!);
   };
 
-  const loneWarmUp = { ...options, lone: options.lone * LONE_WARM_UP_ROUNDS };
-  await Promise.all(sides.map((side) => measureLone(side, loneWarmUp)));
-  await runRounds(
-    options.rounds,
-    takeTurns((side) => measureLone(side, options)),
-  );
-  for (const { channel } of sides) await submitAll(channel, options['warm-up'], options.size);
-  await runRounds(
-    options.rounds,
-    takeTurns((side) => measureThroughput(side, options)),
-  );
-  await sleep(IDLE_AFTER_MS);
-  await runRounds(options.rounds, () =>
-    Promise.all(sides.map((side) => measureIdle(side, options))),
-  );
-  await Promise.all(clients.map((client) => client.close()));
+export async function measurePaired(folder: string, options: ScaleOptions): Promise<void> {
+  say(`\npaired: this checkout / ${options.against}`);
+  await withSides(folder, options, async (sides) => {
+    const loneWarmUp = { ...options, lone: options.lone * LONE_WARM_UP_ROUNDS };
+    await Promise.all(sides.map((side) => measureLone(side, loneWarmUp)));
+    await runRounds(
+      options.rounds,
+      takeTurns(sides, (side) => measureLone(side, options)),
+    );
+    for (const { channel } of sides) await submitAll(channel, options['warm-up'], options.size);
+    await runRounds(
+      options.rounds,
+      takeTurns(sides, (side) => measureThroughput(side, options)),
+    );
+    await sleep(IDLE_AFTER_MS);
+    await runRounds(options.rounds, () =>
+      Promise.all(sides.map((side) => measureIdle(side, options))),
+    );
+  });
+}
+
+/** Compares `submitMany` and `cairn submit --lines`. Imports are unordered up to release 0.7. */
+export async function measureImports(folder: string, options: ScaleOptions): Promise<void> {
+  const { transactions, size, rounds } = options;
+  say(`\nimports: this checkout / ${options.against}`);
+  await withSides(folder, options, async (sides) => {
+    const file = join(folder, 'rows.txt');
+    const rows = Array.from({ length: transactions }, (_, at) => `row ${at} `.padEnd(size, 'x'));
+    writeFileSync(file, `${rows.join('\n')}\n`);
+    const measureImport = async ({ cluster }: Side, round: number): Promise<Figures> => {
+      const words = ['submit', '-c', CHANNEL, '--lines', file, '--id-prefix', `round${round}`];
+      const seconds = await timeSeconds(() => cluster.saveOutput(`${file}.output`, ...words));
+      await waitUntilQuiet(cluster.orderers);
+      return { 'imported rows/s': transactions / seconds };
+    };
+    for (const { channel } of sides) await submitAll(channel, options['warm-up'], size);
+    await runRounds(
+      rounds,
+      takeTurns(sides, (side) => measureThroughput(side, options)),
+    );
+    await runRounds(rounds, takeTurns(sides, measureImport));
+  });
 }
 
 async function runRounds(count: number, run: (round: number) => Promise<Figures[]>): Promise<void> {

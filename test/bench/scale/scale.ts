@@ -13,7 +13,7 @@ import { measureIds } from './ids.ts';
 import { measureKills } from './kills.ts';
 import { format, timeSeconds } from './load.ts';
 import { measureOperations } from './operations.ts';
-import { measurePaired } from './paired.ts';
+import { measureImports, measurePaired } from './paired.ts';
 import { measureReads } from './reads.ts';
 import { measureRebuild } from './rebuild.ts';
 
@@ -21,6 +21,7 @@ const PARTS = [
   'ids',
   'start',
   'paired',
+  'imports',
   'reads',
   'operations',
   'kills',
@@ -43,7 +44,9 @@ export const scaleBench: Bench = {
     if (against !== '' && !existsSync(join(against, 'packages/client/dist/index.js'))) {
       throw new UsageError(`${against} is not a built checkout. Run "npm run build" there first.`);
     }
-    if (against === '' && parts.delete('paired')) say('Skipping "paired": it needs --against.');
+    for (const part of ['paired', 'imports'] as const) {
+      if (against === '' && parts.delete(part)) say(`Skipping "${part}": it needs --against.`);
+    }
     await runParts(parts, { ...options, against });
   },
 };
@@ -67,6 +70,8 @@ async function runParts(parts: ReadonlySet<Part>, options: ScaleOptions): Promis
       clear();
     }
     await run('paired', () => measurePaired(data, options));
+    clear();
+    await run('imports', () => measureImports(data, options));
     clear();
     await run('reads', () => measureReads(data, options));
     clear();
