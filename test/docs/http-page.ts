@@ -88,7 +88,7 @@ To submit several transactions in one request, post them to \`/v1/channels/mycha
 ${JSON.stringify(batchExample)}
 \`\`\`
 
-The response has a separate outcome for each transaction. Here, the second id is invalid because it contains a space:
+New transactions are committed in request order, and the response has a separate outcome for each. Here, the second id is invalid because it contains a space:
 
 \`\`\`json
 ${JSON.stringify(outcomesExample)}

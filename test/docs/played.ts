@@ -172,6 +172,7 @@ export const elsewhere: readonly Elsewhere[] = [
   { where: 'test/cli/local-cluster.long.test.ts', commands: [/^cairn bench /, /^nats /] },
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
   { where: 'test/cli/languages.long.test.ts', commands: [/languages\/(cairn|submit)/] },
+  { where: 'test/cluster/ordered-import.long.test.ts', commands: [/ ordered-import\.long$/] },
   { where: 'test/cluster/bit-flips.long.test.ts', commands: [/^CAIRN_CAMPAIGN=full /] },
   {
     where: 'packages/witness/test/witness.long.test.ts',

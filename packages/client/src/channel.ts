@@ -161,7 +161,7 @@ export class ChannelClient {
   /**
    * Submits many transactions and yields their outcomes in input order. Rejections are yielded, not
    * thrown. If the input throws, the error is rethrown after the outcomes of all earlier
-   * transactions.
+   * transactions. The ledger has the transactions in input order only with `ordered: true`.
    *
    * Nothing is submitted until the outcomes are read. If the input is an array, you can also
    * `await` the result to get an array of outcomes.

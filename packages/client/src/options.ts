@@ -116,8 +116,9 @@ export interface SubmitManyOptions {
   /**
    * If true, commits new transactions in input order, even across retries and leader changes. The
    * call sends one request at a time, and `timeoutMs` applies to each request. A transaction that
-   * is rejected as invalid or conflicting is skipped. Any other failure stops the call: the
-   * transactions that were already read get an outcome, and no more are read.
+   * is rejected as invalid or conflicting is skipped. Any other failure stops the call: nothing
+   * more is sent, and no more input is read. Every transaction that was read gets an outcome, as
+   * does every item of an array. Leaving the loop also stops the call.
    */
   readonly ordered?: boolean | undefined;
   /** Trace headers for the orderers' logs. They are sent with every request of this call. */

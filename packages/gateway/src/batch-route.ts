@@ -10,7 +10,7 @@ import {
   type SubmitManyOptions,
 } from '@cairn/client';
 import { json, withHttpAdvice } from '@cairn/http';
-import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
+import { CairnError, contentTypes, ONE_DEADLINE, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
 import {
   COUNT_MAX,
@@ -56,7 +56,7 @@ async function submitAll(
   const [first] = outcomes;
   // The name now belongs to a different ledger, so nothing was ordered.
   const isMismatch = (outcome: Outcome) =>
-    !isReceipt(outcome) && outcome.error.code === 'CHANNEL_MISMATCH';
+    !isReceipt(outcome) && (outcome.error.cause ?? outcome.error.code) === 'CHANNEL_MISMATCH';
   if (first !== undefined && !isReceipt(first) && outcomes.every(isMismatch)) {
     throw new CairnError(first);
   }
@@ -68,7 +68,7 @@ async function submitBatch({ channels }: RouteContext, request: RouteRequest): P
   const submissions = transactions.map((each) => ({ id: each.id, payload: payloadOf(each) }));
   const selector = parseChannel(request);
   const timeoutMs = parseTimeoutMs(request);
-  const options = { timeoutMs, trace: traceOf(request) };
+  const options = { timeoutMs, trace: traceOf(request), ordered: true, [ONE_DEADLINE]: true };
   const work = (channel: ChannelClient) => submitAll(channel, submissions, options);
   try {
     return json(200, { status: 200, outcomes: await channels.use(selector, work, timeoutMs) });
@@ -86,12 +86,12 @@ export const batchRoute: Route = {
   method: 'POST',
   path: '/v1/channels/{channel}/batches',
   operationId: 'submitBatch',
-  summary: `Submit up to ${COUNT_MAX} transactions, each with its own outcome.`,
+  summary: `Submit up to ${COUNT_MAX} transactions in order, each with its own outcome.`,
   parameters: [...channelParameters, timeoutParameter, ...traceHeaders],
   body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
   bodyContent: { [contentTypes.json]: batchSchema },
   answer:
-    'One outcome per transaction, in request order: a receipt, or the error that a single submission would return. If the whole request is rejected, an earlier request with the same ids may still have been ordered.',
+    'One outcome per transaction, in request order: a receipt, or the error that a single submission would return. New transactions are committed in request order. An invalid or conflicting transaction is skipped, and any other error holds back the transactions after it. If the whole request is rejected, an earlier request with the same ids may still have been ordered.',
   content: { [contentTypes.json]: batchReplySchema },
   refusals: [400, 404, 409, 413, 429, 503],
   handle: submitBatch,

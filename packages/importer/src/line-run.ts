@@ -3,7 +3,7 @@
  *
  * The client retries each line under the same id, so a run survives an election or a lost
  * connection. A line that ends without an outcome may still be in a block, so it is not counted as
- * rejected.
+ * rejected. Lines are committed in input order, unless the run is unordered.
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
 import { CairnError, exitCodeOf, exitCodes, type Refusal, refusal } from '@cairn/transport';
@@ -65,12 +65,14 @@ export class LineRun {
   async *outcomes(
     channel: ChannelClient,
     idleTimeoutMs: number,
+    { unordered = false }: { readonly unordered?: boolean } = {},
   ): AsyncGenerator<
     { readonly line: number; readonly outcome: Outcome | Skipped },
     void,
     undefined
   > {
-    const outcomes = channel.submitMany(this.#submissions(), { timeoutMs: LINE_TIMEOUT_MS });
+    const options = { timeoutMs: LINE_TIMEOUT_MS, ordered: !unordered };
+    const outcomes = channel.submitMany(this.#submissions(), options);
     const ledger = new LedgerLookup(channel);
     let idleSinceMs = performance.now();
     const timer = setInterval(() => {
@@ -156,7 +158,7 @@ function throwIfFatal(outcome: Outcome): void {
   if (isReceipt(outcome)) return;
   const { status, error } = outcome;
   const isFatal =
-    [401, 403, 404].includes(status) ||
+    [401, 403, 404, 410].includes(status) ||
     error.code === 'CHANNEL_MISMATCH' ||
     error.cause === 'CHANNEL_NOT_FOUND';
   if (isFatal) throw new CairnError(outcome);

@@ -1,17 +1,15 @@
 /**
  * Submits the rows that applications insert into the outbox.
  *
- * Rows reach the ledger in `position` order, because every request starts with the oldest row that
- * has no receipt, and only one request is open at a time. An orderer admits or rejects each
- * transaction separately, but once it rejects a transaction for lack of capacity, it also rejects
- * all later new transactions in that request. A row that is rejected permanently does not hold back
- * the rows after it.
+ * Rows reach the ledger in `position` order, because each ordered `submitMany` call starts with the
+ * oldest row that has no receipt, and only one call is open at a time. A row that is rejected
+ * permanently does not hold back the rows after it.
  *
  * A row is deleted when its block is copied. Until then, the row may be submitted again, which is
  * safe because its id does not change.
  */
 
-import { CairnError, type ChannelClient } from '@cairn/client';
+import { CairnError, type ChannelClient, isReceipt } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
 import { arrayOf, type Database, queryOne, type Row } from './database.ts';
 import type { Lease } from './lease.ts';
@@ -21,7 +19,6 @@ export interface OutboxOptions {
   readonly channel: ChannelClient;
   readonly database: Database;
   readonly lease: Lease;
-  readonly isSigned: boolean;
   /** Returns the number of blocks in the tables. */
   readonly height: () => number;
   /** Reports the error that is blocking the outbox, or null once it has cleared. */
@@ -37,17 +34,11 @@ const POLL_MS = 100;
 const SWEEP_MS = 30_000;
 const OBSTACLE_PAUSE_MS = 1_000;
 const HORIZON_MS = 1_000;
-/** The most rows in one request. */
+/** The most rows and bytes in one read. They usually fit in one frame. */
 const ROWS_MAX = 1_200;
-/**
- * A request must fit in one frame even with the smallest supported `max_payload`, because separate
- * frames would be retried independently.
- */
 const ROWS_BYTES_MAX = 520_000;
-/** The space reserved in a request for each row's id and signature. */
+/** The space reserved in a frame for each row's id and signature. */
 const ROW_OVERHEAD_BYTES = 200;
-/** A leader verifies and admits signed transactions in independent groups of this size. */
-const SIGNED_ROWS_MAX = 64;
 /**
  * The maximum number of rows that have a receipt but are still in the outbox because their blocks
  * have not been copied. Such rows accumulate during the initial copy.
@@ -158,49 +149,40 @@ export class Outbox {
 
   /** Submits rows. Returns false if some of them must be retried. */
   async #order(rows: readonly PendingRow[], signal: AbortSignal): Promise<boolean> {
-    const { lease, isSigned, onObstacle } = this.#options;
+    const { lease, onObstacle } = this.#options;
     await lease.renew();
-    const size = isSigned ? SIGNED_ROWS_MAX : ROWS_MAX;
-    let obstacle: unknown = null;
-    for (let at = 0; at < rows.length && obstacle === null && !signal.aborted; at += size) {
-      obstacle = await this.#submit(rows.slice(at, at + size), signal);
-    }
+    const obstacle = signal.aborted ? null : await this.#submit(rows, signal);
     if (signal.aborted || obstacle === null) return !signal.aborted;
-    if (!(obstacle instanceof CairnError) || obstacle.code === 'CHANNEL_MISMATCH') throw obstacle;
+    if (obstacle.code === 'CHANNEL_MISMATCH') throw obstacle;
     onObstacle(obstacle);
     this.#sweepAtMs = 0;
     return false;
   }
 
-  /**
-   * Sends one request, and returns the error that interrupted it, or null. The first error cancels
-   * all rows of the request, because the client would otherwise resend the later rows without the
-   * failed row.
-   */
-  async #submit(rows: readonly PendingRow[], until: AbortSignal): Promise<unknown> {
+  /** Returns the error that held rows back, or null. */
+  async #submit(rows: readonly PendingRow[], signal: AbortSignal): Promise<CairnError | null> {
     const { channel, database, height, onContradiction } = this.#options;
-    const stop = new AbortController();
-    const { signal } = stop;
     const copied: string[] = [];
     const refused: unknown[][] = [];
-    const submit = async ({ seq, id, payload }: PendingRow): Promise<void> => {
-      try {
-        const { block } = await channel.submit(payload, { id, signal });
-        this.#ordered.set(seq, block);
-        if (block < height()) copied.push(id);
-      } catch (error) {
-        const isPermanent = error instanceof CairnError && PERMANENT_ERRORS.includes(error.code);
-        if (isPermanent) refused.push([id, seq, error.code, error.refusal.error.message]);
-        else stop.abort(error);
-      }
-    };
-    const leave = (): void => stop.abort();
-    until.addEventListener('abort', leave);
-    await Promise.all(rows.map(submit));
-    until.removeEventListener('abort', leave);
+    let obstacle: CairnError | null = null;
+    const submissions = rows.map(({ id, payload }) => ({ id, payload }));
+    const outcomes = channel.submitMany(submissions, { ordered: true });
+    const leave = (): void => void outcomes.return?.();
+    signal.addEventListener('abort', leave);
+    let at = 0;
+    for await (const { id, outcome } of outcomes) {
+      const { seq } = rows[at++]!;
+      if (isReceipt(outcome)) {
+        this.#ordered.set(seq, outcome.block);
+        if (outcome.block < height()) copied.push(id);
+      } else if (PERMANENT_ERRORS.includes(outcome.error.code)) {
+        refused.push([id, seq, outcome.error.code, outcome.error.message]);
+      } else obstacle ??= new CairnError(outcome);
+    }
+    signal.removeEventListener('abort', leave);
     for (const values of refused) await database.query(refuse, values);
     const deleted = copied.length > 0 && (await database.query(deleteOrderedEarlier, [copied]));
     if (deleted && deleted.length < copied.length) await onContradiction();
-    return signal.reason ?? null;
+    return obstacle;
   }
 }

@@ -108,7 +108,6 @@ async function work(options: RunOptions, lease: Lease, report: Report): Promise<
     channel,
     database,
     lease,
-    isSigned,
     height: () => height,
     onObstacle: (error) => report('outbox', error),
     onContradiction: async () => {

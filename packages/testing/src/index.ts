@@ -28,7 +28,7 @@ export interface TestLedger {
    * Makes the next submission, append or atomic batch fail with `OUTCOME_UNKNOWN`. With
    * `committed: true`, the orderer processes the request and its reply is lost. With
    * `committed: false`, the request is lost. Each call affects one request, which can carry several
-   * concurrent submissions.
+   * concurrent submissions. The fault stops a `submitMany` call with `ordered: true`.
    */
   injectUnknownOutcome(options: { readonly committed: boolean }): void;
   /** Closes all clients, stops the orderer and discards the blocks. */

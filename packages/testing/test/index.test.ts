@@ -53,6 +53,29 @@ test('submitMany with untilCommitted recovers from an injected fault', async () 
   expect(submitted.map(({ outcome }) => isReceipt(outcome))).toEqual([true, true, true]);
 });
 
+test.each([true, false])(
+  'an injected fault (committed: %s) stops an ordered call, and repeating it keeps the order',
+  async (committed) => {
+    const { channel } = ledger;
+    // Two of these fit in a request.
+    const submissions = [...'abcde'].map((id) => ({ id, payload: id.repeat(200_000) }));
+    const idsInLedger = async () => {
+      let ids = '';
+      for await (const { transactions } of channel.blocks({ kind: 'data' })) {
+        ids += transactions.map(({ id }) => id).join('');
+      }
+      return ids;
+    };
+    ledger.injectUnknownOutcome({ committed });
+    const stopped = await channel.submitMany(submissions, { ordered: true });
+    expect(stopped.map(({ outcome }) => outcome.status)).toEqual([504, 504, 504, 504, 504]);
+    expect(await idsInLedger()).toBe(committed ? 'ab' : '');
+    ledger.injectUnknownOutcome({ committed });
+    await channel.submitMany(submissions, { ordered: true, untilCommitted: true });
+    expect(await idsInLedger()).toBe('abcde');
+  },
+);
+
 test('closing the ledger closes all of its clients', async () => {
   const other = ledger.connect();
   await ledger.close();

@@ -23,6 +23,7 @@ interface Input extends Omit<ImportOptions, 'signal'> {
   readonly lines?: string | undefined;
   readonly json: boolean;
   readonly timeoutMs: number;
+  readonly unordered: boolean;
 }
 
 /** Submits the `--lines` input and reports progress. */
@@ -39,7 +40,7 @@ class LineSubmission {
 
   async run(
     channel: ChannelClient,
-    { json, timeoutMs }: Input,
+    { json, timeoutMs, unordered }: Input,
     { terminal, signal }: Session,
   ): Promise<Result> {
     const bar = progressBar(terminal, 'submitting', this.#lines.lineCount ?? 0);
@@ -50,7 +51,7 @@ class LineSubmission {
     };
     signal.addEventListener('abort', reportInterruption);
     try {
-      for await (const { line, outcome } of this.#run.outcomes(channel, timeoutMs)) {
+      for await (const { line, outcome } of this.#run.outcomes(channel, timeoutMs, { unordered })) {
         if (json) terminal.print(JSON.stringify(outcome));
         else if ('error' in outcome && !outcome.error.retryable) {
           terminal.note(`line ${line}: ${outcome.error.message}`);

@@ -8,6 +8,8 @@
  *    therefore has a bounded number of bytes in flight, and the rest stays queued.
  * I3 A submission that has an outcome is never resent.
  * I4 An atomic batch is one submission in a frame of its own, so it is never split.
+ * I5 A group is never divided among frames. If it no longer fits in a request, each attempt sends
+ *    its oldest submissions. After one of them fails, the others are not sent again.
  *
  * The state machine of a frame:
  *
@@ -54,12 +56,20 @@ import {
   type PauseKind,
   pauseMs,
 } from './next-attempt.ts';
-import { markSent, type Outcome, outcomeUnknown, ownRefusal, type Pending } from './pending.ts';
+import {
+  markSent,
+  type Outcome,
+  outcomeAfter,
+  outcomeUnknown,
+  ownRefusal,
+  type Pending,
+} from './pending.ts';
 import {
   bytesOf,
   deadlinesOf,
   type FrameLimits,
   frameLimits,
+  prefixThatFits,
   requestLimits,
   requestOf,
 } from './request.ts';
@@ -159,11 +169,13 @@ export class FrameSender {
   }
 
   #attempt(frame: Frame): void {
-    const open = frame.members.filter((pending) => !pending.settled);
+    let open = frame.members.filter((pending) => !pending.settled);
+    const isOneGroup = open[0]?.group != null && open[0].group === open.at(-1)!.group;
+    if (isOneGroup) open = prefixThatFits(open, this.limits);
     if (open.length === 0) this.#release(frame);
     else if (!this.#ports.connection.connected) this.#parkUntilConnected(frame, open);
     else if (this.#fits(open)) this.#send(frame, open);
-    else if (open.length > 1) this.#split(frame, open);
+    else if (open.length > 1) this.#split(frame);
     else {
       const refused = ownRefusal('TRANSACTION_TOO_LARGE', this.#channel, open[0]!);
       this.#conclude(frame, open, [{ kind: 'obstacle', refusal: refused }], 'jitter');
@@ -178,10 +190,10 @@ export class FrameSender {
     return open.length <= transactionsMax && bytesOf(open) <= bodyBytesMax;
   }
 
-  #split(frame: Frame, open: readonly Pending[]): void {
+  #split(frame: Frame): void {
     this.#window.leave(frame.bytes);
     const rest = new WaitingQueue();
-    for (const pending of open) rest.push(pending);
+    for (const pending of frame.members) rest.push(pending);
     while (!rest.isEmpty) this.launch(rest.takeFrame(this.limits), frame.attempts);
   }
 
@@ -312,7 +324,7 @@ export class FrameSender {
     // meant for another frame. These transactions may therefore still be ordered.
     for (const pending of open) pending.mayBeOrdered = true;
     this.#plan(frame, { kind: 'tooLarge', transactions: open.length });
-    this.#split(frame, open);
+    this.#split(frame);
     this.#ports.bus.flush();
   }
 
@@ -357,7 +369,12 @@ export class FrameSender {
       const askedMs = verdict.kind === 'again' ? verdict.refusal.error.retryAfterMs : undefined;
       if (askedMs !== undefined) retryAfterMs = Math.max(retryAfterMs ?? 0, askedMs);
     }
+    for (const pending of frame.members) {
+      const failure = pending.settled ? null : pending.group?.failure;
+      if (failure) this.#needs.settle(pending, outcomeAfter(this.#channel, pending, failure));
+    }
     if (frame.members.every((pending) => pending.settled)) this.#release(frame);
+    else if (open.every((pending) => pending.settled)) this.#attemptAgain(frame);
     else this.#attemptLater(frame, pause, retryAfterMs);
   }
 

@@ -24,6 +24,7 @@ import {
   CairnError,
   cairnError,
   type HeaderRecord,
+  isErrorCode,
   type Receipt,
   type Refusal,
   refusal,
@@ -39,6 +40,16 @@ export interface AtomicBatch {
   readonly frame: Uint8Array;
 }
 
+/** Submissions that are never reordered, because they always share a frame (`sequence.ts`). */
+export interface Group {
+  readonly count: number;
+  readonly bytes: number;
+  /** The group must lie within this many leading positions of a frame. */
+  readonly positionsMax: number;
+  /** Once this is set, the group's other submissions must not be sent again. */
+  failure: Refusal | null;
+}
+
 export interface Pending {
   readonly id: TxId;
   /** Whether the id was generated for this submission, so that no earlier one can share it. */
@@ -51,6 +62,7 @@ export interface Pending {
   readonly headers: HeaderRecord | null;
   /** Set if this submission stands for an atomic batch, whose first item is `transaction`. */
   readonly batch: AtomicBatch | null;
+  readonly group: Group | null;
   readonly done: (outcome: Outcome) => void;
   outcome: Outcome | null;
   settled: boolean;
@@ -69,6 +81,7 @@ export interface PendingDetails {
   readonly headers?: HeaderRecord | null;
   readonly hasNewId?: boolean;
   readonly batch?: AtomicBatch | null;
+  readonly group?: Group | null;
 }
 
 export const bodyBytesOf = (transaction: Transaction): number =>
@@ -78,7 +91,7 @@ export function pendingOf(
   transaction: Transaction,
   deadlineMs: number,
   done: (outcome: Outcome) => void,
-  { headers = null, hasNewId = false, batch = null }: PendingDetails = {},
+  { headers = null, hasNewId = false, batch = null, group = null }: PendingDetails = {},
 ): Pending {
   return {
     id: transaction.id,
@@ -88,6 +101,7 @@ export function pendingOf(
     deadlineMs,
     headers,
     batch,
+    group,
     done,
     outcome: null,
     settled: false,
@@ -149,6 +163,14 @@ export function lastKnownOutcome(channel: string, pending: Pending, otherwise: R
     return cause === undefined ? last : refusal(cause, { channel, id: pending.id, message });
   }
   return pending.isRefusalOfId ? last : unknownBecauseOf(last, channel, pending.id);
+}
+
+/** Returns the outcome of a submission that is given up because one before it has failed. */
+export function outcomeAfter(channel: string, pending: Pending, { id, error }: Refusal): Refusal {
+  const reason = error.cause ?? error.code;
+  const code = isErrorCode(reason) && reason !== 'OUTCOME_UNKNOWN' ? reason : 'NO_ANSWER';
+  const message = `The transaction was held back to keep the order, because ${id} failed with ${code}.`;
+  return lastKnownOutcome(channel, pending, refusal(code, { channel, id: pending.id, message }));
 }
 
 export function outcomeUnknown(channel: string, pending: Pending): Refusal {

@@ -17,6 +17,7 @@ import {
   headerNames,
   type Subjects,
   TIMEOUT_MS_MAX,
+  VERIFY_BATCH_SIZE,
 } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
@@ -42,7 +43,27 @@ export function frameLimits(payloadBytesMax: number): FrameLimits {
   };
 }
 
-export function bytesOf(members: readonly Pending[]): number {
+type Sized = Pick<Pending, 'transaction' | 'bodyBytes'>;
+
+/**
+ * Returns the number of leading positions in a frame at which a leader keeps this transaction in
+ * order. It admits each part of a frame separately, as soon as the part's signatures are verified.
+ */
+export const orderedPositionsMax = ({ transaction }: Sized): number =>
+  transaction.signature === undefined ? BATCH_TRANSACTIONS_MAX : VERIFY_BATCH_SIZE;
+
+/** Returns the oldest members that one frame can keep in order, and always at least one. */
+export function prefixThatFits<T extends Sized>(members: readonly T[], limits: FrameLimits): T[] {
+  let [bytes, countMax] = [0, limits.transactionsMax];
+  const end = members.findIndex((member, at) => {
+    bytes += member.bodyBytes;
+    countMax = Math.min(countMax, orderedPositionsMax(member));
+    return at > 0 && (at >= countMax || bytes > limits.bodyBytesMax);
+  });
+  return members.slice(0, end < 0 ? members.length : end);
+}
+
+export function bytesOf(members: readonly Sized[]): number {
   return members.reduce((total, { bodyBytes }) => total + bodyBytes, 0);
 }
 

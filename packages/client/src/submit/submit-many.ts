@@ -82,6 +82,8 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   #hasBegun = false;
   /** Called once, when the application first requests an outcome or stops iterating. */
   onBegin: () => void = () => {};
+  /** Called when the application stops iterating. */
+  onStop: () => void = () => {};
 
   /** `hasRoom` is called before each submission is read. */
   constructor(submissions: Submissions, begin: Begin, hasRoom: HasRoom) {
@@ -224,11 +226,17 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
 
   #stop(): void {
     this.#begins();
-    const inputIsOpen = !this.#ended;
-    this.#ended = true;
     this.#failure = null;
     this.#begun = [];
     this.#head = 0;
+    this.endInput();
+    this.onStop();
+  }
+
+  /** Reads no more submissions. Those that were already read still yield their outcomes. */
+  endInput(): void {
+    const inputIsOpen = !this.#ended;
+    this.#ended = true;
     this.#serve();
     if (inputIsOpen) this.#closeInput();
   }

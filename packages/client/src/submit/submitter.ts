@@ -5,7 +5,7 @@
  * Invariant: Every submission gets exactly one outcome, no later than its deadline, unless it is
  * abandoned.
  */
-import { channelMismatch, type Subjects, unknownBecauseOf } from '@cairn/transport';
+import { channelMismatch, type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../read/asking.ts';
@@ -16,10 +16,12 @@ import {
   lastKnownOutcome,
   type Outcome,
   type OwnRefusal,
+  outcomeAfter,
   outcomeFor,
   ownRefusal,
   type Pending,
 } from './pending.ts';
+import type { FrameLimits } from './request.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
 /** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */
@@ -60,7 +62,32 @@ export class Submitter {
     );
   }
 
+  get limits(): FrameLimits {
+    return this.#sender.limits;
+  }
+
   add(pending: Pending): void {
+    this.#enqueue(pending, this.#waiting.bytes + pending.bodyBytes > WAITING_BYTES_MAX);
+    this.#sendQueued(this.#waiting.isFrameFull);
+  }
+
+  /** Adds all members of a group, or none. `isFull` means that waiting would not fill the frame. */
+  addGroup(members: readonly Pending[], isFull: boolean): void {
+    const group = members[0]!.group!;
+    const isOverloaded = this.#waiting.bytes + group.bytes > WAITING_BYTES_MAX;
+    for (const pending of members) this.#enqueue(pending, isOverloaded);
+    if (group.failure !== null) this.giveUpAfter(members, group.failure);
+    this.#sendQueued(isFull);
+  }
+
+  /** Settles the open submissions that must not be sent, because an earlier one has failed. */
+  giveUpAfter(members: readonly Pending[], failure: Refusal): void {
+    for (const pending of members) {
+      if (!pending.settled) this.#settle(pending, outcomeAfter(this.#channel, pending, failure));
+    }
+  }
+
+  #enqueue(pending: Pending, isOverloaded: boolean): void {
     const { pin, openIds } = this.#options;
     const channel = this.#channel;
     const other = openIds.otherLedgerOf(pending.id, pin);
@@ -69,7 +96,7 @@ export class Submitter {
       this.#settle(pending, channelMismatch(channel, wanted, found));
       return;
     }
-    const obstacle = this.#obstacleTo(pending);
+    const obstacle = this.#obstacleTo(pending) ?? (isOverloaded ? 'OVERLOADED' : null);
     if (obstacle !== null) {
       const refused = ownRefusal(obstacle, channel, pending);
       const { id } = pending;
@@ -83,15 +110,12 @@ export class Submitter {
     }
     this.#deadlines.add(pending);
     this.#waiting.push(pending);
-    if (this.#waiting.isFrameFull && this.#sender.hasRoom) this.#sendFrame();
-    else this.#flushSoon();
   }
 
   #obstacleTo({ bodyBytes }: Pending): OwnRefusal | null {
     if (this.#closed) return 'CLIENT_CLOSED';
-    if (bodyBytes > this.#ports.bus.payloadBytesMax - ENVELOPE_BYTES)
-      return 'TRANSACTION_TOO_LARGE';
-    return this.#waiting.bytes + bodyBytes > WAITING_BYTES_MAX ? 'OVERLOADED' : null;
+    const bytesMax = this.#ports.bus.payloadBytesMax - ENVELOPE_BYTES;
+    return bodyBytes > bytesMax ? 'TRANSACTION_TOO_LARGE' : null;
   }
 
   /** Drops a submission whose caller gave up. It may still be ordered. */
@@ -112,9 +136,11 @@ export class Submitter {
    * Sends a full frame immediately, because the application might sign thousands more transactions
    * before it yields to the event loop.
    */
-  #sendFrame(): void {
-    this.#launchNext();
-    this.#ports.bus.flush();
+  #sendQueued(isFull: boolean): void {
+    if (isFull && this.#sender.hasRoom) {
+      this.#launchNext();
+      this.#ports.bus.flush();
+    }
     this.#flushSoon();
   }
 

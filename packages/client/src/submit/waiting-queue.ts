@@ -1,7 +1,7 @@
 /**
  * A FIFO queue of submissions that are waiting for the window. Each frame takes as many as fit
  * within its limits. A submission that is too large for any frame is sent alone, as a `submit`
- * request.
+ * request. A group is always taken whole.
  */
 
 import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
@@ -46,9 +46,12 @@ export class WaitingQueue {
     let takenBytes = 0;
     for (;;) {
       const next = this.#items[this.#head];
-      if (next === undefined || taken.length === transactionsMax) break;
-      if (!next.settled && taken.length > 0) {
-        if (!canShareFrame(taken[0]!, next) || takenBytes + next.bodyBytes > bodyBytesMax) break;
+      if (next === undefined) break;
+      const { group } = next;
+      if (!next.settled && taken.length > 0 && (group === null || group !== taken.at(-1)!.group)) {
+        const countMax = Math.min(transactionsMax, group?.positionsMax ?? transactionsMax);
+        if (!canShareFrame(taken[0]!, next) || taken.length + (group?.count ?? 1) > countMax) break;
+        if (takenBytes + (group?.bytes ?? next.bodyBytes) > bodyBytesMax) break;
       }
       this.#head++;
       this.#bytes -= next.bodyBytes;

@@ -10,6 +10,7 @@ import {
   type HeaderRecord,
   headerNames,
   LINGER,
+  ONE_DEADLINE,
   type Receipt,
   TIMEOUT_MS_MAX,
 } from '@cairn/transport';
@@ -43,6 +44,7 @@ import {
 import { withProof, withProofs } from './proof-of-receipt.ts';
 import type { ReceiptAudit } from './receipt-audit.ts';
 import { frameLimits } from './request.ts';
+import { Sequence } from './sequence.ts';
 import { signed, signerOf } from './signing.ts';
 import {
   type Begun,
@@ -168,9 +170,9 @@ export class ChannelWriter {
 
   submitMany(
     submissions: Submissions,
-    options: SubmitManyOptions,
+    options: SubmitManyOptions & { readonly [ONE_DEADLINE]?: boolean },
   ): AsyncIterableIterator<Submitted> {
-    checkOptions('submitMany', options, submitManyChecks);
+    checkOptions<SubmitManyOptions>('submitMany', options, submitManyChecks);
     keepFreedMemory();
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { channel, pin, ids, author, crypto } = this.#options;
@@ -181,12 +183,26 @@ export class ChannelWriter {
     const headers = traceHeaders(options.trace);
     const limit = new OpenLimit(clock);
     const freshId = () => ids.next();
+    const startMs = clock.monotonicMs();
+    const sequence =
+      options.ordered === true
+        ? new Sequence(this.#submitter, this.#ports, {
+            headers,
+            untilCommitted: isRepeated,
+            deadlineMs: () => (options[ONE_DEADLINE] ? startMs : clock.monotonicMs()) + timeoutMs,
+            // An array is finite, so each of its items gets an outcome.
+            stopped: () => isList(submissions) || submitted.endInput(),
+          })
+        : null;
     const begin = (submission: Submission, settled: () => void): Begun => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
       const isReady = author === null || plain.signature !== undefined;
       const transaction = isReady ? plain : signed(crypto, author, channelId!, plain);
       const hasNewId = submission.id === undefined;
+      if (sequence !== null) {
+        return sequence.add(transaction, hasNewId, this.#audit.listening(settled));
+      }
       const attempt = (done: (outcome: Outcome) => void): Pending => {
         const deadlineMs = clock.monotonicMs() + timeoutMs;
         const pending = pendingOf(transaction, deadlineMs, done, { headers, hasNewId });
@@ -209,9 +225,10 @@ export class ChannelWriter {
             }),
             submissions,
           );
-    const submitted = isList(submissions)
+    const submitted: OrderedSubmissions = isList(submissions)
       ? new AwaitableSubmissions(submissions, input, begin, hasRoom)
       : new OrderedSubmissions(input, begin, hasRoom);
+    submitted.onStop = () => sequence?.cancel();
     warnIfUnread(this.#ports, submitted);
     return submitted;
   }

@@ -65,6 +65,12 @@ export const headerNames = {
  */
 export const LINGER = Symbol.for('cairn.linger');
 
+/**
+ * The key of the option that makes the `timeoutMs` of an ordered `submitMany` cover the whole call.
+ * The gateway uses it, because an HTTP request has one timeout.
+ */
+export const ONE_DEADLINE = Symbol.for('cairn.oneDeadline');
+
 export const contentTypes = {
   bytes: 'application/octet-stream',
   json: 'application/json',
