@@ -67,7 +67,7 @@ describe('A corrupted byte', () => {
 
   test('is repaired from another orderer, and the repair is logged', async () => {
     await until('block 2 is replaced', () =>
-      cluster.log('orderer3').some(({ msg }) => /Block \[2\] was damaged .* replaced/.test(msg)),
+      cluster.log('orderer3').some(({ msg }) => /^Repaired the damage in block 2 /.test(msg)),
     );
     const own = await blockFrom(nats, 'cairn.mychannel.fetch.orderer3', 2);
     const sound = await blockFrom(nats, 'cairn.mychannel.fetch.orderer1', 2);

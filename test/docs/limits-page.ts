@@ -220,7 +220,7 @@ const sections: readonly Section[] = [
         ],
       },
       {
-        file: ['orderer', 'repair/repairs'],
+        file: ['orderer', 'repair/scrub'],
         limits: [
           [
             'SCRUB_BYTES_PER_TICK_MAX',

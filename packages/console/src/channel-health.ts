@@ -25,6 +25,7 @@ const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
   CLOCK_OFF: 'warning',
   DATA_DAMAGED: 'warning',
   DATA_LOST: 'warning',
+  DATA_UNVERIFIED: 'warning',
   DISK_FULL: 'warning',
   EXCHANGE_UNPROVED: 'warning',
   FROZEN: 'warning',

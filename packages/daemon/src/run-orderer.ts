@@ -235,7 +235,7 @@ const RENUMBERED = `${SALVAGED} The latest write may be missing, so this orderer
 const EMPTIED =
   'This orderer starts with an empty data file and replicates its channels from the other members, if there are any.';
 const KEEP_FILE =
-  'Keep the damaged file until "cairn status" reports no problems: it may hold the only copy of some blocks.';
+  'Keep the damaged file, because it may hold the only copy of some blocks. See "Delete a damaged file" in docs/operations/recover.md.';
 
 function connect(
   { config, metrics, log, nats }: ProcessContext,

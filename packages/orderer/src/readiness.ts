@@ -7,7 +7,7 @@
  * reported but ignored, because a rolling update would otherwise wait for it forever. A channel
  * that has removed this orderer counts as ready, because it does not depend on this orderer. An
  * orderer without a NATS connection is never ready, because neither clients nor other orderers can
- * reach it.
+ * reach it. After a salvage or a restore, a channel is ready only once its blocks are verified.
  */
 import { BEHIND_MAX } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
@@ -22,7 +22,8 @@ export type ReadinessCode =
   | 'CHANNEL_FAILED'
   | 'CHANNEL_FORKED'
   | 'NO_LEADER'
-  | 'CATCHING_UP';
+  | 'CATCHING_UP'
+  | 'DATA_UNVERIFIED';
 
 interface Reason {
   readonly code: ReadinessCode;
@@ -74,7 +75,15 @@ export function channelFacts(channel: Channel, blocksBehind: number) {
   const { isOutdated } = membership;
   const isMember = membership.isMember && !isOutdated;
   const lacksVote = membership.lacksVote && !isOutdated;
-  const own = { state, problem, leaderName, hasBegun, unreadMembers };
+  const recovery = channel.repair.isRecovering ? channel.repair.problem : null;
+  const own = {
+    state,
+    problem,
+    leaderName,
+    hasBegun,
+    unreadMembers,
+    ...(recovery && { recovery }),
+  };
   return { ...own, isMember, lacksVote, blocksBehind, isOutdated };
 }
 
@@ -97,7 +106,8 @@ export class Health {
    */
   checkReadiness(facts = this.#facts()): Readiness {
     const readiness = readinessOf(facts);
-    this.#hasBeenReady ||= readiness.ready;
+    // An orderer serves clients while it verifies its blocks, which can take hours.
+    this.#hasBeenReady ||= isReady(readiness.channels, facts, 'DATA_UNVERIFIED');
     return readiness;
   }
 
@@ -117,10 +127,17 @@ export class Health {
 export function readinessOf(facts: ReadinessFacts): Readiness {
   const channels = facts.wanted.map((name) => readinessIn(name, facts));
   if (channels.length === 0) return { ready: false, ...reasonOf(null, facts), channels };
-  const isReady = channels.every(
-    ({ channel, problem }) => problem === null || isWaitingToBegin(facts.channel(channel)),
-  );
-  return { ready: isReady && facts.connected && !facts.stopping, channels };
+  return { ready: isReady(channels, facts), channels };
+}
+
+function isReady(
+  channels: readonly ChannelReadiness[],
+  facts: ReadinessFacts,
+  ignored?: ReadinessCode,
+): boolean {
+  const isFine = ({ channel, problem, code }: ChannelReadiness): boolean =>
+    problem === null || code === ignored || isWaitingToBegin(facts.channel(channel));
+  return channels.length > 0 && channels.every(isFine) && facts.connected && !facts.stopping;
 }
 
 function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
@@ -170,7 +187,7 @@ function stoppedBy(problem: ChannelProblem | null): Reason {
 }
 
 function reasonIn(channel: ChannelFacts): Reason | null {
-  const { state, problem, isMember, lacksVote, leaderName, blocksBehind } = channel;
+  const { state, problem, isMember, lacksVote, leaderName, blocksBehind, recovery } = channel;
   const isNeeded = isMember || lacksVote;
   if (state === 'failed' && (isNeeded || !isDataLost(problem?.code))) return stoppedBy(problem);
   if (!isNeeded) return null;
@@ -186,7 +203,8 @@ function reasonIn(channel: ChannelFacts): Reason | null {
     const message = 'This orderer is replicating the channel and cannot vote yet.';
     return { code: 'CATCHING_UP', problem: message };
   }
-  if (blocksBehind <= BEHIND_MAX) return null;
+  if (blocksBehind <= BEHIND_MAX)
+    return recovery === undefined ? null : { code: 'DATA_UNVERIFIED', problem: recovery.message };
   const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;
   return { code: 'CATCHING_UP', problem: message };
 }

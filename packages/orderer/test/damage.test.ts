@@ -16,6 +16,8 @@ function damaged() {
   for (const id of ['a', 'b', 'c']) {
     cluster.ask(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': id });
   }
+  cluster.ask(subjects.submit('another'), 'x');
+  cluster.ask(subjects.submit('another'), 'y');
   cluster.awaitHeight(4);
   cluster.world.runFor(3_000);
   const { name } = cluster.nodes.find((node) => node.name !== cluster.leader()!.name)!;
@@ -23,8 +25,8 @@ function damaged() {
   return { cluster, name };
 }
 
-function damageBlock(cluster: MemoryCluster, name: string, number: number): void {
-  const bytes = Buffer.from(cluster.channelOf(name).visible.bytesOf(number));
+function damageBlock(cluster: MemoryCluster, name: string, number: number, channel?: string): void {
+  const bytes = Buffer.from(cluster.channelOf(name, channel).visible.bytesOf(number));
   const { content } = cluster.node(name);
   const [key, value] = [...content].find(([, stored]) => bytes.equals(stored))!;
   const changed = Uint8Array.from(value);
@@ -50,7 +52,8 @@ function expectToGoOn(cluster: MemoryCluster, name: string): void {
   expect(cluster.channelOf(name).state).toBe('active');
   const { problem, state } = cluster.ask(subjects.infoFrom('mychannel', name), '').json;
   expect(state).not.toBe('stopped');
-  expect(problem).toEqual({ code: 'DATA_DAMAGED', message: 'Damaged on this disk: block 2.' });
+  expect(problem.code).toBe('DATA_DAMAGED');
+  expect(problem.message).toMatch(/^Damaged on this disk: block 2\./);
   expect(cluster.channelOf(name, 'another').damage.count).toBe(0);
   const { height } = cluster.channelOf(name);
   expect(cluster.ask(subjects.submit('mychannel'), 'goes on').status).toBe(200);
@@ -133,6 +136,17 @@ describe('a damaged block', () => {
     cluster.world.runFor(100);
     expect([channel.state, channel.problem]).toEqual(['active', null]);
   });
+});
+
+test('a block that no member has does not delay the repair of another channel', () => {
+  const { cluster, name } = damaged();
+  for (const node of cluster.nodes) if (node.name !== name) damageBlock(cluster, node.name, 2);
+  damageBlock(cluster, name, 1, 'another');
+  cluster.ask(subjects.fetchFrom('mychannel', name), '2');
+  cluster.ask(subjects.fetchFrom('another', name), '1');
+  cluster.world.runFor(1_500);
+  expect(cluster.channelOf(name).repair.state).toBe('waiting');
+  expect(cluster.channelOf(name, 'another').counters.blocksRepaired).toBe(1);
 });
 
 test('leadership moves to the only member whose id index is intact', () => {

@@ -140,7 +140,7 @@ describe('with pruning', () => {
     cluster.archive.silent.add(ARCHIVE);
     fixture.restartWithFlip('p');
     fixture.until(() =>
-      /waiting for an archive .* block 1$/.test(fixture.channel.indexRebuild.progress ?? ''),
+      /waiting for an archive .* block 1\.$/.test(fixture.channel.repair.problem?.message ?? ''),
     );
     cluster.kill(NAME);
     cluster.start(NAME);

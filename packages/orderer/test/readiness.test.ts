@@ -15,6 +15,8 @@ const well: ChannelFacts = {
   unreadMembers: [],
 };
 
+const recovery = { code: 'DATA_UNVERIFIED', message: 'Checking every record.' };
+
 const unknown = (): undefined => undefined;
 
 const facts = (
@@ -63,6 +65,7 @@ describe('readiness', () => {
     ['NO_LEADER', {}, { leaderName: null }],
     ['CATCHING_UP', {}, { blocksBehind: BEHIND_MAX + 1 }],
     ['CATCHING_UP', {}, { lacksVote: true, isMember: false }],
+    ['DATA_UNVERIFIED', {}, { recovery }],
   ])('fails with the reason %s', (code, changes, channel) => {
     const { ready, channels } = readinessWith(changes, channel);
     expect(ready).toBe(false);
@@ -203,6 +206,10 @@ describe('health for load balancers', () => {
     const states = [{}, leaderless, { state: 'failed' as const }, { blocksBehind: 1_000 }];
     const problems = problemsOf(...states.map((channel) => facts({}, channel)));
     expect(problems).toEqual([null, null, null, null]);
+  });
+
+  test('does not wait for the check after a salvage, during which clients are served', () => {
+    expect(problemsOf(facts({}, { recovery }))).toEqual([null]);
   });
 
   test('is good after a successful readiness probe, even without an earlier health check', () => {

@@ -22,7 +22,7 @@ export type { IndexStatistics } from './id-index/id-index.ts';
 export { type FileDisk, openLmdbDisk } from './lmdb-disk.ts';
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './restore.ts';
-export type { ScrubPosition } from './scrub-position.ts';
+export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
 export {
   type ChannelWrite,
   drawDirectory,

@@ -67,7 +67,7 @@ function memberRow({ name, role, state, term, height, kept, lag }: MemberStatus)
     paint(style, isLeader ? '★ leader' : state),
     role === 'learner' ? 'learner' : '',
     term === null ? '-' : `term ${term}`,
-    height === null ? '-' : `height ${height}`,
+    height === null ? (state === 'stopped' ? 'height unknown' : '-') : `height ${height}`,
     kept === undefined ? '' : paint('dim', `on disk from ${kept}`),
     lag === null || lag === 0 ? '' : paint('yellow', `${lag} behind`),
   ];

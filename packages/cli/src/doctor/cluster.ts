@@ -65,6 +65,7 @@ const severe: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
   'CHANNEL_FORKED',
   'CHANNEL_STOPPED',
   'DATA_DAMAGED',
+  'DATA_UNVERIFIED',
   'DISK_FULL',
   'NOT_FOUNDED',
   'DATA_LOST',

@@ -274,6 +274,7 @@ const remedies: Readonly<Record<ReadinessCode, string>> = {
     'Keep its data directory, and read CairnChannelForked in docs/operations/alerts.md.',
   NO_LEADER: 'See the findings about the channel.',
   CATCHING_UP: 'Wait for it to catch up.',
+  DATA_UNVERIFIED: 'Wait until it has checked and repaired its blocks.',
 };
 
 /** An orderer from another release can report a code that this release does not know. */

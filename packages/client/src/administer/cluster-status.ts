@@ -231,6 +231,9 @@ function membersOf({ answers, without }: ChannelAnswers, height: number): Member
       const known = leader?.info.members.find((member) => member.id === id)?.height || null;
       return { name, id, role, state, term: null, height: known, lag: known && height - known };
     }
+    // An orderer that cannot open the channel lists no members. Its numbers are placeholders.
+    if (own.info.members.length === 0)
+      return { name, id, role, state: own.info.state, term: null, height: null, lag: null };
     const { term, height: held, state: ownState, kept = 0 } = own.info;
     const rest = { term, height: held, ...(kept > 0 && { kept }) };
     // Report no lag for the leader, even if other members have received a block since the leader
@@ -321,6 +324,7 @@ function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
     DISK_FULL:
       code === 'DISK_FULL' &&
       `The disk of ${orderer} is full: free some space or enlarge it${effect}.`,
+    DATA_UNVERIFIED: code === 'DATA_UNVERIFIED' && `${orderer} has unverified data. ${message}`,
     DATA_DAMAGED: hasStopped
       ? code === 'DATA_DAMAGED' && stopped
       : `${orderer} has damaged data. ${message}`,

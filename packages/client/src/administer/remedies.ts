@@ -29,7 +29,8 @@ export const remedies = {
   DISK_FULL: 'Free some space on that disk, or enlarge it; the orderer resumes automatically.',
   OLD_BLOCKS_STAY: 'Read "Troubleshooting" in docs/operations/archive.md.',
   DATA_DAMAGED:
-    'Damaged blocks are repaired within seconds if other members are up. For the id index, or if the damage persists, read CairnDataDamaged in docs/operations/alerts.md.',
+    'Damaged blocks are repaired from other members or an archive. For the id index, or if the damage persists, read CairnDataDamaged in docs/operations/alerts.md.',
+  DATA_UNVERIFIED: 'Wait for the check to finish. Until then, keep any damaged file or backup.',
 } as const;
 
 export type ProblemCode = keyof typeof remedies;

@@ -69,6 +69,27 @@ describe('the status of a channel', () => {
     );
   });
 
+  test('shows the height of an orderer that cannot open the channel as unknown', () => {
+    const problem = { code: 'DATA_DAMAGED', message: 'The state is missing.' };
+    const unopened = {
+      state: 'stopped' as const,
+      height: 0,
+      configNumber: 0,
+      members: [],
+      problem,
+    };
+    const { members } = statusOf([answer('orderer2'), answer('orderer1', unopened)]);
+    expect(members[0]).toMatchObject({ state: 'stopped', term: null, height: null, lag: null });
+  });
+
+  test('reports an orderer that has not verified its data', () => {
+    const problem = { code: 'DATA_UNVERIFIED', message: 'Checking.' };
+    const { problems } = statusOf(NAMES.map((name, at) => answer(name, at ? {} : { problem })));
+    expect(problems).toEqual([
+      { code: 'DATA_UNVERIFIED', message: 'orderer1 has unverified data. Checking.' },
+    ]);
+  });
+
   test('reports where old blocks are stored, and why they are not being pruned', () => {
     const own = answer('orderer1', { kept: 512, archivedHeight: 1_024 });
     const other = answer('orderer2', { kept: 0, archivedHeight: 768, staying: 'It is away.' });

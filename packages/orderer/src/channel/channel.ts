@@ -64,8 +64,7 @@ import type { QuorumCheckCallback } from '../record/quorum-checks.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import type { ChannelTime } from '../record/time.ts';
 import type { UnreadOrderer } from '../release.ts';
-import { BlockRepair } from '../repair/block-repair.ts';
-import { IndexRebuild } from '../repair/index-rebuild.ts';
+import { ChannelRepair } from '../repair/channel-repair.ts';
 import type { KnownDamage } from '../repair/known-damage.ts';
 import type { ChannelIdentity } from '../submissions/reply-writer.ts';
 import { type ReplyToRequest, SubmitRequest, type SubmittedFrame } from '../submissions/request.ts';
@@ -111,8 +110,7 @@ export class Channel {
   readonly fetcher: BlockFetcher;
   readonly counters: ChannelCounters;
   readonly quiescence: Quiescence;
-  readonly repair: BlockRepair;
-  readonly indexRebuild: IndexRebuild;
+  readonly repair: ChannelRepair;
   readonly visible: VisibleBlocks;
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
@@ -156,8 +154,7 @@ export class Channel {
     this.fetcher = record.fetcher;
     this.counters = record.counters;
     this.quiescence = record.quiescence;
-    this.repair = new BlockRepair(record);
-    this.indexRebuild = new IndexRebuild(record);
+    this.repair = new ChannelRepair(record);
     this.visible = record.visible;
     this.peers = record.peers;
     this.time = record.time;
@@ -274,12 +271,6 @@ export class Channel {
   /** Reads every committed record once to detect corruption. */
   scrub(from?: ScrubPosition): Generator<ScrubStep, void> {
     return this.#record.store.scrub(from);
-  }
-
-  noteRepair(number: number, from: string): void {
-    this.counters.blocksRepaired += 1;
-    const text = `Block [${number}] was damaged on this disk and has been replaced by the copy of ${from}`;
-    this.#host.logger.info({ term: this.#raft.term }, text);
   }
 
   newTransactionId(): string {

@@ -66,7 +66,7 @@ export function openChannel(context: ChannelContext): Channel {
   const { log, ids, backlog, configs, raftInit } = recovered;
   const damage = new KnownDamage(
     (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
-    () => channel.indexRebuild.start(),
+    (record) => channel.repair.found(record),
   );
   const fetcher = new BlockFetcher({
     store,

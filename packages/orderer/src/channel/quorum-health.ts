@@ -21,7 +21,7 @@ export class QuorumHealth {
    */
   get isSafeWithoutSilentMembers(): boolean {
     const { raft, peers, damage, log } = this.#channel;
-    if (damage.numbersOf('block').some((number) => number < log.height)) return false;
+    if (damage.isChecking || damage.blocks.below(log.height) !== null) return false;
     const { status } = raft;
     const holdsAll = (voter: MemberId): boolean =>
       status.progress.some(({ id, match }) => id === voter && match >= status.commit);

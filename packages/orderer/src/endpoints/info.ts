@@ -78,17 +78,11 @@ function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderReco
  * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
  * healthy.
  */
-function problemIn({ problem, damage, indexRebuild, isOutOfSpace }: Channel): InfoProblem | null {
-  if (problem !== null) return problem;
-  const { summary } = damage;
-  if (summary !== null) {
-    const sentences = [`Damaged on this disk: ${summary}`, indexRebuild.progress ?? []].flat();
-    return { code: 'DATA_DAMAGED', message: `${sentences.join('. ')}.` };
-  }
-  return isOutOfSpace
-    ? { code: 'DISK_FULL', message: 'The disk has no space for new blocks.' }
-    : null;
+function problemIn({ problem, repair, isOutOfSpace }: Channel): InfoProblem | null {
+  return problem ?? repair.problem ?? (isOutOfSpace ? DISK_FULL : null);
 }
+
+const DISK_FULL = { code: 'DISK_FULL', message: 'The disk has no space for new blocks.' };
 
 export const stateOf = (role: Role): RaftState =>
   role === 'preCandidate' ? 'pre-candidate' : role;

@@ -303,8 +303,13 @@ export const metricTable = {
     ({ channel }) => channel.damage.count,
     1,
   ),
+  cairn_store_unverified: perHeldChannel(
+    '1 while the orderer checks every record, after a salvage, a restore or repeated damage.',
+    ({ channel }) => Number(channel.damage.isChecking),
+    1,
+  ),
   cairn_store_blocks_repaired_total: perChannel(
-    'Damaged blocks that were replaced with a copy from another member.',
+    'Damaged blocks that were replaced with a copy from another member or an archive.',
     ({ channel }) => channel.counters.blocksRepaired,
   ),
   cairn_store_index_lag_blocks: perChannel(

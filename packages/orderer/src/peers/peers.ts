@@ -10,6 +10,7 @@ import { contentTypes, headerNames } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { BlockSource } from '../channel/invited-channels.ts';
 import { Repairs } from '../repair/repairs.ts';
+import { Scrub } from '../repair/scrub.ts';
 import { AcknowledgementSeal } from './acknowledgements.ts';
 import { ClockExchange } from './clock-exchange.ts';
 import { Inbound } from './inbound.ts';
@@ -36,6 +37,7 @@ export class Peers {
   readonly #inbound: Inbound;
   readonly #probes: Probes;
   readonly #repairs: Repairs;
+  readonly #scrub: Scrub;
   readonly #newerConfigs: NewerConfigs;
 
   constructor(orderer: OrdererRecord) {
@@ -75,7 +77,8 @@ export class Peers {
       invitations: this.#invitations,
       newerConfigs: this.#newerConfigs,
     });
-    this.#repairs = new Repairs(orderer, fetchBlock);
+    this.#repairs = new Repairs(() => orderer.channels());
+    this.#scrub = new Scrub(orderer);
   }
 
   /**
@@ -113,6 +116,7 @@ export class Peers {
     this.#inbound.tick();
     this.#invitations.tick();
     this.#probes.tick();
+    this.#scrub.tick();
     this.#repairs.tick();
     this.#starts.tick();
     this.#newerConfigs.tick();

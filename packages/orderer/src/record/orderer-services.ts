@@ -65,8 +65,12 @@ export interface ChannelLink {
   sendCommitNotice(to: MemberId, notice: CommitNotice): void;
   /** Sends this orderer's signed tree head. Heads for the same orderer share a frame. */
   sendHead(to: string, head: Head): void;
-  /** Requests a block from a member. `done` receives null if the member does not respond. */
-  fetchBlock(from: string, number: number, done: (bytes: Uint8Array | null) => void): void;
+  /** Requests a block or a tile of hashes. `done` receives null if the member does not respond. */
+  fetchBlock(
+    from: string,
+    number: number | `tile/${string}`,
+    done: (bytes: Uint8Array | null) => void,
+  ): void;
   /**
    * Returns the limit on committed bytes in flight to one member. The limit shrinks as the number
    * of channels grows, because they share connections.

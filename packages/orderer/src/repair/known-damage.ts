@@ -1,75 +1,79 @@
 /**
- * Tracks the damaged records that reads have found in one channel on this orderer's disk.
+ * Tracks the damaged records that have been found in one channel on this orderer's disk.
  *
  * A damaged record fails only the request that needs it. Callers stop the channel only if Raft
- * needs the record. Each record is logged once until it is repaired.
+ * needs the record. A record is forgotten only when it has been repaired.
  */
-import { ID_INDEX, type StoreErrorDetails } from '@cairn/store';
+import { ID_INDEX } from '@cairn/store';
 import { type DamageReports, damageIn } from '../blocks/damage.ts';
+import { type NumberRange, NumberRanges } from './number-ranges.ts';
 
-/** At most this many damaged records are remembered and counted. */
-const NAMED_MAX = 100;
-const LISTED_MAX = 5;
+/** A record is logged only while fewer than this many are damaged, so a gap cannot flood the log. */
+const LOGGED_MAX = 10;
+const OTHERS_MAX = 100;
+const LISTED_MAX = 10;
+
+export const describeBlocks = (range: NumberRange): string => describe('block', 'blocks', range);
+
+const describe = (one: string, many: string, { first, last }: NumberRange): string =>
+  first === last ? `${one} ${first}` : `${many} ${first} to ${last}`;
 
 export class KnownDamage implements DamageReports {
-  /** Keyed by the record's description, such as "block 17". */
-  readonly #records = new Map<string, StoreErrorDetails>();
+  readonly blocks = new NumberRanges();
+  readonly entries = new NumberRanges();
+  /** True while every record is being checked, so more damage may be found. */
+  isChecking = false;
+  /** The descriptions of all other records, such as "id index". */
+  readonly #others = new Set<string>();
   readonly #log: (message: string) => void;
-  readonly #repairIndex: () => void;
+  readonly #found: (record: string) => void;
 
-  constructor(log: (message: string) => void, repairIndex: () => void) {
+  constructor(log: (message: string) => void, found: (record: string) => void) {
     this.#log = log;
-    this.#repairIndex = repairIndex;
+    this.#found = found;
   }
 
-  /** The number of damaged records that have been found and not yet repaired, up to 100. */
   get count(): number {
-    return this.#records.size;
+    return this.blocks.count + this.entries.count + this.#others.size;
   }
 
-  /**
-   * Records the damage and returns the record's description, or null for any other kind of error.
-   */
   note(error: unknown): string | null {
     const damage = damageIn(error);
     if (damage === null) return null;
     const { record = 'data file', number } = damage.details;
-    const name = nameOf(record, number);
-    if (!this.#records.has(name) && this.#records.size < NAMED_MAX) {
-      this.#records.set(name, damage.details);
-      this.#log(damage.message);
-    }
-    if (record === ID_INDEX) this.#repairIndex();
+    const name = number === undefined ? record : `${record} ${number}`;
+    const ranges = record === 'block' ? this.blocks : record === 'entry' ? this.entries : null;
+    const isNew = ranges && number !== undefined ? ranges.add(number) : this.#addOther(name);
+    if (isNew && this.count <= LOGGED_MAX) this.#log(damage.message);
+    if (isNew || record === ID_INDEX) this.#found(record);
     return name;
   }
 
-  numbersOf(record: 'block' | 'entry'): number[] {
-    return [...this.#records.values()].flatMap((each) =>
-      each.record === record ? (each.number ?? []) : [],
-    );
-  }
-
-  repaired(record: 'block' | 'entry', number: number): void {
-    this.#records.delete(nameOf(record, number));
+  #addOther(name: string): boolean {
+    if (this.#others.has(name) || this.#others.size >= OTHERS_MAX) return false;
+    this.#others.add(name);
+    return true;
   }
 
   indexRepaired(): void {
-    this.#records.delete(ID_INDEX);
+    this.#others.delete(ID_INDEX);
   }
 
   /** Whether anything other than the id index, which is derived from the blocks, is damaged. */
   get affectsChain(): boolean {
-    return this.#records.size > (this.#records.has(ID_INDEX) ? 1 : 0);
+    return this.count > (this.#others.has(ID_INDEX) ? 1 : 0);
   }
 
   /** A human-readable list of the damaged records, or null if there are none. */
   get summary(): string | null {
-    if (this.#records.size === 0) return null;
-    const names = [...this.#records.keys()].slice(0, LISTED_MAX);
-    const more = this.#records.size - names.length;
+    if (this.count === 0) return null;
+    const { blocks, entries } = this;
+    const names = [
+      ...blocks.ranges.slice(0, LISTED_MAX).map(describeBlocks),
+      ...entries.ranges.slice(0, LISTED_MAX).map((range) => describe('entry', 'entries', range)),
+      ...this.#others,
+    ].slice(0, LISTED_MAX);
+    const more = blocks.ranges.length + entries.ranges.length + this.#others.size - names.length;
     return `${names.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
   }
 }
-
-const nameOf = (record: string, number: number | undefined): string =>
-  number === undefined ? record : `${record} ${number}`;

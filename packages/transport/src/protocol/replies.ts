@@ -310,7 +310,7 @@ export interface InfoUnread {
 }
 
 export interface InfoProblem {
-  /** `CHANNEL_FORKED`, `DATA_DAMAGED`, or another reason why the channel has stopped. */
+  /** `DATA_DAMAGED`, `DATA_UNVERIFIED`, `DISK_FULL`, or the reason why the channel has stopped. */
   readonly code: string;
   readonly message: string;
 }

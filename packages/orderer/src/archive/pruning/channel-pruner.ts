@@ -149,6 +149,8 @@ export class ChannelPruner {
 
   /** Called when the archive responded to a reader but did not have the block. */
   missed(address: string, block: number): void {
+    // A repair also asks for blocks that need not be archived yet.
+    if (block >= this.#store.kept) return;
     const copy = this.#copies.find((each) => each.address === address);
     if (copy === undefined || copy.missed !== null) return;
     const { doubt } = copy;
