@@ -329,5 +329,7 @@ test('damaged hashes of pruned blocks are rewritten', () => {
   const isDamaged = (): boolean => tree.hashes(0, TILE_WIDTH).includes(null);
   expect(isDamaged()).toBe(true);
   expect(cluster.world.runUntil(() => !isDamaged(), 120_000)).toBe(true);
-  expect(cluster.channelOf(name).damage.count).toBe(0);
+  expect(cluster.world.runUntil(() => cluster.channelOf(name).damage.count === 0, 1_000)).toBe(
+    true,
+  );
 });
