@@ -127,9 +127,9 @@ async function archive(...words: string[]) {
   return { exitCode, text: stdout + stderr };
 }
 
-async function verify(address = join(folder.path, 'archive')) {
+async function verify(address = join(folder.path, 'archive'), ...more: string[]) {
   const words = ['verify', '--archive', address, '--genesis', join(folder.path, 'block0')];
-  const { exitCode, stdout, stderr } = await cairnHere(words);
+  const { exitCode, stdout, stderr } = await cairnHere([...words, ...more]);
   return { exitCode, text: stdout + stderr };
 }
 
@@ -332,6 +332,38 @@ test('the archiver stops at valid blocks from a different history, and does not 
   });
   expect(exitCode).toBe(130);
   expect(stderr).toContain('Archiving has stopped, but the files are still being served.');
+});
+
+test('a partial file with blocks that a recovery abandoned is never deleted', async () => {
+  channel.grow(5, ' to mallory');
+  expect(await archive()).toMatchObject({ exitCode: 0 });
+  const abandoned = readFileSync(at('blocks', '001.p', '29'));
+  channel = history();
+  for (const blocks of [10, 300]) {
+    channel.grow(blocks);
+    expect(await archive()).toMatchObject({ exitCode: 0 });
+    expect(readFileSync(at('blocks', '001.p', '29'))).toEqual(abandoned);
+  }
+  expect(readdirSync(at('blocks', '001.p'))).toEqual(['29']);
+});
+
+test('an archive that is older than the trusted state is reported as such', async () => {
+  expect(await archive()).toMatchObject({ exitCode: 0 });
+  channel.grow(7);
+  const state = await cairnHere([
+    'channel',
+    'info',
+    '-c',
+    'mychannel',
+    '--state',
+    '--server',
+    nats.url,
+  ]);
+  writeFileSync(join(folder.path, 'state'), state.stdout);
+  expect(await verify(undefined, '--state', join(folder.path, 'state'))).toMatchObject({
+    exitCode: 0,
+    text: expect.stringContaining('ends 7 blocks before the trusted state'),
+  });
 });
 
 test('only the two newest partial block files are kept, and missing block files are detected', async () => {

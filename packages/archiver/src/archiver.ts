@@ -160,7 +160,7 @@ export class Archiver {
     const archived = await this.#archivedSize(checkpoint);
     if (archived < size || (archived === size && !(await this.#isCertified()))) {
       await this.#write('checkpoint', utf8(formatNote(checkpoint)));
-      await this.#removeReplaced(older, size);
+      await this.#removeReplaced(older, checkpoint, withRest);
     }
     return { ...same, blocks: withRest ? size : complete };
   }
@@ -446,8 +446,12 @@ export class Archiver {
    * previous checkpoint. Partial files that extend beyond the first `size` blocks are kept, because
    * another archiver may have written them and may be about to write its checkpoint.
    */
-  async #removeReplaced(older: number, size: number): Promise<void> {
-    const { directory } = this.#options;
+  async #removeReplaced(
+    older: number,
+    checkpoint: SignedCheckpoint,
+    withRest: boolean,
+  ): Promise<void> {
+    const { size } = checkpoint;
     const isReplaced = (level: number | 'entries', index: number): boolean =>
       tileWidthAt(older, { level, index }) < TILE_WIDTH &&
       tileWidthAt(size, { level, index }) === TILE_WIDTH;
@@ -455,22 +459,45 @@ export class Archiver {
     const first = Math.floor(older / TILE_WIDTH);
     if (isReplaced('entries', first)) {
       const file = { index: first, width: TILE_WIDTH };
-      paths.push(`${blockFilePath(file)}.p`, `${tilePath({ ...file, level: 'entries' })}.p`);
+      const { replaced, hasOthers } = await this.#partialFiles(checkpoint, first, () => true);
+      paths.push(...(hasOthers ? replaced : [`${blockFilePath(file)}.p`]));
+      paths.push(`${tilePath({ ...file, level: 'entries' })}.p`);
     }
     for (let level = 0; TILE_WIDTH ** (level + 1) <= size; level++) {
       const index = Math.floor(older / TILE_WIDTH ** (level + 1));
       if (isReplaced(level, index))
         paths.push(`${tilePath({ level, index, width: TILE_WIDTH })}.p`);
     }
-    const newest = `${blockFilePath({ index: Math.floor(size / TILE_WIDTH), width: TILE_WIDTH })}.p`;
-    const widths = await readdir(join(directory, newest)).catch(() => []);
-    for (const width of widths) {
-      const isOlder = /^\d+$/.test(width) && Number(width) < size % TILE_WIDTH;
-      if (isOlder && Number(width) !== older % TILE_WIDTH) paths.push(`${newest}/${width}`);
+    // Without `withRest`, no wider file has been written that would replace these.
+    const isOlder = (width: number): boolean =>
+      withRest && width < size % TILE_WIDTH && width !== older % TILE_WIDTH;
+    const newest = await this.#partialFiles(checkpoint, Math.floor(size / TILE_WIDTH), isOlder);
+    for (const path of [...paths, ...newest.replaced]) {
+      await removeTree(join(this.#options.directory, path)).catch(() => {});
     }
-    for (const path of paths) {
-      await removeTree(join(directory, path)).catch(() => {});
+  }
+
+  /**
+   * Returns the selected partial block files, except those with valid blocks of another history.
+   * After `cairn recover`, such a file can be the only copy of the abandoned blocks.
+   */
+  async #partialFiles(
+    checkpoint: SignedCheckpoint,
+    index: number,
+    isSelected: (width: number) => boolean,
+  ): Promise<{ readonly replaced: string[]; readonly hasOthers: boolean }> {
+    const folder = `${blockFilePath({ index, width: TILE_WIDTH })}.p`;
+    const names = await readdir(join(this.#options.directory, folder)).catch(() => []);
+    const widths = names.filter((name) => /^[1-9]\d*$/.test(name)).map(Number);
+    const selected = widths.filter((width) => width < TILE_WIDTH && isSelected(width));
+    const replaced: string[] = [];
+    for (const width of selected) {
+      const hashes = (await this.#hashesOf(checkpoint, index)).slice(0, width);
+      const verifier = await this.#verifierBefore(index * TILE_WIDTH);
+      const { kind } = await verifier.verify(this.#files, { index, width }, hashes);
+      if (kind !== 'other') replaced.push(`${folder}/${width}`);
     }
+    return { replaced, hasOthers: replaced.length < selected.length };
   }
 
   /**

@@ -51,6 +51,8 @@ export interface ArchiveAudit {
   readonly certified: number;
   /** The number of blocks that were read and found valid. */
   readonly verified: number;
+  /** The number of blocks in the trusted state. Present only if the archive is older. */
+  readonly trusted?: number;
   readonly faults: readonly ArchiveFault[];
 }
 
@@ -77,7 +79,16 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   await files.end();
   const { channel, channelId } = genesis;
   const { verified, faults } = files;
-  return { channel, channelId, certified: checkpoint.size, verified, faults };
+  const trusted = root?.checkpoint?.size ?? 0;
+  const certified = checkpoint.size;
+  return {
+    channel,
+    channelId,
+    certified,
+    verified,
+    ...(trusted > certified && { trusted }),
+    faults,
+  };
 }
 
 /**

@@ -44,5 +44,10 @@ export async function verifyArchiveAt(
       `- Not archived yet: the latest ${formatCount(certified - verified, 'block')} of the checkpoint. Blocks are written when their file is full, or with --once.`,
     );
   }
+  if (audit.trusted !== undefined) {
+    text.push(
+      `- The archive ends ${formatCount(audit.trusted - certified, 'block')} before the trusted state, so only its signatures were checked, not that it has the same history.`,
+    );
+  }
   return { json: audit, text };
 }
