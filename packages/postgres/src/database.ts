@@ -71,6 +71,7 @@ export class Database implements Queries {
    * connection. Each task uses one connection at a time.
    */
   readonly #idle = new Set<pg.Client>();
+  readonly #busy = new Set<pg.Client>();
   #isClosed = false;
 
   constructor(address: string, schema: string, environment: Settings = process.env) {
@@ -119,11 +120,13 @@ export class Database implements Queries {
     const [idle] = this.#idle;
     const client = idle ?? (await connect(this.#settings));
     if (!this.#idle.delete(client)) client.on('error', () => this.#idle.delete(client));
+    this.#busy.add(client);
     try {
       const result = await use(client);
       if (!this.#isClosed) this.#idle.add(client);
       return result;
     } finally {
+      this.#busy.delete(client);
       // Closing the connection rolls back its transaction.
       if (!this.#idle.has(client)) void client.end();
     }
@@ -141,8 +144,14 @@ export class Database implements Queries {
     return [await client.query(query)].flat().at(-1)!.rows;
   }
 
+  /** Fails the running queries, which can wait for minutes if the server does not respond. */
+  interrupt(): void {
+    for (const client of this.#busy) void client.end();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.interrupt();
     await Promise.all([...this.#idle].map((client) => client.end()));
   }
 }

@@ -60,6 +60,8 @@ const metrics: Readonly<Record<string, Metric>> = {
 export const postgresMetrics = Object.entries(metrics).map(([name, [help]]) => ({ name, help }));
 
 const READ_EVERY_MS = 5_000;
+/** A reading is no longer reported as current once the next one has taken this long. */
+const STALE_AFTER_MS = 15_000;
 
 /** Loads `prom-client` on demand, because it is needed only when an operations port is set. */
 async function createRegistry(channel: string, latest: () => Reading): Promise<Registry> {
@@ -118,15 +120,20 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
     return new Response(await registry.metrics(), { headers });
   });
   const stop = new AbortController();
-  const reads = (async () => {
+  void (async () => {
     while (!stop.signal.aborted) {
+      const stale = setTimeout(() => {
+        const problem = `The status has been unavailable for over ${STALE_AFTER_MS / 1000} s: the database or the channel does not respond.`;
+        reading = { status: null, behind: null, problem };
+      }, STALE_AFTER_MS).unref();
       reading = await read(options);
+      clearTimeout(stale);
       await pause(READ_EVERY_MS, stop.signal);
     }
   })();
   const close = async (): Promise<void> => {
     stop.abort();
-    await Promise.all([server.close(), reads]);
+    await server.close();
   };
   return { port: server.port, close };
 }

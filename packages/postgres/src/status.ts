@@ -50,10 +50,12 @@ async function problemOf(status: TablesStatus, database: Database): Promise<stri
 
 /**
  * Reads the channel's height after `status` was read, so that the tables never appear ahead.
- * Returns null if the channel has no leader, because its height is then unknown.
+ * Returns null if the channel has no leader, because its height is then unknown, or if the tables
+ * have blocks that the channel has lost.
  */
 export async function blocksBehind(status: TablesStatus, client: Client): Promise<number | null> {
   const { height, channelId, leader } = await client.info(status.channel);
   if (leader === null) return null;
-  return channelId === status.channelId ? Math.max(0, height - status.height) : height;
+  if (channelId !== status.channelId) return height;
+  return height < status.height ? null : height - status.height;
 }

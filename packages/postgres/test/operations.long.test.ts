@@ -1,11 +1,12 @@
 /** What `cairn postgres --operations-port` reports to Prometheus and probes during failures. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { GuardedProcess } from '../../../test/support/guarded-process.ts';
 import { parseMetrics } from '../../../test/support/metrics.ts';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
+import { blocksBehind, type TablesStatus } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
 
 describe.skipIf(findPostgres() === null)('the operations listener', () => {
@@ -74,5 +75,33 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     ]);
     await setting.server.start();
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
+  });
+
+  test('tables with blocks that the channel has lost are not reported as complete', async () => {
+    const client = await setting.cluster.sdk();
+    const { channel, channelId, height } = await client.info('mychannel');
+    const status = { channel, channelId, height: height + 1 } as TablesStatus;
+    expect(await blocksBehind(status, client)).toBeNull();
+  });
+
+  test('is not ready, and still stops promptly, while the database is frozen', async () => {
+    const query =
+      'SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND usename = user';
+    const pids = setting.server.sql(query).match(/\d+/g)!.map(Number);
+    const signalAll = (signal: NodeJS.Signals): void => {
+      for (const pid of pids) {
+        try {
+          process.kill(pid, signal);
+        } catch {
+          // The connection has ended since the query.
+        }
+      }
+    };
+    signalAll('SIGSTOP');
+    onTestFinished(() => signalAll('SIGCONT'));
+    const readiness = async () => (await asked('/readyz'))[1];
+    await expect.poll(readiness, { timeout: 60_000 }).toContain('does not respond');
+    command.signal('SIGTERM');
+    await command.ended;
   });
 });

@@ -93,9 +93,14 @@ function createReporter(input: Input, { terminal }: Session) {
   return { onWork, onProblem, stopProgress };
 }
 
+const SHUTDOWN_GRACE_MS = 3_000;
+
 async function keep(input: Input, session: CommandSession, database: Database): Promise<Result> {
   const { runPostgres } = await import('@cairn/postgres');
   const { signal } = session;
+  // Queries get some time to finish, and the lease to be released, before they are cut off.
+  const interruptSoon = () => setInterval(() => database.interrupt(), SHUTDOWN_GRACE_MS).unref();
+  signal.addEventListener('abort', interruptSoon);
   const author =
     input.author === undefined ? undefined : authorFile(session.clusterDir, input.author);
   const state = stateIn(input.state);
