@@ -11,6 +11,7 @@ import {
 import { get } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { request } from 'node:https';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
@@ -30,6 +31,7 @@ import {
   serveAdapter,
 } from '../src/index.ts';
 import {
+  block,
   configEnvelope,
   deliverResponse,
   envelope,
@@ -476,11 +478,35 @@ describe('an adapter', () => {
     await expect(adapter.adapter.copy('trial', { source, tls })).rejects.toThrow(refusal);
     const named = { ...tls, servername: 'localhost' };
     expect(await adapter.adapter.copy('trial', { source, tls: named })).toBe(2);
+    const parts = block.read(genesis);
+    const header = { ...parts.header!, previousHash: Buffer.alloc(32, 1) };
+    const ofOtherChain = block.write({ ...parts, header });
+    await expect(adapter.adapter.join(ofOtherChain)).rejects.toThrow('does not have the blocks');
     await adapter.adapter.join(genesis);
     await expect.poll(() => adapter.adapter.channels.get('trial')?.isServing).toBe(true);
     expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([200]);
     const { blocks } = await deliver(adapter, seek(peer, 0n, 2n));
     expect(blocks.map(({ header }) => header?.number)).toEqual([0, 1, 2]);
+  });
+
+  test('stops copying from a silent source when it is interrupted', async () => {
+    const stop = new AbortController();
+    const silent = createServer((socket) => {
+      socket.on('error', () => {}).resume();
+      stop.abort(new Error('interrupted'));
+    }).listen(0, '127.0.0.1');
+    await once(silent, 'listening');
+    const source = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+    const tls = { ca: tlsRoot.pem, cert: server.pem, key: pemOf(server) };
+    const copying = (await start()).adapter.copy('trial', { source, tls, signal: stop.signal });
+    await expect(copying.finally(() => silent.close())).rejects.toThrow('interrupted');
+  });
+
+  test('is unhealthy while it cannot resume a channel', async () => {
+    await startJoined();
+    await running.pop()!.close();
+    truncateSync(join(directory, 'one', 'trial', 'index'));
+    expect(await healthOf(await start())).toMatchObject(unhealthy('is damaged or missing'));
   });
 
   test('joins and leaves channels for osnadmin', async () => {

@@ -252,7 +252,7 @@ async function lockBlocks(input: Input): Promise<FolderLock> {
 
 async function copy(
   input: Input,
-  _: Session,
+  { signal }: Session,
   { signer, authorKey: _key, ...tls }: Identity,
   cairn: Cairn,
 ): Promise<Result> {
@@ -263,7 +263,7 @@ async function copy(
   const { Adapter } = await import('@cairn/fabric');
   const log = { info: () => {}, warn: () => {}, error: () => {} };
   const adapter = new Adapter({ directory: blocksIn(input), signer, cairn, logOf: () => log });
-  const from = { source, tls: { ...tls, ca: readFileOrFail(fromCa) } };
+  const from = { source, signal, tls: { ...tls, ca: readFileOrFail(fromCa) } };
   const height = await adapter.copy(channel, from).catch((error: unknown) => {
     const { cause, text } = classifyError(error);
     if (cause === 'other' || error instanceof CairnError) throw error;

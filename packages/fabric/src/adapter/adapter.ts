@@ -10,7 +10,7 @@ import type { Client } from '@cairn/client';
 import { readInput } from '@cairn/platform';
 import { makeDirectory, removeFile, writeFile } from '@cairn/platform/files';
 import { CairnError } from '@cairn/transport';
-import type { BlockSigner } from '../blocks.ts';
+import { type BlockSigner, hashOf } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
 import { InvalidConfiguration, Rejected, require, within } from '../errors.ts';
@@ -64,6 +64,8 @@ export class ChannelExists extends Rejected {
 
 export class Adapter {
   readonly channels = new Map<string, FollowedChannel>();
+  /** The channels that this process could not resume, each with the reason. */
+  readonly lost = new Map<string, string>();
   readonly #options: AdapterOptions;
 
   constructor(options: AdapterOptions) {
@@ -88,6 +90,7 @@ export class Adapter {
       const reason = hasBase ? `${this.#markerPath(name)} is damaged.` : store.lossOf(store.height);
       // Remove the marker file, so that the operator can copy and join the channel again.
       removeFile(this.#markerPath(name));
+      this.lost.set(name, reason);
       this.#options.logOf(name).error({ reason }, 'Cannot resume: join the channel again');
     }
   }
@@ -114,8 +117,10 @@ export class Adapter {
       store.close();
       throw new InvalidConfiguration(store.lossOf(store.height));
     }
-    const own = number < store.height ? block.read(store.read(number).bytes).data?.items[0] : null;
-    if (own?.equals(configuration) !== true) {
+    const own = number < store.height ? block.read(store.read(number).bytes) : null;
+    // The header's hash also covers all earlier blocks, which may have been copied.
+    const isSameHeader = own?.header !== undefined && hashOf(own.header).equals(hashOf(header));
+    if (!isSameHeader || own.data?.items[0]?.equals(configuration) !== true) {
       store.close();
       throw new InvalidConfiguration(
         `The adapter does not have the blocks up to ${number}. Join with the config block that the channel's first adapter joined with. If that is not block 0, copy the earlier blocks first with "cairn fabric copy".`,
@@ -128,7 +133,7 @@ export class Adapter {
   }
 
   /** Copies the channel's pre-migration blocks with `copyBlocks`, and returns the new height. */
-  async copy(name: string, { source, tls }: Pick<CopyOptions, 'source' | 'tls'>): Promise<number> {
+  async copy(name: string, from: Pick<CopyOptions, 'source' | 'tls' | 'signal'>): Promise<number> {
     if (existsSync(this.#markerPath(name))) throw new ChannelExists(name);
     const { cairn, signer } = this.#options;
     // If the Cairn channel already has a start record, which marks where the Fabric chain migrated,
@@ -143,7 +148,7 @@ export class Adapter {
     const end = payload === undefined ? null : readStartRecord(Buffer.from(payload)).next;
     const store = this.#storeOf(name);
     try {
-      return await copyBlocks({ source, tls, signer, channelId: name, store, end });
+      return await copyBlocks({ ...from, signer, channelId: name, store, end });
     } finally {
       store.close();
     }
@@ -179,6 +184,7 @@ export class Adapter {
     const orders = cairn.channel(name, { channelId });
     const ledger = channelId.slice(0, 16);
     const options = { channelId: name, ledger, store, orders, signer, authorKey };
+    this.lost.delete(name);
     this.channels.set(name, new FollowedChannel({ ...options, log: logOf(name) }));
   }
 }

@@ -2,7 +2,8 @@
  * Copies the blocks that a channel had before it migrated to Cairn, either from one of its previous
  * orderers or from another adapter.
  *
- * Each block is verified by its hashes, so the source is trusted only to be complete.
+ * The hashes link each block to the next. Joining with a config block from a trusted source
+ * therefore authenticates the blocks before it. For later blocks, the source is trusted.
  */
 
 import { connect } from 'node:http2';
@@ -40,6 +41,7 @@ export interface CopyOptions {
   readonly store: BlockStore;
   /** The number of the first block that is not needed, or null to copy all blocks. */
   readonly end: number | null;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The header type of a Deliver request. */
@@ -48,6 +50,7 @@ const FAIL_IF_NOT_READY = 1;
 /** Asks the source to deliver blocks even if it cannot currently order transactions. */
 const BEST_EFFORT = 1;
 const BLOCK_BYTES_MAX = 128 * 2 ** 20;
+const SILENCE_MS_MAX = 60_000;
 
 /** Builds a request for all blocks that the source currently has, beginning at `start`. */
 function requestFor(options: CopyOptions, start: number): Buffer {
@@ -88,16 +91,23 @@ function nameMismatchError(source: string, error: NodeJS.ErrnoException): Reject
 
 /** Copies the missing blocks, and returns the new height of the store. */
 export async function copyBlocks(options: CopyOptions): Promise<number> {
-  const { store, source, tls, end } = options;
+  const { store, source, tls, end, signal } = options;
+  signal?.throwIfAborted();
   if (end !== null && store.height >= end) return store.height;
   let last = store.height === 0 ? null : store.read(store.height - 1);
   let previous: BlockHeader | null = last && (block.read(last.bytes).header ?? null);
   const session = connect(`https://${source}`, { ...tls });
   const failed = new Promise<never>((_, reject) => {
     session.once('error', (error) => reject(nameMismatchError(source, error) ?? error));
+    signal?.addEventListener('abort', () => reject(signal.reason), { once: true });
+    session.setTimeout(SILENCE_MS_MAX, () =>
+      reject(new Rejected(`${source} sent nothing for a minute. Repeat the command to continue.`)),
+    );
   });
   const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
   const stream = session.request({ ...headers, ':path': '/orderer.AtomicBroadcast/Deliver' });
+  // Destroying the session also fails the stream, after the outcome is already known.
+  stream.on('error', () => {});
   const copy = async (): Promise<void> => {
     stream.write(framed(requestFor(options, store.height)));
     for await (const message of messagesIn(stream, BLOCK_BYTES_MAX)) {

@@ -47,12 +47,13 @@ function healthOf(adapter: Adapter): Response {
     component,
     reason: failure ?? authorProblem ?? 'The adapter cannot reach Cairn or has not caught up yet.',
   }));
+  for (const [component, reason] of adapter.lost) failed.push({ component, reason });
   const isHealthy = failed.length === 0;
   const health = {
     status: isHealthy ? 'OK' : 'Service Unavailable',
     time: new Date().toISOString(),
     ...(!isHealthy && { failed_checks: failed }),
-    failing: unhealthy.map(([name]) => name),
+    failing: failed.map(({ component }) => component),
   };
   const headers = { 'Content-Type': 'application/json' };
   return new Response(`${JSON.stringify(health)}\n`, { status: isHealthy ? 200 : 503, headers });
