@@ -3,7 +3,7 @@ import { dataFolder, type Flags, UsageError, type Values } from '../options.ts';
 
 export const flags = {
   parts: {
-    value: 'ids,start,paired,imports,reads,operations,kills,rebuild,filters',
+    value: 'ids,start,paired,imports,reads,operations,kills,rebuild,gap,filters',
     meaning: 'parts to run, separated by commas',
   },
   against: {
@@ -32,6 +32,7 @@ export const flags = {
   'in-order': { value: 30_000, meaning: 'reads: blocks that are read in order' },
   gigabytes: { value: '2,20', meaning: 'operations: sizes of the ledger, separated by commas' },
   kills: { value: 100, meaning: 'kills: orderers killed in each of the two runs' },
+  gap: { value: 100_000, meaning: 'gap: consecutive blocks that a follower loses' },
   'index-ids': { value: 200_000_000, meaning: 'filters: ids in the index' },
   'filter-mib': { value: '512,256,64', meaning: 'filters: memory budgets, separated by commas' },
   folder: dataFolder,

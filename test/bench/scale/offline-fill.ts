@@ -26,8 +26,8 @@ import { payloadOf } from '../peers/payload.ts';
 import type { Orderer } from './cluster.ts';
 import { format } from './load.ts';
 
-const BLOCK_IDS = 4_000;
-const BATCH_BLOCKS = 10;
+const BATCH_IDS = 40_000;
+const BATCH_BLOCKS_MAX = 200;
 
 export function rethrow(error: unknown): never {
   throw error;
@@ -42,6 +42,7 @@ export async function fillOffline(
   orderers: readonly Orderer[],
   ids: number,
   sizeBytes: number,
+  blockIds = 4_000,
 ): Promise<Map<string, string>> {
   const disks = await Promise.all(
     orderers.map(({ directory }) => openLmdbDisk({ directory, fatal: rethrow, stallMs: 600_000 })),
@@ -57,19 +58,24 @@ export async function fillOffline(
   const positions = new Map<string, string>();
   const nextBlock = (): Block => {
     const number = parseBlockNumber(latest.header.number + 1);
-    const own = Array.from({ length: BLOCK_IDS }, () => parseTxId(randomUUID()));
-    positions.set(own[number % BLOCK_IDS]!, `${number}/${number % BLOCK_IDS}`);
+    const own = Array.from({ length: blockIds }, () => parseTxId(randomUUID()));
+    positions.set(own[number % blockIds]!, `${number}/${number % blockIds}`);
     const header = { ...latest.header, number, previousHash: latest.hash };
     const parts = own.map((id) =>
-      encodeBodyTransaction({ id, payload: positions.has(id) ? Buffer.from(id) : payload }),
+      encodeBodyTransaction({
+        id,
+        payload: positions.has(id) && blockIds > 1 ? Buffer.from(id) : payload,
+      }),
     );
     latest = buildBlock({ crypto, signer, header, parts });
     return latest;
   };
-  while (positions.size * BLOCK_IDS < ids) {
-    const blocks = Array.from({ length: BATCH_BLOCKS }, nextBlock);
+  while (positions.size * blockIds < ids) {
+    const length = Math.min(BATCH_BLOCKS_MAX, BATCH_IDS / blockIds);
+    const blocks = Array.from({ length }, nextBlock);
     await Promise.all(stores.map((store, at) => append(store, channels[at]!, blocks)));
-    if (positions.size % 500 === 0) say(`  Wrote ${format(positions.size * BLOCK_IDS)} ids.`);
+    if ((positions.size * blockIds) % 2_000_000 === 0)
+      say(`  Wrote ${format(positions.size * blockIds)} ids.`);
   }
   await Promise.all(disks.map((disk) => disk.close()));
   return positions;

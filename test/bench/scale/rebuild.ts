@@ -15,8 +15,8 @@ import { fillOffline } from './offline-fill.ts';
 import { ownMemoryMiB } from './resources.ts';
 
 /** The load submits this many new ids and pauses for `LOAD_PAUSE_MS`. */
-const LOAD_IDS = 500;
-const LOAD_PAUSE_MS = 100;
+export const LOAD_IDS = 500;
+export const LOAD_PAUSE_MS = 100;
 const BACKLOG = 'cairn_index_rebuild_backlog_blocks';
 
 export async function measureRebuild(folder: string, options: ScaleOptions): Promise<void> {
@@ -48,10 +48,11 @@ export async function measureRebuild(folder: string, options: ScaleOptions): Pro
   });
 }
 
-async function fill(
+export async function fill(
   cluster: ScaleCluster,
   channel: ChannelClient,
-  { ids, size }: ScaleOptions,
+  { ids, size }: Pick<ScaleOptions, 'ids' | 'size'>,
+  blockIds?: number,
 ): Promise<Receipts> {
   const { orderers } = cluster;
   await submitAll(channel, 1, size);
@@ -65,7 +66,7 @@ async function fill(
   // A graceful stop would transfer the leadership, and the logs could then differ.
   await Promise.all(orderers.map((orderer) => orderer.kill()));
   const receipts = new Receipts();
-  for (const [id, position] of await fillOffline(orderers, ids, size)) {
+  for (const [id, position] of await fillOffline(orderers, ids, size, blockIds)) {
     receipts.ids.push(id);
     receipts.positions.set(id, position);
   }

@@ -9,6 +9,7 @@ import { ScaleCluster } from './cluster.ts';
 import { measureColdStart } from './cold-start.ts';
 import { measureFilters } from './filters.ts';
 import { flags, parseChoice, type ScaleOptions } from './flags.ts';
+import { measureGap } from './gap.ts';
 import { measureIds } from './ids.ts';
 import { measureKills } from './kills.ts';
 import { format, timeSeconds } from './load.ts';
@@ -26,6 +27,7 @@ const PARTS = [
   'operations',
   'kills',
   'rebuild',
+  'gap',
   'filters',
 ] as const;
 type Part = (typeof PARTS)[number];
@@ -78,6 +80,8 @@ async function runParts(parts: ReadonlySet<Part>, options: ScaleOptions): Promis
     await run('operations', () => measureOperations(data, options));
     await run('kills', () => measureKills(data, options));
     await run('rebuild', () => measureRebuild(data, options));
+    clear();
+    await run('gap', () => measureGap(data, options));
     clear();
     await run('filters', () => measureFilters(data, options));
   } finally {
