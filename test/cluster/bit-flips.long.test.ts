@@ -1,6 +1,6 @@
 /**
- * Flips bits in the data file of a real orderer, which must recover fully at its next start without
- * an operator's help. CAIRN_CAMPAIGN=full adds 100 seeded trials to the known cases.
+ * Damages the data files of real orderers, which must recover fully and report their state truly.
+ * CAIRN_CAMPAIGN=full adds 100 trials with random bits, and 100 that aim at each kind of page.
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,6 +18,8 @@ import {
   seededBelow,
 } from '../support/bit-flips.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { DamageCampaign } from '../support/damage-campaign.ts';
+import { applyDamage, pageMapOf } from '../support/page-damage.ts';
 import { until } from '../support/until.ts';
 
 const VICTIM = 'orderer1';
@@ -39,13 +41,12 @@ const randomBits =
     return Array.from({ length: count }, () => randomBit(regions, below));
   };
 
-const campaign = Array.from(
-  { length: process.env.CAIRN_CAMPAIGN === 'full' ? 100 : 0 },
-  (_, at): Case => {
-    const count = [1, 10, 1, 100][at % 4]!;
-    return [`${count} random bits, seed ${at}`, randomBits(count, at)];
-  },
-);
+const isFull = process.env.CAIRN_CAMPAIGN === 'full';
+
+const campaign = Array.from({ length: isFull ? 100 : 0 }, (_, at): Case => {
+  const count = [1, 10, 1, 100][at % 4]!;
+  return [`${count} random bits, seed ${at}`, randomBits(count, at)];
+});
 
 describe.each<{ orderers: number; cases: Case[] }>([
   {
@@ -147,5 +148,66 @@ describe.each<{ orderers: number; cases: Case[] }>([
       await waitForFullStrength();
     },
     TIMEOUT_MS,
+  );
+});
+
+/** Zeroes the branch page that leads to the most old blocks, and to no other record. */
+function zeroBranchOfBlocks(path: string): number {
+  const file = readDataFile(path);
+  const { pageBytes, regions } = pageMapOf(file);
+  const nodesOf = (page: number): number[] =>
+    Array.from(
+      { length: file.readUInt16LE(page + 20) / 2 },
+      (_, at) => page + 24 + file.readUInt16LE(page + 24 + 2 * at),
+    );
+  const blocksBelow = (page: number): number[] =>
+    nodesOf(page).flatMap((node) => {
+      if (file[page + 18]! & 1) return blocksBelow(file.readUInt32LE(node) * pageBytes);
+      return file[node + 13] === 'B'.charCodeAt(0) ? file.readUInt32BE(node + 18) : 0;
+    });
+  const [branch] = regions.branch
+    .filter(({ name }) => name === 'header of branch page')
+    .map(({ start }) => ({ start, blocks: blocksBelow(start) }))
+    .filter(({ blocks }) => !blocks.includes(0))
+    .sort((one, other) => other.blocks.length - one.blocks.length);
+  const damage = { target: 'branch', kind: 'zeroed page', name: '', bit: null } as const;
+  applyDamage(path, [{ ...damage, pageStart: branch!.start, pageBytes }]);
+  return branch!.blocks.length;
+}
+
+describe('in a tree of depth 3', { timeout: 4 * TIMEOUT_MS }, () => {
+  let trials: DamageCampaign;
+
+  beforeAll(async () => {
+    trials = await DamageCampaign.start(3);
+  }, TIMEOUT_MS);
+
+  afterAll(() => trials?.cluster.close());
+
+  test('a lost branch is named while no member is up, and is repaired afterwards', async () => {
+    const { cluster } = trials;
+    const others = cluster.names.filter((name) => name !== VICTIM);
+    await cluster.stop(VICTIM);
+    const lost = zeroBranchOfBlocks(trials.fileOf(VICTIM));
+    expect(lost).toBeGreaterThan(100);
+    await Promise.all(others.map((name) => cluster.kill(name)));
+    await cluster.start(VICTIM);
+    const [, first, last] = await until('status names the gap', async () =>
+      /Damaged on this disk: blocks (\d+) to (\d+)\. Waiting/.exec(
+        (await trials.cairn('status')).stdout,
+      ),
+    );
+    expect(Number(last) - Number(first) + 1).toBe(lost);
+    expect((await trials.cairn('doctor')).stdout).toContain(`blocks ${first} to ${last}`);
+    await Promise.all(others.map((name) => cluster.start(name)));
+    await trials.expectRepaired(VICTIM);
+  });
+
+  test.each(isFull ? Array.from({ length: 100 }, (_, seed) => seed) : [0, 1, 2])(
+    'damage to a page loses nothing, and health agrees with a verification: seed %i',
+    async (seed) => {
+      const story = await trials.run(seed);
+      if (isFull) process.stdout.write(`${story}\n`);
+    },
   );
 });
