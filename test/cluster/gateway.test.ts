@@ -1,9 +1,11 @@
 /** Tests `cairn gateway`, the standalone REST API. Its NATS user may only submit and read. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { encodeKey, encodeSeed } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
-import { cairn, cairnProgram } from '../support/command.ts';
+import { cairn, cairnHere, cairnProgram } from '../support/command.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
 
@@ -58,6 +60,33 @@ describe('cairn gateway', () => {
     const status = await json('/cluster');
     expect(status.body).toMatchObject({ channels: [{ channel: 'mychannel', up: 3 }] });
     expect(await json('/channels/nowhere')).toMatchObject({ status: 404 });
+  });
+
+  test('reports whether an author is verified, as the CLI does', async () => {
+    const seed = new Uint8Array(32).fill(7);
+    const seedFile = join(cluster.directory, 'author.nk');
+    writeFileSync(seedFile, encodeSeed(seed), { mode: 0o600 });
+    const author = encodeKey(nodeCrypto.createSigner(seed).publicKey);
+    const run = async (...words: string[]) =>
+      (await cairnHere([...words, '-c', 'mychannel', '--dir', cluster.directory])).stdout;
+    await run('submit', '--id', 'signed@1', 'pay 5', '--author', seedFile);
+    const { body } = await json('/channels/mychannel/transactions/signed@1?payload');
+    expect(body).toMatchObject({ author, authorVerified: true });
+    await json('/channels/mychannel/transactions?id=signed@2', {
+      method: 'POST',
+      body: 'pay 9',
+      headers: { 'Cairn-Author': author, 'Cairn-Signature': body.signature },
+    });
+    expect((await json('/channels/mychannel/keys/signed')).body.entries).toMatchObject([
+      { author, authorVerified: true },
+      { author, authorVerified: false },
+    ]);
+    expect(await run('fetch', 'signed@1')).toContain(`${author} (signature verified)`);
+    expect(await run('fetch', 'signed@2')).toContain(`${author} (not verified`);
+    expect(await run('fetch', 'signed@2', '--json')).toContain('"authorVerified":false');
+    expect(await run('history', 'signed', '--newest', '--json')).toContain(
+      '"authorVerified":false',
+    );
   });
 
   test('retries a submission under the same id across a leader failure', async () => {

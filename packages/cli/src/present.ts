@@ -110,12 +110,18 @@ interface TransactionPosition {
 }
 
 /** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */
-export function transactionView(transaction: Transaction, place: TransactionPosition): string {
-  const { id, payload, author } = transaction;
+export function transactionView(
+  transaction: Transaction & { readonly authorVerified?: boolean },
+  place: TransactionPosition,
+): string {
+  const { id, payload, author, authorVerified } = transaction;
+  const verdict = authorVerified
+    ? '(signature verified)'
+    : paint('red', '(not verified: the signature is invalid)');
   const rows = [
     ['block', `${place.block}, transaction ${place.index}`],
     ['time', place.timestamp],
-    ...(author === undefined ? [] : [['author', encodeKey(author)]]),
+    ...(author === undefined ? [] : [['author', `${encodeKey(author)} ${verdict}`]]),
   ];
   const heading = `${paint('bold', `${id} of ${place.channel}`)}\n${factTable(rows)}`;
   return `${heading}\n\n${readableText(payload) ?? hexText(payload)}`;

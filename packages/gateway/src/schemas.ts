@@ -113,7 +113,7 @@ const transactionSchema = named(
     payload: z.string().describe('Base64.'),
     author: z
       .string()
-      .describe('The orderers verify the author only if the channel has a list of writers.')
+      .describe('The claimed author. Orderers verify it only if the channel has a list of writers.')
       .optional(),
     signature: hex.optional(),
   }),
@@ -150,6 +150,12 @@ export const pageSchema = named(
 
 /** A transaction with its position and time. */
 export const committedSchema = transactionSchema.extend({
+  authorVerified: z
+    .boolean()
+    .describe(
+      'True if `signature` is valid. If false, `author` is only a claim. Omitted if there is no author.',
+    )
+    .optional(),
   block: count,
   index: count,
   blockHash: hash,

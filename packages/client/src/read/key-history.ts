@@ -111,7 +111,7 @@ export class KeyHistory {
     try {
       if (this.#mode === PAGES) {
         const { entries, truncated } = await this.#reader.keyPage(query, this.#options);
-        return { entries: entries.map(toEntry), truncated };
+        return { entries: entries.map((each) => toEntry(this.#reader, each)), truncated };
       }
     } catch (error) {
       if (!hasCode(error, 'BAD_NUMBER', 'MALFORMED_REQUEST', 'REPLY_TOO_LARGE')) throw error;
@@ -139,12 +139,15 @@ export class KeyHistory {
 
 const END: Page = { entries: [], truncated: false };
 
-function toEntry(excerpt: KeyPage<VerifiedExcerpt>['entries'][number]): KeyEntry {
+function toEntry(
+  reader: ChannelReader,
+  excerpt: KeyPage<VerifiedExcerpt>['entries'][number],
+): KeyEntry {
   const { transaction, head, index, certified, version } = excerpt;
   const { number: block, timestampMs } = head.header;
   const timestamp = new Date(timestampMs).toISOString();
   const place = { block, index, blockHash: toHex(head.hash), timestamp, timestampMs, certified };
-  return { ...detach(transaction), ...place, version };
+  return Object.assign(detach(reader, transaction), place, { version });
 }
 
 const isEmpty = ({ after, before, limit }: KeyQuery): boolean => limit <= 0 || before - after <= 1;

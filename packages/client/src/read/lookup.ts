@@ -22,13 +22,20 @@ export interface CommittedTransaction extends Transaction {
   readonly timestampMs: number;
   /** True if a majority of the voters has certified the block. */
   readonly certified: boolean;
+  /**
+   * True if `signature` is the author's signature of this transaction. Otherwise, `author` is only a
+   * claim. Omitted if there is no author. The signature is checked when this field is first read.
+   */
+  readonly authorVerified?: boolean;
 }
 
 /** Returns the JSON form that the REST API and the CLI use, in which the payload is base64. */
 export function jsonOfCommitted(committed: CommittedTransaction) {
   const { block, index, blockHash, timestamp, timestampMs, certified } = committed;
   const place = { block, index, blockHash, timestamp, timestampMs, certified };
-  return { ...jsonOfTransaction(committed), ...place };
+  const { authorVerified } = committed;
+  const authorship = authorVerified === undefined ? {} : { authorVerified };
+  return { ...jsonOfTransaction(committed), ...authorship, ...place };
 }
 
 /** Returns the transaction with this id, or null if it is not committed. */
@@ -50,14 +57,25 @@ export function createLookup(reader: ChannelReader, options: ReadOptions): Looku
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
     const place = { block: number, index, blockHash: hash, timestamp, timestampMs, certified };
-    return { ...detach(transaction), ...place };
+    return Object.assign(detach(reader, transaction), place);
   };
 }
 
+type DetachedTransaction = Transaction & Pick<CommittedTransaction, 'authorVerified'>;
+
 /** Copies a transaction's bytes, because a view would keep its whole block in memory. */
-export function detach({ id, payload, author, signature }: Transaction): Transaction {
+export function detach(reader: ChannelReader, transaction: Transaction): DetachedTransaction {
+  const { id, payload, author, signature } = transaction;
   const copyOf = (bytes: Uint8Array) => asBuffer(new Uint8Array(bytes));
   const copy = { id, payload: copyOf(payload) };
   if (author === undefined || signature === undefined) return copy;
-  return { ...copy, author: copyOf(author), signature: copyOf(signature) };
+  let isVerified: boolean | undefined;
+  const signed = { ...copy, author: copyOf(author), signature: copyOf(signature) };
+  return {
+    ...signed,
+    get authorVerified() {
+      isVerified ??= reader.isSignedByAuthor(signed);
+      return isVerified;
+    },
+  };
 }

@@ -5,6 +5,7 @@
  */
 import {
   asHash,
+  authorsOf,
   type Block,
   type BlockNaming,
   type Crypto,
@@ -13,6 +14,7 @@ import {
   isName,
   nodeNameOf,
   parseChannelName,
+  type Transaction,
   toHex,
   utf8,
 } from '@cairn/ledger';
@@ -277,6 +279,12 @@ export class ChannelReader {
         ? `The transaction ${id} is not in a block of ${channel} yet. Retry later.`
         : `No block of ${channel} contains the transaction ${id}.`;
     throw cairnError('BLOCK_NOT_FOUND', { channel, id, message });
+  }
+
+  isSignedByAuthor(transaction: Transaction): boolean {
+    const { crypto, pin } = this.#options;
+    if (pin.channelId === null) return false;
+    return authorsOf(crypto).isSigned(transaction, asHash(fromHex(pin.channelId)));
   }
 
   get certified(): CertifiedBlocks {
