@@ -1,5 +1,6 @@
 /** Runs the commands for a local cluster against real processes, as a user would. */
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   readdirSync,
@@ -10,6 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { run, terminalOn } from '@cairn/cli';
 import { connect, nkeyAuthenticator } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { cairn, cairnHere, cairnProgram } from '../support/command.ts';
@@ -266,6 +270,27 @@ describe('application users', () => {
     },
   );
 
+  test('that are limited to a channel are told about permissions, not about an outage', async () => {
+    const { seedFile } = await json(['user', 'add', 'limited', '--channels', 'mychannel']);
+    const login = ['--nkey', seedFile, '--user', 'limited'];
+    const server = [
+      '--server',
+      cluster.clusterJson().nats,
+      '--dir',
+      join(cluster.dir, 'elsewhere'),
+    ];
+    const remote = (...words: string[]) => cairnHere([...words, ...login, ...server]);
+    const denied = { exitCode: 1, stderr: expect.stringMatching(/no permission|may not read/) };
+    expect(await remote('status')).toMatchObject(denied);
+    expect(await remote('channel', 'list')).toMatchObject(denied);
+    expect(await remote('status', '-c', 'audit')).toMatchObject(denied);
+    expect(await remote('status', '-c', 'mychannel')).toMatchObject({ exitCode: 0 });
+    expect((await remote('doctor')).stdout).toContain('no permission');
+    expect(await json(['status', ...login])).toMatchObject({
+      channels: [{ channel: 'mychannel' }],
+    });
+  });
+
   test('are disconnected immediately when they are removed, and their keys are revoked permanently', async () => {
     const { seedFile, nkey } = await json(['user', 'add', 'leaving']);
     const connection = await connect({
@@ -439,6 +464,30 @@ describe('submitting and reading', () => {
     expect(await ended).toBe(0);
   });
 
+  test('follow waits for a stalled reader, and can still be stopped', async () => {
+    const words = ['-c', 'mychannel', '--dir', cluster.dir];
+    const { block } = await json(['submit', '-c', 'mychannel', 'x'.repeat(200_000)]);
+    for (const payload of ['x'.repeat(200_000), 'last'])
+      await cairnHere(['submit', payload, ...words]);
+    const follow = ['follow', '--from', `${block}`, '--count', '3', '--json', ...words];
+    const stdout = Object.assign(new PassThrough(), { isTTY: false, columns: 80 });
+    const terminal = terminalOn({ stdout, stderr: process.stderr, env: {} });
+    const interruption = new AbortController();
+    const running = run(follow, { terminal, signal: interruption.signal });
+    await once(stdout, 'readable');
+    // Another reader gets the same blocks in the meantime.
+    expect((await cairnHere(follow)).stdout.split('\n')).toHaveLength(4);
+    interruption.abort();
+    expect(await running).toBe(130);
+    expect((await text(stdout.end())).split('\n')).toHaveLength(2);
+
+    // The reader of this pipe takes one byte, sends SIGTERM, and keeps the pipe open.
+    const reader = 'head -c 1; kill $$; while kill -0 $$; do sleep 0.1; done';
+    const script = ['-c', `exec "$@" > >(${reader})`, 'bash', process.execPath, cairnProgram];
+    const child = spawn('bash', [...script, ...follow], { stdio: 'ignore' });
+    expect(await once(child, 'exit')).toEqual([130, null]);
+  });
+
   test('blocks can be followed from a number, as one JSON object per line', async () => {
     const words = ['follow', '-c', 'audit', '--from', '0', '--count', '3', '--json'];
     const { stdout, exitCode } = await cluster.run(words);
@@ -531,6 +580,34 @@ describe('errors', () => {
   });
 });
 
+/** The only running orderer cannot know whether its blocks and settings are the latest ones. */
+async function expectNoGuessesWithoutLeader(): Promise<void> {
+  const options = ['-c', 'mychannel', '--timeout-ms', '1500'];
+  const archive = join(dirname(cluster.dir), 'archive');
+  const commands = [
+    ...[
+      ['channel', 'config', 'show'],
+      ['channel', 'info'],
+      ['writer', 'list'],
+    ],
+    ...[['fetch', 'config'], ['follow'], ['archive', '--once', '--to', archive]],
+  ];
+  const results = await Promise.all(commands.map((words) => cluster.run([...words, ...options])));
+  for (const { exitCode, stderr } of results) {
+    expect({ exitCode, stderr }).toEqual({
+      exitCode: 4,
+      stderr: expect.stringContaining('no leader'),
+    });
+    expect(stderr).not.toContain('Following');
+  }
+  expect(results[0]!.stdout).toContain('maxTransactions');
+  expect(results.at(-1)!.stderr).toMatch(/Archived [1-9]/);
+  const { http } = cluster.clusterJson().orderers.find(({ name }) => name === 'orderer3')!;
+  const { block } = await json(['fetch', 'newest', '-c', 'mychannel', '--orderer', 'orderer3']);
+  const page = await fetch(`${http}/v1/channels/mychannel/blocks?from=${block.number}`);
+  expect(await page.json()).toMatchObject({ blocks: [block], next: block.number + 1 });
+}
+
 describe('leader changes', () => {
   test('a stopped leader is replaced immediately, and rejoins as a follower in the same term', async () => {
     const first = await leaderOf('mychannel');
@@ -593,6 +670,7 @@ describe('leader changes', () => {
     expect(stdout).toContain('1 of 3 voters are up and 2 are needed');
     const words = ['submit', '-c', 'mychannel', 'x', '--timeout-ms', '1500'];
     expect((await cluster.run(words)).exitCode).toBe(4);
+    await expectNoGuessesWithoutLeader();
     await json(['start', 'orderer1']);
     await json(['start', 'orderer2']);
     await json(['submit', '-c', 'mychannel', 'again']);

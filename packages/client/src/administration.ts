@@ -37,6 +37,7 @@ export {
   discoverOrderers,
   type Known,
   listChannels,
+  requireDiscovery,
   type SurveyPorts,
   surveyChannel,
   surveyCluster,

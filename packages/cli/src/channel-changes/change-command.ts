@@ -10,6 +10,7 @@ import { argument, connectionOptions, optionalText, setting, text, toggle } from
 import { tick } from '../present.ts';
 import { paint, warningLine } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
+import { showConfiguration } from './current-configuration.ts';
 
 export const changeOptions = {
   signWith: setting(
@@ -62,8 +63,7 @@ export const withPolicies = (
   withAdministration(input, session, async ({ client, clusterDir }) => {
     const channel = client.channel(input.channel);
     if (input.action === 'list') {
-      const { config } = await channel.configuration();
-      return resultOf(config.policies);
+      return await showConfiguration(channel, ({ config }) => resultOf(config.policies));
     }
     const { keptIn, settings } = await sendChange(
       channel,

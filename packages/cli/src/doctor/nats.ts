@@ -191,7 +191,8 @@ export function loginRemedy({ code, message }: CairnError, refused: string): str
   if (/expired/.test(message)) {
     return 'Renew it: see "expiry" above, and CairnCertificateExpires in docs/operations/alerts.md.';
   }
-  return code === 'NOT_AUTHENTICATED' ? refused : 'See the findings about the NATS servers.';
+  const isLogin = code === 'NOT_AUTHENTICATED' || code === 'NOT_ALLOWED';
+  return isLogin ? refused : 'See the findings about the NATS servers.';
 }
 
 /** Placeholder names that no real orderer uses. */

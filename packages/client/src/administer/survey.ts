@@ -1,5 +1,7 @@
 /** Collects the status of all channels from the orderers that service discovery lists. */
 import {
+  CairnError,
+  cairnError,
   clockIn,
   diskIn,
   type InfoReply,
@@ -13,8 +15,10 @@ import {
   type DiscoveredService,
   type DiscoveryPorts,
   discover,
+  isDiscoveryDenied,
   isOfChannel,
 } from '../read/discovery.ts';
+import { hasCode } from '../read/fork-error.ts';
 import { infoIn } from '../read/replies.ts';
 import {
   type ChannelAnswers,
@@ -74,8 +78,36 @@ export async function surveyCluster(
     const orderers = [...known.orderers, ...serving.map(({ orderer }) => orderer)];
     return surveyChannel(ports, channel, orderers, twice);
   });
-  const orderers = new Set([...known.orderers, ...places.map(({ orderer }) => orderer)]);
-  return clusterStatus(servers, [...orderers], await Promise.all(answers));
+  const permitted = await permittedOf(ports, answers);
+  // A login that is limited to some channels cannot tell whether other orderers are running.
+  const expected = found.length === 0 && (await isDiscoveryDenied(ports)) ? [] : known.orderers;
+  const orderers = new Set([...expected, ...places.map(({ orderer }) => orderer)]);
+  return clusterStatus(servers, [...orderers], permitted);
+}
+
+/**
+ * Omits the channels that this login may not read. Rejects with `NOT_ALLOWED` if a missing
+ * permission leaves nothing to report, because an empty result would look like an outage.
+ */
+async function permittedOf<T>(ports: DiscoveryPorts, queries: readonly Promise<T>[]): Promise<T[]> {
+  const permitted: T[] = [];
+  let denial: unknown = null;
+  for (const result of await Promise.allSettled(queries)) {
+    if (result.status === 'fulfilled') permitted.push(result.value);
+    else if (hasCode(result.reason, 'NOT_ALLOWED')) denial = result.reason;
+    else throw result.reason;
+  }
+  if (permitted.length === 0 && denial !== null) throw denial;
+  if (queries.length === 0) await requireDiscovery(ports);
+  return permitted;
+}
+
+/** Call this if discovery has found nothing, before concluding that no orderer is running. */
+export async function requireDiscovery(ports: DiscoveryPorts): Promise<void> {
+  if (!(await isDiscoveryDenied(ports))) return;
+  const message =
+    'This login has no permission to list channels and orderers. Ask for one channel, as in "cairn status -c NAME", or use a login with access to all channels.';
+  throw cairnError('NOT_ALLOWED', { message });
 }
 
 /** Queries the channel's members and `orderers`. `twice` lists names used by several processes. */
@@ -124,7 +156,10 @@ export async function listChannels(
   known: readonly string[],
 ): Promise<readonly InfoReply[]> {
   const channels = channelsOf((await discover(ports)).filter(isOfChannel), known);
-  const infos = await Promise.all(channels.map((channel) => askAnyOrderer(ports, channel)));
+  const infos = await permittedOf(
+    ports,
+    channels.map((channel) => askAnyOrderer(ports, channel)),
+  );
   return infos.filter((info) => info !== null);
 }
 
@@ -163,6 +198,7 @@ async function askInfo(ports: SurveyPorts, channel: string, subject: string): Pr
   if (outcome.kind !== 'reply') return null;
   const { message } = outcome;
   const refusal = refusalIn(message);
+  if (refusal?.error.code === 'NOT_ALLOWED') throw new CairnError(refusal);
   if (refusal !== null) return refusal.error.code === 'NOT_FOUNDED' ? 'NOT_FOUNDED' : null;
   try {
     // Orderers may serve different ledgers under the same name, so do not pin a channel id.

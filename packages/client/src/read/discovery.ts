@@ -1,7 +1,7 @@
 /** Finds the running orderers and their channels through NATS service discovery (ADR-32). */
 import { isName } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
-import { type Bus, jsonIn } from '@cairn/transport';
+import { type Bus, jsonIn, refusalIn } from '@cairn/transport';
 
 export interface DiscoveryPorts {
   readonly bus: Bus;
@@ -19,6 +19,8 @@ export type DiscoveredService = Partial<ChannelService> & Pick<ChannelService, '
 /** Discovery ends after this time without a reply. */
 const QUIET_MS = 100;
 const DISCOVERY_MS_MAX = 500;
+const DENIAL_WAIT_MS = 2_000;
+const PING = '$SRV.PING.cairn';
 const NOTHING = new Uint8Array(0);
 
 /** Returns every service that replies to `$SRV.PING`. */
@@ -34,7 +36,7 @@ export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Disco
       quiet.cancel();
       quiet = clock.after(QUIET_MS, finish);
     });
-    bus.publish('$SRV.PING.cairn', NOTHING, { reply: inbox });
+    bus.publish(PING, NOTHING, { reply: inbox });
     bus.flush();
     function finish(): void {
       quiet.cancel();
@@ -42,6 +44,16 @@ export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Disco
       subscription.close();
       resolve(places);
     }
+  });
+}
+
+/** Returns true if NATS denies discovery to this login. `discover` then finds nothing. */
+export function isDiscoveryDenied({ bus }: DiscoveryPorts): Promise<boolean> {
+  return new Promise((resolve) => {
+    bus.request(PING, NOTHING, { timeoutMs: DENIAL_WAIT_MS }, (outcome) =>
+      resolve(outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED'),
+    );
+    bus.flush();
   });
 }
 

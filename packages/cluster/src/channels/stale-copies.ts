@@ -3,7 +3,7 @@
  * long time, can hold a ledger that has since been removed. It cannot reach a quorum and never
  * learns of the removal, so an administrator must delete the copy.
  */
-import { askOrderer, discoverOrderers, leaveChannel } from '@cairn/client';
+import { askOrderer, discoverOrderers, leaveChannel, requireDiscovery } from '@cairn/client';
 import { type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
 import { CairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
@@ -13,7 +13,9 @@ import { type ChangeInput, loadApprovers, signApprovals } from './change.ts';
 
 export async function ordererNames(connection: Connection): Promise<string[]> {
   const known = readClusterFile(connection.clusterDir)?.orderers.map(({ name }) => name) ?? [];
-  return [...new Set([...known, ...(await discoverOrderers(connection))])];
+  const names = [...new Set([...known, ...(await discoverOrderers(connection))])];
+  if (names.length === 0) await requireDiscovery(connection);
+  return names;
 }
 
 /** Asks each orderer about the channel, and returns the replies of those that respond. */
