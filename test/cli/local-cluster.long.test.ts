@@ -600,6 +600,8 @@ async function expectNoGuessesWithoutLeader(): Promise<void> {
     });
     expect(stderr).not.toContain('Following');
   }
+  const removal = await cluster.run(['orderer', 'remove', 'orderer1', '--timeout-ms', '1500']);
+  expect(removal).toMatchObject({ exitCode: 4, stderr: expect.stringContaining('no leader') });
   expect(results[0]!.stdout).toContain('maxTransactions');
   expect(results.at(-1)!.stderr).toMatch(/Archived [1-9]/);
   const { http } = cluster.clusterJson().orderers.find(({ name }) => name === 'orderer3')!;

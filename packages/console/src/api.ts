@@ -105,8 +105,10 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
   const response = await request(path, init);
   if (response.ok) return response;
   const { error } = await response.json().catch(() => ({ error: undefined }));
+  // A proxy in front of the gateway may reject the request with a page of its own.
+  const isDenied = response.status === 401 || response.status === 403;
   throw new ApiError(
-    error?.code ?? 'UNREACHABLE',
+    error?.code ?? (isDenied ? 'NOT_ALLOWED' : 'UNREACHABLE'),
     error?.message ?? `The gateway returned status ${response.status}.`,
   );
 }

@@ -4,7 +4,7 @@ import { changesBetween, signersOf } from './config-changes.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { settingsHref } from './places.ts';
 import { namesText } from './text.ts';
-import type { CheckedBlock } from './verification.ts';
+import { requireVerified } from './verification.ts';
 import type { CheckedProps } from './watch.ts';
 
 export function ConfigSection({ watch, checked }: CheckedProps) {
@@ -12,11 +12,12 @@ export function ConfigSection({ watch, checked }: CheckedProps) {
   const { channel } = watch.info;
   const { number } = checked.header!;
   const loaded = useLoaded(`${channel}/${number}/changes`, async () => {
-    const document = documentIn(checked);
+    const document = orThrow(documentOf(checked.block!));
     if (number === 0) return { document, changes: changesBetween(null, document.config) };
     const previous = await verification.check(number - 1);
-    const before = await verification.check(previous.header!.configNumber);
-    return { document, changes: changesBetween(documentIn(before).config, document.config) };
+    const before = await verification.check(requireVerified(previous).header.configNumber);
+    const { config } = orThrow(documentOf(requireVerified(before)));
+    return { document, changes: changesBetween(config, document.config) };
   });
   return (
     <section>
@@ -55,8 +56,6 @@ export function ConfigSection({ watch, checked }: CheckedProps) {
     </section>
   );
 }
-
-const documentIn = ({ block }: CheckedBlock): ConfigDocument => orThrow(documentOf(block!));
 
 function approvalText(document: ConfigDocument): string {
   const signers = signersOf(document);

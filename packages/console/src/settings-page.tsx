@@ -1,18 +1,18 @@
 /** Shows a channel's current settings and its recent leaders. */
-import { configOf, decodeBlock, nobleCrypto, orThrow, settingsOf } from '@cairn/ledger';
-import { blockBytes } from './api.ts';
+import { configOf, orThrow, settingsOf } from '@cairn/ledger';
 import { headerAt } from './event-stream.ts';
 import { firstBlocksOfTerms, LEADERS_MAX } from './leaders.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { blockHref } from './places.ts';
 import { numberText, yamlText } from './text.ts';
 import { Time } from './time.tsx';
+import { requireVerified } from './verification.ts';
 import type { WatchProps } from './watch.ts';
 
 export function SettingsPage({ watch }: WatchProps) {
   const { info } = watch;
   const loaded = useLoaded(`${info.channelId}/${info.configNumber}`, async () => {
-    const block = orThrow(decodeBlock(nobleCrypto, await blockBytes(info, info.configNumber)));
+    const block = requireVerified(await watch.verification.check(info.configNumber));
     return { number: block.header.number, settings: settingsOf(orThrow(configOf(block))) };
   });
   return (
@@ -67,7 +67,9 @@ function Leaders({ watch }: WatchProps) {
           </ol>
         )}
       </WhenLoaded>
-      <p class="quiet">The last {LEADERS_MAX} terms in which blocks were ordered.</p>
+      <p class="quiet">
+        The last {LEADERS_MAX} terms in which blocks were ordered, as reported by the gateway.
+      </p>
     </>
   );
 }

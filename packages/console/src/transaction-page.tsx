@@ -23,7 +23,9 @@ export function TransactionPage({ watch, id: requested, channels }: TransactionP
     if (place.block === undefined || place.index === undefined) return { ...place, found: null };
     const checked = await watch.verification.checkCertified(place.block);
     const { header } = checked;
-    return { ...place, found: { ...transactionIn(checked, place.index, place.id), header } };
+    const isCertified = checked.checks.some(({ name }) => name === 'certified');
+    const found = transactionIn(checked, place.index, place.id);
+    return { ...place, found: { ...found, header, isCertified } };
   };
   const loaded = useLoaded(`${channelId}/${requested}`, load, ({ found }) => found === null);
   const id = loaded.state === 'loaded' ? loaded.value.id : requested;
@@ -41,7 +43,7 @@ export function TransactionPage({ watch, id: requested, channels }: TransactionP
               <NotFound {...{ watch, channels }} query={id} text="no transaction with this id" />
             );
           }
-          const { header, fault, transaction } = found;
+          const { header, fault, transaction, isCertified } = found;
           const position = (
             <>
               transaction {numberText(index!)} of{' '}
@@ -53,6 +55,9 @@ export function TransactionPage({ watch, id: requested, channels }: TransactionP
               <p class={`proof ${fault === null ? 'good' : 'bad'}`}>
                 {fault === null ? '✓ Verified by this browser' : `✗ ${fault}`}
               </p>
+              {fault === null && !isCertified && (
+                <p class="quiet">Its block is not yet certified by a majority of the voters.</p>
+              )}
               {transaction !== null && <Payload payload={transaction.payload} />}
               <Fields
                 fields={[

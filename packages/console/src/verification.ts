@@ -43,6 +43,13 @@ export interface CheckedBlock {
 export const faultIn = ({ checks }: CheckedBlock): string | null =>
   checks.find(({ fault }) => fault !== null)?.fault ?? null;
 
+/** Returns the block, for a page that cannot show a fault next to it. Throws if it has one. */
+export function requireVerified(checked: CheckedBlock): Block {
+  const fault = faultIn(checked);
+  if (fault !== null) throw new Error(`A block failed verification. ${fault}`);
+  return checked.block!;
+}
+
 /** Also checks the id, because a gateway could point to another transaction in a valid block. */
 export function transactionIn(checked: CheckedBlock, index: number, id: string) {
   const fault = faultIn(checked);

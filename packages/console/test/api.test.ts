@@ -86,3 +86,12 @@ test('a poll that times out while its body arrives counts as slow, not as failed
   });
   expect(error).toMatchObject({ code: 'SLOW' });
 });
+
+test.each([
+  [403, 'NOT_ALLOWED'],
+  [502, 'UNREACHABLE'],
+])('an error page of a proxy with status %i is reported as %s', async (status, code) => {
+  const { api } = await withReply({});
+  vi.stubGlobal('fetch', async () => new Response('<html>', { status }));
+  await expect(api.ask('/v1/channels')).rejects.toMatchObject({ code });
+});

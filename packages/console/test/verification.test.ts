@@ -1,7 +1,7 @@
 import { decodeBlock, nobleCrypto, orThrow } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { ModelChannel } from '../../../test/support/model-channel.ts';
-import { type CheckedBlock, transactionIn } from '../src/verification.ts';
+import { type CheckedBlock, requireVerified, transactionIn } from '../src/verification.ts';
 
 test('a transaction is shown as verified only under its own id', () => {
   const channel = new ModelChannel();
@@ -16,4 +16,6 @@ test('a transaction is shown as verified only under its own id', () => {
   }
   const checks = [{ name: 'signature', fault: 'It is false.' }] as const;
   expect(transactionIn({ ...checked, checks }, 1, 'tx-1-b').fault).toBe('It is false.');
+  expect(requireVerified(checked)).toBe(block);
+  expect(() => requireVerified({ ...checked, checks })).toThrow('It is false.');
 });

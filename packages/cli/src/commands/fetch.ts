@@ -88,7 +88,7 @@ function blockOutput(found: VerifiedBlock): Output {
     bytes,
     certified,
     name: `Block ${number}`,
-    json: { status: 200, block: found },
+    json: { status: 200, block: found, certified },
     text: (width) => blockView(found, SHOWN_TRANSACTIONS_MAX, width),
   };
 }

@@ -110,7 +110,18 @@ export async function verifyMembers(
   const findings = [...stoppedOn(answers), ...others, ...audit.findings];
   // Reuse the light client from before the audit, so that it detects if the orderers switched to a
   // different history during the audit.
-  return membersResult(channel, { ...audit, findings }, answers, await certificateOf(light));
+  const certificate = await certificateOf(light);
+  const isCompared = light !== null && (newest !== null || certifiedHeight === 0);
+  const uncompared = {
+    height: 0,
+    problem: 'The certified blocks could not be fetched for comparison.',
+  };
+  return membersResult(
+    channel,
+    { ...audit, findings },
+    answers,
+    isCompared ? certificate : uncompared,
+  );
 }
 
 /**

@@ -102,11 +102,13 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   };
 }
 
+export const OTHER_HISTORY = Symbol('The proof was signed after a recovery.');
+
 /**
  * Checks the proof embedded in a receipt, which its owner also relies on. Returns the first fault,
- * or null.
+ * null if there is none, or `OTHER_HISTORY` if the proof cannot be checked.
  */
-export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array): string | null {
+export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array) {
   const { id, block, index, blockHash, proof } = receipt;
   try {
     const found = verifyProof(proof ?? '', { genesis, crypto: nodeCrypto });
@@ -117,7 +119,7 @@ export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array): strin
   } catch (error) {
     const { cause, message } = error as Error;
     // After a recovery, the signers can be verified only with a trusted state.
-    if (cause instanceof LedgerError && cause.code === 'OTHER_HISTORY') return null;
+    if (cause instanceof LedgerError && cause.code === 'OTHER_HISTORY') return OTHER_HISTORY;
     return message.replace(/^The proof/, 'its proof').replace(/\.$/, '');
   }
 }
@@ -188,5 +190,5 @@ export function verifyEvidenceFile(path: string, input: TrustInput): Result {
   if (!isKnown) {
     text.push('Anyone can generate such keys. Add "--genesis FILE" to identify their owners.');
   }
-  return { json: { valid: true, ...found }, text };
+  return { json: { valid: true, signersVerified: isKnown, ...found }, text };
 }

@@ -1,14 +1,15 @@
 /** `cairn verify --receipt`: compares a receipt with the block that it refers to. */
-import type { VerifiedBlock } from '@cairn/client';
+import type { ChannelClient, VerifiedBlock } from '@cairn/client';
 import { blockOrNull } from '@cairn/cluster';
 import { verificationFailed } from '@cairn/toolkit';
-import type { Receipt } from '@cairn/transport';
+import { CairnError, type Receipt } from '@cairn/transport';
 import type { Result, Session } from '../command.ts';
 import { type ConnectionInput, withConnection } from '../connection.ts';
 import { tick } from '../present.ts';
+import { warningLine } from '../terminal.ts';
 import { genesisFor, readReceipt, type TrustInput } from './given-file.ts';
 import { recoveryBelow } from './lost-block.ts';
-import { checkEmbeddedProof } from './proof.ts';
+import { checkEmbeddedProof, OTHER_HISTORY } from './proof.ts';
 
 /** Returns the first way in which the receipt contradicts the block, or null. */
 function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
@@ -27,6 +28,16 @@ function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
     : `the transaction at that place is ${transaction.id}`;
 }
 
+/** Waits for the block's certificate. A block that contradicts it fails verification. */
+const isCertified = (reader: ChannelClient, number: number): Promise<boolean> =>
+  reader.block(number, { certified: true }).then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof CairnError && error.retryable) return false;
+      throw error;
+    },
+  );
+
 /** Reads the files before connecting, so that an invalid file is reported without a connection. */
 export async function verifyReceipt(
   path: string,
@@ -36,6 +47,7 @@ export async function verifyReceipt(
   const receipt = await readReceipt(path);
   const { id, channel, channelId, block: number, index } = receipt;
   const genesis = genesisFor(input.genesis, channel, channelId)?.bytes;
+  const caveats: string[] = [];
   const { fault, recovery } = await withConnection(input, session, async ({ client }) => {
     const reader = client.channel(channel, { channelId, ...(genesis && { genesis }) });
     const block = await blockOrNull(reader, number);
@@ -44,16 +56,30 @@ export async function verifyReceipt(
       if (recovery !== null) return { fault: null, recovery };
     }
     const found = block === null ? `there is no block ${number} yet` : receiptFault(receipt, block);
+    if (found === null && !(await isCertified(reader, number))) {
+      caveats.push(`Block ${number} is signed by one orderer, but not certified by a majority.`);
+    }
     if (found !== null || receipt.proof === undefined) return { fault: found, recovery: null };
     const first = genesis ?? (await reader.block(0)).bytes;
-    return { fault: checkEmbeddedProof(receipt, first), recovery: null };
+    const fault = checkEmbeddedProof(receipt, first);
+    if (fault !== OTHER_HISTORY) return { fault, recovery: null };
+    caveats.push(
+      'The proof in the receipt was not checked, because it dates from after a recovery. Check it with --proof and --state.',
+    );
+    return { fault: null, recovery: null };
   });
   if (recovery !== null) {
     const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} continued from block ${recovery} and discarded the blocks from that number on. The receipt may have been valid until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
     return { json: { receipt, valid: false, recovery }, failure: verificationFailed(message) };
   }
-  const json = { receipt, valid: fault === null };
+  const json = { receipt, valid: fault === null, ...(caveats.length > 0 && { caveats }) };
   return fault === null
-    ? { json, text: `${tick} ${id} is transaction ${index} of block ${number} of ${channel}.` }
+    ? {
+        json,
+        text: [
+          `${tick} ${id} is transaction ${index} of block ${number} of ${channel}.`,
+          ...caveats.map(warningLine),
+        ],
+      }
     : { json, failure: verificationFailed(`The receipt of ${id} is false: ${fault}.`) };
 }

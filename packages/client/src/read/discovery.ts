@@ -1,7 +1,7 @@
 /** Finds the running orderers and their channels through NATS service discovery (ADR-32). */
 import { isName } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform/clock';
-import { type Bus, jsonIn, refusalIn } from '@cairn/transport';
+import { type Bus, jsonIn, type RequestOutcome, refusalIn } from '@cairn/transport';
 
 export interface DiscoveryPorts {
   readonly bus: Bus;
@@ -47,12 +47,14 @@ export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Disco
   });
 }
 
+export const isDenied = (outcome: RequestOutcome): boolean =>
+  outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED';
+
 /** Returns true if NATS denies discovery to this login. `discover` then finds nothing. */
 export function isDiscoveryDenied({ bus }: DiscoveryPorts): Promise<boolean> {
   return new Promise((resolve) => {
-    bus.request(PING, NOTHING, { timeoutMs: DENIAL_WAIT_MS }, (outcome) =>
-      resolve(outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED'),
-    );
+    const options = { timeoutMs: DENIAL_WAIT_MS };
+    bus.request(PING, NOTHING, options, (outcome) => resolve(isDenied(outcome)));
     bus.flush();
   });
 }

@@ -11,7 +11,7 @@ import type { Cancellable } from '@cairn/platform/clock';
 import { type Refusal, refusal, type Subjects, serviceName } from '@cairn/transport';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import { type DiscoveryPorts, discover } from './discovery.ts';
+import { type DiscoveryPorts, discover, isDenied } from './discovery.ts';
 
 /** Every orderer replies on this subject, regardless of its channels. */
 const ANY_ORDERER = `$SRV.PING.${serviceName}`;
@@ -67,9 +67,9 @@ function noLeader(channel: string, isGone: boolean): Refusal {
 }
 
 /**
- * Determines why a channel has no responders. The channel is reported as missing, except in two
- * cases: no orderer is running, or an orderer advertises the channel but does not serve it yet. The
- * result is inconclusive if the user is not permitted to use discovery or the request times out.
+ * Determines why a channel has no responders. The channel is reported as missing, except in three
+ * cases: no orderer is running, an orderer advertises the channel but does not serve it yet, or the
+ * login may not use discovery to find out. The result is inconclusive if the request times out.
  */
 export function explainAbsence(
   { bus, clock }: DiscoveryPorts,
@@ -79,9 +79,9 @@ export function explainAbsence(
   const options = { timeoutMs: ATTEMPT_TIMEOUT_MS };
   const starting = () => done(noAnswer(channel), false);
   const missing = (isSure: boolean) => done(noSuchChannel(channel), isSure);
-  const request = bus.request(ANY_ORDERER, new Uint8Array(0), options, ({ kind }) => {
-    if (kind === 'noResponders') return starting();
-    if (kind !== 'reply') return missing(false);
+  const request = bus.request(ANY_ORDERER, new Uint8Array(0), options, (outcome) => {
+    if (outcome.kind === 'noResponders' || isDenied(outcome)) return starting();
+    if (outcome.kind !== 'reply') return missing(false);
     discover({ bus, clock }).then(
       (found) => (found.some((each) => each.channel === channel) ? starting() : missing(true)),
       // The connection was closed during discovery.

@@ -335,12 +335,13 @@ export class ChannelReader {
     const { signal, release } = eitherSignal(this.#ports.closed, range.signal);
     try {
       const subject = subjects.deliver(channel);
+      const info = subjects.info(channel);
       const infoFrom = (orderer: string) => subjects.infoFrom(channel, orderer);
       const { clock } = this.#ports;
       const limits = { signal, timeoutMs: range.stallTimeoutMs ?? undefined };
       const checkInTime: Check<T> = (bytes, at) => waitWithin(clock, limits, check(bytes, at));
       for await (const places of this.#resolve(range, limits)) {
-        const options = { ...range, ...places, subject, infoFrom, content, pin, signal };
+        const options = { ...range, ...places, subject, info, infoFrom, content, pin, signal };
         for await (const block of streamBlocks(this.#ports, options, checkInTime)) {
           if (range.kind === undefined || block.kind === range.kind) yield block;
         }

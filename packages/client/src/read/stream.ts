@@ -40,6 +40,8 @@ export interface StreamOptions {
   readonly to: number | null;
   /** The last error is thrown if no block arrives for this long. Null disables the timeout. */
   readonly stallTimeoutMs: number | null;
+  /** The channel's `info` subject. */
+  readonly info: string;
   /** Returns the `info` subject of one specific orderer. */
   readonly infoFrom: (orderer: string) => string;
   readonly onConnectionChange?: ConnectionListener | undefined;
@@ -105,6 +107,7 @@ async function* readStream<T>(
 ): AsyncGenerator<T, Refusal | null, undefined> {
   const { to, stallTimeoutMs, signal, onConnectionChange } = options;
   const delivery = new Delivery(ports, options, progress.next);
+  if (progress.failures > 0) delivery.probeAccess();
   try {
     while (to === null || progress.next <= to) {
       const arrival = await nextWithin(stallTimeoutMs, delivery, ports.clock);
@@ -309,6 +312,16 @@ class Delivery {
       this.#takenCount += arrival.blocks.length;
     }
     return arrival;
+  }
+
+  /** Fails the stream if the login has lost access. A denied stream request looks like silence. */
+  probeAccess(): void {
+    const { bus } = this.#ports;
+    bus.request(this.#request.info, NOTHING, { timeoutMs: PROBE_INTERVAL_MS }, (outcome) => {
+      const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : null;
+      if (why?.error.code === 'NOT_ALLOWED') this.fail(why);
+    });
+    bus.flush();
   }
 
   /** Fails the stream after the messages that have already arrived. */

@@ -1,11 +1,17 @@
 import { Readable } from 'node:stream';
-import { subjectsOf } from '@cairn/transport';
+import { refusal, subjectsOf } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { ChannelClient } from '../../src/index.ts';
 import { CHANNEL, sampleChannel } from '../support/sample-channel.ts';
 import { serveDeliver } from '../support/scripted-deliver.ts';
-import { serveFetch, serveInfo, stage } from '../support/scripted-orderer.ts';
-import { codeOf } from '../support/scripted-tree.ts';
+import {
+  publishRefusal,
+  type Stage,
+  serveFetch,
+  serveInfo,
+  stage,
+} from '../support/scripted-orderer.ts';
+import { codeOf, settled } from '../support/scripted-tree.ts';
 
 /** A channel of 6 blocks. Until `elect` is called, only an orderer with 3 of them is running. */
 function outage() {
@@ -115,5 +121,31 @@ describe.each<[string, (channel: ChannelClient) => AsyncIterableIterator<unknown
     const { length } = deliver.starts;
     await world.time.pass(10_000);
     expect(deliver.starts).toHaveLength(length);
+  });
+});
+
+describe('a missing permission', () => {
+  const deny = ({ ordererBus }: Stage, subject: string) =>
+    ordererBus.subscribe(subject, ({ reply }) =>
+      publishRefusal(ordererBus, reply!, refusal('NOT_ALLOWED')),
+    );
+
+  test('ends a stream, instead of being retried as an outage', async () => {
+    const world = stage();
+    const ledger = sampleChannel();
+    const info = serveInfo(world, ledger);
+    world.ordererBus.subscribe(subjectsOf().deliver(CHANNEL), () => {});
+    const following = collect(world.client.channel(CHANNEL).follow()).catch(codeOf);
+    await world.time.pass(1_000);
+    info.close();
+    deny(world, subjectsOf().info(CHANNEL));
+    await world.time.pass(10_000);
+    expect(await Promise.race([following, 'pending'])).toBe('NOT_ALLOWED');
+  });
+
+  test('for discovery does not turn an outage into a missing channel', async () => {
+    const world = stage();
+    deny(world, '$SRV.PING.cairn');
+    expect(codeOf(await settled(world, world.client.info(CHANNEL)))).toBe('NO_ANSWER');
   });
 });

@@ -43,8 +43,10 @@ export async function destroyOldKey(key: string, connection: Connection): Promis
 /** Lists the unproved membership changes that this key can certify, according to the leader. */
 async function unprovedIn(name: string, key: string, { client }: Connection) {
   const channel = client.channel(name);
-  const { leader } = await channel.info();
-  const { unproved = [] } = leader === null ? await channel.info() : await channel.infoOf(leader);
+  // Wait for any election. The answer below comes from the leader, if there is one by then.
+  await channel.height().catch(() => {});
+  const { leader, unproved = [] } = await channel.info();
+  if (leader === null) return [`possible changes of ${name}, which has no leader`];
   const judged = unproved.map(async ({ block: number }) => {
     const [transaction] = (await channel.block(number)).transactions;
     const { nodes, outgoing } = orThrow(parseConfig(transaction!.payload)).config;

@@ -6,6 +6,7 @@ import { discoverOrderers } from '@cairn/client';
 import { isName } from '@cairn/ledger';
 import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
 import { refused, usageError } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
 import { describeAllChannels } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
@@ -88,7 +89,10 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
 export async function removeOrderer(name: string, connection: Connection, observer: Observer) {
   const { clusterDir, client } = connection;
   for (const { channel } of await describeAllChannels(connection)) {
-    const { config } = await client.channel(channel).configuration();
+    // Wait for a leader, because a lagging orderer may not know that `name` has become a member.
+    await client.channel(channel).height();
+    const { config, confirmed } = await client.channel(channel).configuration();
+    if (!confirmed) throw cairnError('NO_LEADER', { channel });
     if (![...config.members, ...config.nodes].some((each) => each.name === name)) continue;
     const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
     throw refused(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);

@@ -23,7 +23,7 @@ import {
 } from '@cairn/cluster';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
-import { formatCount, refused, usageError } from '@cairn/toolkit';
+import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { savedChangeResult } from '../../channel-changes/change-command.ts';
 import { showConfiguration } from '../../channel-changes/current-configuration.ts';
@@ -188,6 +188,7 @@ async function signedDifferences(
     });
   } catch (error) {
     if (error instanceof CairnError && error.code === 'CONFIG_STALE') throw error;
+    session.terminal.note(`cairn: ${describeFailure(error).message}`);
     return null;
   }
 }
