@@ -581,7 +581,7 @@ describe('errors', () => {
 });
 
 /** The only running orderer cannot know whether its blocks and settings are the latest ones. */
-async function expectNoGuessesWithoutLeader(): Promise<void> {
+async function expectNoGuessesWithoutLeader(tokenFile: string): Promise<void> {
   const options = ['-c', 'mychannel', '--timeout-ms', '1500'];
   const archive = join(dirname(cluster.dir), 'archive');
   const commands = [
@@ -606,7 +606,10 @@ async function expectNoGuessesWithoutLeader(): Promise<void> {
   expect(results.at(-1)!.stderr).toMatch(/Archived [1-9]/);
   const { http } = cluster.clusterJson().orderers.find(({ name }) => name === 'orderer3')!;
   const { block } = await json(['fetch', 'newest', '-c', 'mychannel', '--orderer', 'orderer3']);
-  const page = await fetch(`${http}/v1/channels/mychannel/blocks?from=${block.number}`);
+  const headers = { Authorization: `Bearer ${readFileSync(tokenFile, 'utf8').trim()}` };
+  const page = await fetch(`${http}/v1/channels/mychannel/blocks?from=${block.number}`, {
+    headers,
+  });
   expect(await page.json()).toMatchObject({ blocks: [block], next: block.number + 1 });
 }
 
@@ -661,6 +664,7 @@ describe('leader changes', () => {
   }, 60_000);
 
   test('without a majority, status reports what is missing and exits with code 4', async () => {
+    const { tokenFile } = await json(['user', 'add', 'pager', '--http']);
     await json(['stop', 'orderer1']);
     await json(['kill', 'orderer2']);
     await expect
@@ -672,7 +676,7 @@ describe('leader changes', () => {
     expect(stdout).toContain('1 of 3 voters are up and 2 are needed');
     const words = ['submit', '-c', 'mychannel', 'x', '--timeout-ms', '1500'];
     expect((await cluster.run(words)).exitCode).toBe(4);
-    await expectNoGuessesWithoutLeader();
+    await expectNoGuessesWithoutLeader(tokenFile);
     await json(['start', 'orderer1']);
     await json(['start', 'orderer2']);
     await json(['submit', '-c', 'mychannel', 'again']);

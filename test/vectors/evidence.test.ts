@@ -42,4 +42,7 @@ test.each(vectors.evidence)('$name', async ({ isTrue, text }) => {
   writeFileSync(path, text);
   const words = ['verify', '--evidence', path, '--genesis', join(directory.path, 'genesis')];
   expect((await cairnHere(words)).exitCode).toBe(isTrue ? 0 : 5);
+  if (!isTrue) return;
+  const { stdout } = await cairnHere(['verify', '--evidence', path, '--json']);
+  expect(JSON.parse(stdout)).toMatchObject({ valid: true, signersVerified: false });
 });
