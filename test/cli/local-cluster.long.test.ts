@@ -285,6 +285,7 @@ describe('application users', () => {
     expect(await remote('channel', 'list')).toMatchObject(denied);
     expect(await remote('status', '-c', 'audit')).toMatchObject(denied);
     expect(await remote('status', '-c', 'mychannel')).toMatchObject({ exitCode: 0 });
+    expect(await cluster.run(['status', '-c', 'audit', ...login])).toMatchObject(denied);
     expect((await remote('doctor')).stdout).toContain('no permission');
     expect(await json(['status', ...login])).toMatchObject({
       channels: [{ channel: 'mychannel' }],

@@ -48,13 +48,10 @@ const schema = z.object({
 const WATCH_EVERY_MS = 500;
 const SAMPLE_INTERVAL_MS = 1_000;
 
-export function statusOf(
-  connection: Connection,
-  channels: readonly string[] = [],
-): Promise<ClusterStatus> {
+export function statusOf(connection: Connection, only?: string): Promise<ClusterStatus> {
   const { cluster, servers } = connection;
   return surveyCluster(connection, servers, {
-    channels: [...(cluster?.channels ?? []), ...channels],
+    channels: only === undefined ? (cluster?.channels ?? []) : [only],
     orderers: cluster?.orderers.map(({ name }) => name) ?? [],
   });
 }
@@ -184,6 +181,7 @@ async function watch(
       if (json) terminal.print(JSON.stringify(status));
       else if (terminal.liveOutput) terminal.redraw(`${view}\n\nPress Ctrl-C to exit.`);
       else terminal.print(`${new Date().toISOString()}  ${view}\n`);
+      await terminal.drain(signal);
       await sleep(WATCH_EVERY_MS, undefined, { signal });
     }
   } catch (error) {
@@ -216,7 +214,7 @@ export const statusCommand = defineCommand({
       const { terminal, signal } = session;
       const { channel: only, json } = input;
       const sample = async (): Promise<ClusterStatus> => {
-        const status = await statusOf(connection, only === undefined ? [] : [only]);
+        const status = await statusOf(connection, only);
         const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
         return { ...status, channels };
       };

@@ -16,7 +16,6 @@ import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/tool
 import { CairnError, exitCodes } from '@cairn/transport';
 import type { Result, Session } from '../command.ts';
 import { progressBar } from '../progress.ts';
-import type { Terminal } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
 
 interface Input extends Omit<ImportOptions, 'signal'> {
@@ -57,6 +56,7 @@ class LineSubmission {
           terminal.note(`line ${line}: ${outcome.error.message}`);
         }
         bar.update(line);
+        await terminal.drain(signal);
       }
     } finally {
       bar.stop();
@@ -126,7 +126,7 @@ async function preview(
   plan: ImportPlan,
   lines: LineInput,
   json: boolean,
-  terminal: Terminal,
+  { terminal, signal }: Session,
 ): Promise<Result> {
   const counts = { submit: 0, duplicate: 0, skip: 0, similar: 0, conflict: 0 };
   for await (const { number: line, id, action, bytes, earlier } of plan.steps()) {
@@ -144,6 +144,7 @@ async function preview(
           })
         : `${action.padEnd(9)} line ${line}: ${text}`,
     );
+    await terminal.drain(signal);
   }
   rejectUndecided(plan, lines);
   const { submit, duplicate, skip, conflict } = counts;
@@ -166,7 +167,7 @@ export async function submitLines(
   const { plan, notes } = await requireLookups(prepareImport(channel, lines, { ...input, signal }));
   if (json) terminal.endWithReader(exitCodes.unavailable);
   else for (const note of notes) terminal.note(note);
-  if (input.dryRun) return await preview(plan, lines, json, terminal);
+  if (input.dryRun) return await preview(plan, lines, json, session);
   const command = typedCommand(terminal, resumeCommand(lines.idPrefix ?? undefined));
   return await new LineSubmission(lines, plan, command).run(channel, input, session);
 }
