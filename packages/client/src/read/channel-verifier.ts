@@ -26,6 +26,7 @@ import {
   type Crypto,
   equalBytes,
   type Hash,
+  TILE_WIDTH,
 } from '@cairn/ledger';
 import type { BlockOptions, ReadOptions } from '../options.ts';
 import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
@@ -104,16 +105,24 @@ export class ChannelVerifier {
     const { signatures } = this;
     for (const excerpt of excerpts) signatures.checkInclusion(excerpt);
     if (!this.#options.verify) return excerpts.map((each) => ({ ...each, certified: false }));
-    const verified: (T & VerifiedExcerpt)[] = [];
-    for (const excerpt of excerpts) {
-      const { head } = excerpt;
-      const previous = verified.at(-1);
-      const isSameBlock = previous !== undefined && equalBytes(previous.head.hash, head.hash);
-      const certified = isSameBlock ? previous.certified : await this.#isCertified(head, options);
-      await signatures.verifyExcerpt(excerpt, certified || isSameBlock);
-      verified.push({ ...excerpt, certified });
+    const isSameBlock = ({ head }: T, at: number): boolean =>
+      at > 0 && equalBytes(excerpts[at - 1]!.head.hash, head.hash);
+    // Blocks in different tiles are checked concurrently, because each tile takes a round trip. A
+    // check waits for the one before it in its tile, or for the first, so that it can reuse tiles.
+    const checks: Promise<boolean>[] = [];
+    const latestByTile = new Map<number, Promise<boolean>>();
+    for (const [at, excerpt] of excerpts.entries()) {
+      const tile = Math.floor(excerpt.head.header.number / TILE_WIDTH);
+      const check = () => this.#isCertified(excerpt.head, options);
+      if (isSameBlock(excerpt, at)) checks.push(checks[at - 1]!);
+      else checks.push((latestByTile.get(tile) ?? checks[0])?.then(check) ?? check());
+      latestByTile.set(tile, checks[at]!);
     }
-    return verified;
+    const certified = await Promise.all(checks);
+    for (const [at, excerpt] of excerpts.entries()) {
+      await signatures.verifyExcerpt(excerpt, certified[at]! || isSameBlock(excerpt, at));
+    }
+    return excerpts.map((excerpt, at) => ({ ...excerpt, certified: certified[at]! }));
   }
 
   /**
