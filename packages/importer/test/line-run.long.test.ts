@@ -278,3 +278,9 @@ describe('importing any two files in turn', () => {
     expect(Math.min(...Object.values(seen)), JSON.stringify(seen)).toBeGreaterThan(10);
   });
 });
+
+test('a removed channel ends the import, because running it again cannot complete it', async () => {
+  const ledger = new Ledger();
+  ledger.submit = ({ id }) => refusal('CHANNEL_REMOVED', { channel: 'x', id });
+  await expect(ledger.import('pay 1\npay 2\n')).rejects.toMatchObject({ code: 'CHANNEL_REMOVED' });
+});
