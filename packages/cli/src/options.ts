@@ -94,7 +94,7 @@ const prefixSchema = z.string().regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be one NATS
 /** For commands that change the NATS permissions of a cluster directory. */
 export const clusterPrefixOption = setting(
   prefixSchema.optional(),
-  "First token of every subject; default: the cluster's prefix, which this option must match",
+  'First token of every subject; default: cairn. An existing cluster keeps its own prefix',
 );
 
 /** "admin" is reserved because it appears in NATS subjects. */

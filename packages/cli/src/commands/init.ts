@@ -4,7 +4,7 @@ import { prepareCluster, runningNames } from '@cairn/cluster';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, shellWord } from '../command.ts';
-import { clusterOptions, dirDefault } from '../options.ts';
+import { clusterOptions, clusterPrefixOption, dirDefault } from '../options.ts';
 import { paint, warningLine } from '../terminal.ts';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
@@ -24,7 +24,7 @@ export const initCommand = defineCommand({
     ['cairn init --orderers 3 --dir /tmp/three', 'set up three orderers in another directory'],
     ['cairn init --channels-dir ./my-channels', 'use your own channel definitions'],
   ],
-  schema: z.object(clusterOptions),
+  schema: z.object({ ...clusterOptions, prefix: clusterPrefixOption }),
   run: async (input, { clusterDir, terminal }) => {
     if (runningNames(clusterDir).length > 0) {
       throw clusterMismatch(

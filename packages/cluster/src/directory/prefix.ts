@@ -14,23 +14,28 @@ import { permittedPrefixIn } from './user-lists.ts';
 type Orderers = Pick<ClusterFile, 'orderers'>;
 
 /** Returns the prefix in the orderer files, or undefined if they disagree or there are none. */
-export function configuredPrefix(clusterDir: ClusterDirectory, { orderers }: Orderers) {
+function configuredPrefix(clusterDir: ClusterDirectory, { orderers }: Orderers) {
   const prefixes = orderers
     .filter(({ name }) => existsSync(clusterDir.ordererFile(name)))
     .map(({ name }) => String(settingOf(clusterDir, name, 'prefix') ?? defaultSubjectPrefix));
   return new Set(prefixes).size === 1 ? prefixes[0] : undefined;
 }
 
-/** Returns the prefix that the cluster's users are permitted to use. */
-export function prefixInEffect(clusterDir: ClusterDirectory, cluster: Orderers): string {
-  for (const path of [clusterDir.natsConfiguration, clusterDir.natsUsers].filter(existsSync)) {
-    const prefix = permittedPrefixIn(`${readFileOrFail(path)}`);
-    if (prefix !== undefined) return prefix;
-  }
-  return configuredPrefix(clusterDir, cluster) ?? defaultSubjectPrefix;
-}
+/** Returns the prefix in the NATS permissions, or undefined if they are missing or damaged. */
+const permittedPrefix = ({ natsConfiguration, natsUsers }: ClusterDirectory) =>
+  [natsConfiguration, natsUsers]
+    .filter(existsSync)
+    .map((path) => permittedPrefixIn(`${readFileOrFail(path)}`))
+    .find((prefix) => prefix !== undefined);
 
-/** Returns the prefix for new permissions. Throws if `requested` is not one of this cluster. */
+/** Returns the prefix that the cluster's users are permitted to use. */
+export const prefixInEffect = (clusterDir: ClusterDirectory, cluster: Orderers): string =>
+  permittedPrefix(clusterDir) ?? configuredPrefix(clusterDir, cluster) ?? defaultSubjectPrefix;
+
+const mismatch = ({ directory }: ClusterDirectory, prefix: string, requested: string): string =>
+  `The cluster in ${directory} uses the subject prefix "${prefix}", not "${requested}". Omit --prefix and unset CAIRN_PREFIX. To change the prefix for all users, set "prefix" in every orderer's file and run "cairn init".`;
+
+/** Returns the prefix for a new user or orderer. Throws if `requested` is another cluster's. */
 export function requirePrefix(
   clusterDir: ClusterDirectory,
   cluster: Orderers | null,
@@ -40,7 +45,28 @@ export function requirePrefix(
   const prefix = prefixInEffect(clusterDir, cluster);
   if (requested === undefined || requested === prefix) return prefix;
   if (requested === configuredPrefix(clusterDir, cluster)) return requested;
-  throw usageError(
-    `The cluster in ${clusterDir.directory} uses the subject prefix "${prefix}", not "${requested}". Omit --prefix and unset CAIRN_PREFIX. To change the prefix for all users, set "prefix" in every orderer's file and run "cairn init".`,
-  );
+  throw usageError(mismatch(clusterDir, prefix, requested));
+}
+
+/**
+ * Returns the prefix for `cairn init`, which applies edits to the orderer files. A mismatch only
+ * adds a warning, because deployments run that command at every start.
+ */
+export function choosePrefix(
+  clusterDir: ClusterDirectory,
+  cluster: Orderers,
+  requested: string | undefined,
+  warnings: string[],
+): string {
+  const permitted = permittedPrefix(clusterDir);
+  if (requested !== undefined && requested === permitted) return requested;
+  const prefix =
+    configuredPrefix(clusterDir, cluster) ?? permitted ?? requested ?? defaultSubjectPrefix;
+  if ((requested ?? prefix) !== prefix) warnings.push(mismatch(clusterDir, prefix, requested!));
+  if ((permitted ?? prefix) !== prefix) {
+    warnings.push(
+      `The subject prefix of all users changed from "${permitted}" to "${prefix}", which the orderer files specify.`,
+    );
+  }
+  return prefix;
 }

@@ -48,7 +48,7 @@ import {
   type PortBases,
   requireFreePorts,
 } from '../directory/ports.ts';
-import { configuredPrefix, prefixInEffect } from '../directory/prefix.ts';
+import { choosePrefix } from '../directory/prefix.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import {
   ensureHttpUsers,
@@ -60,6 +60,7 @@ import {
 export interface ClusterSpec extends PortBases {
   readonly orderers?: number | undefined;
   readonly channelsDir?: string | undefined;
+  readonly prefix?: string | undefined;
 }
 
 export interface InitReport {
@@ -94,6 +95,7 @@ export const prepareCluster = (
     return initialise(clusterDir, {
       channelsDirectory: channelsDirectory(clusterDir, spec),
       ports,
+      prefix: spec.prefix,
     });
   });
 
@@ -114,6 +116,7 @@ export function channelsDirectory(
 export interface InitOptions {
   readonly channelsDirectory: string;
   readonly ports: ClusterPorts;
+  readonly prefix?: string | undefined;
 }
 
 export function initialise(clusterDir: ClusterDirectory, options: InitOptions): InitReport {
@@ -160,7 +163,7 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
         ? (present?.channelsDirectory ?? resolve('channels'))
         : channelsDirectory,
   };
-  const prefix = configuredPrefix(clusterDir, cluster) ?? prefixInEffect(clusterDir, cluster);
+  const prefix = choosePrefix(clusterDir, cluster, options.prefix, warnings);
   writeNatsConfiguration(clusterDir, cluster, prefix);
   warnings.push(...ensureHttpUsers(clusterDir, present !== null && !isFirstRelease));
   for (const orderer of cluster.orderers) writeOrdererFile(clusterDir, cluster, orderer, prefix);

@@ -10,11 +10,11 @@ import { initialise } from '../../src/lifecycle/init.ts';
 const orderers = [0, 1].map((at) => ({ http: 30_010 + at, operations: 30_020 + at }));
 const ports = { nats: 30_000, console: 30_001, orderers };
 
-function stoppedCluster() {
+function stoppedCluster(prefix?: string) {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
-  const init = () =>
-    initialise(clusterDir, { channelsDirectory: clusterDir.channelsDirectory, ports });
-  init();
+  const { channelsDirectory } = clusterDir;
+  const init = (prefix?: string) => initialise(clusterDir, { channelsDirectory, ports, prefix });
+  init(prefix);
   const run = (line: string, environment = {}) =>
     cairn([...line.split(' '), '--dir', clusterDir.directory], environment);
   const permissions = () =>
@@ -54,7 +54,7 @@ test("another cluster's prefix is rejected before anything changes, except that 
 });
 
 test('permissions keep a prefix that the orderers get from their environment', async () => {
-  const { clusterDir, run, permissions, prefixes } = stoppedCluster();
+  const { clusterDir, init, run, permissions, prefixes } = stoppedCluster();
   writeNatsConfiguration(clusterDir, requireClusterFile(clusterDir), 'shop');
   const before = permissions();
   for (const line of [
@@ -64,6 +64,7 @@ test('permissions keep a prefix that the orderers get from their environment', a
   ]) {
     expect([(await run(line)).exitCode, prefixes()]).toEqual([0, ['shop']]);
   }
+  expect(init('shop').warnings).toEqual([]);
   expect(permissions()).toEqual(before);
 });
 
@@ -73,7 +74,7 @@ test('init applies the prefix once every orderer file has it, and new orderers i
   init();
   expect(prefixes()).toEqual(['cairn']);
   configure('shop', 'orderer2');
-  init();
+  expect(init().warnings).toEqual([expect.stringContaining('from "cairn" to "shop"')]);
   expect(prefixes()).toEqual(['shop']);
   rmSync(clusterDir.ordererFile('orderer2'));
   init();
@@ -82,6 +83,14 @@ test('init applies the prefix once every orderer file has it, and new orderers i
   for (const path of ['orderer2', 'orderer3'].map(clusterDir.ordererFile)) {
     expect(readFileSync(path, 'utf8')).toContain('prefix: shop');
   }
+});
+
+test('init records the prefix of a new cluster, and warns about another one later', async () => {
+  const { init, run, prefixes } = stoppedCluster('shop');
+  expect([init().warnings, prefixes()]).toEqual([[], ['shop']]);
+  const { exitCode, notes } = await run('init', { CAIRN_PREFIX: 'other' });
+  expect([exitCode, prefixes()]).toEqual([0, ['shop']]);
+  expect(notes).toContain('"shop", not "other"');
 });
 
 test('user add applies the prefix of the orderer files only when it is passed', async () => {
