@@ -9,8 +9,8 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { fastestCrypto } from '@cairn/platform/sodium';
-import { describe, expect, test } from 'vitest';
+import { fastestCrypto, loadSodium } from '@cairn/platform/sodium';
+import { beforeEach, describe, expect, test } from 'vitest';
 
 interface Ed25519Vectors {
   readonly seed: string;
@@ -27,13 +27,25 @@ const path = new URL('./ed25519.json', import.meta.url);
 const vectors = JSON.parse(readFileSync(path, 'utf8')) as Ed25519Vectors;
 const signerKey = fromHex(vectors.keys[0]!.publicKey);
 
+const sodium = loadSodium();
+
 const implementations: [string, Crypto][] = [
   ['noble', nobleCrypto],
   ['node:crypto', nodeCrypto],
-  ['libsodium', fastestCrypto()],
+  ['libsodium', fastestCrypto(sodium)],
 ];
 
-describe.each(implementations)('%s', (_, crypto) => {
+const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
+const glibcMinor = Number(header.glibcVersionRuntime?.split('.')[1]);
+
+// The development branch of libsodium accepts signatures with a torsion component, so every new
+// version must run against these vectors.
+test.runIf(glibcMinor >= 33)('libsodium loads where it has a prebuilt binary', () => {
+  expect(sodium).not.toBeNull();
+});
+
+describe.each(implementations)('%s', (name, crypto) => {
+  beforeEach(({ skip }) => skip(name === 'libsodium' && sodium === null, 'it cannot be loaded'));
   const verifier = crypto.createVerifier(signerKey);
 
   test('derives the public key from the seed', () => {

@@ -22,7 +22,7 @@ import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';
 import { examineLogin, examineNatsServer, examineOwnExpiry, loginRemedy } from './nats.ts';
 import { examineData, examineListeners, examineOrdererFiles, genesisIn } from './orderer.ts';
-import { examineNatsProgram } from './programs.ts';
+import { examineNatsProgram, examineNode } from './programs.ts';
 import { ordererEnvironment } from './systemd-unit.ts';
 
 export interface DoctorInput extends ConnectionInput {
@@ -38,8 +38,7 @@ export async function* examine(
   const cluster = readClusterFile(clusterDir);
   const files = filesOf(input, clusterDir, cluster);
   const isLocal = input.config === undefined && files.length > 0;
-  // An unsupported Node.js version would already have stopped the command.
-  yield [finding('node', 'Node.js', 'ok', `${process.versions.node}.`)];
+  yield [examineNode()];
   if (isLocal) yield [examineNatsProgram(process.env, clusterDir)];
   if (files.length === 0 && input.server === undefined && input.context === undefined) {
     const remedy =

@@ -1,10 +1,21 @@
-/** Checks for the nats-server executable, which a local cluster needs. */
+/** Checks for libsodium, and for the nats-server executable, which a local cluster needs. */
 import { spawnSync } from 'node:child_process';
 import { type ClusterDirectory, findNatsServer } from '@cairn/cluster';
+import { loadSodium } from '@cairn/platform/sodium';
 import { type Finding, finding } from './finding.ts';
 
 export const isAtLeast = (version: string, wanted: string): boolean =>
   version.localeCompare(wanted, 'en', { numeric: true }) >= 0;
+
+/** An unsupported version of Node.js would already have stopped the command. */
+export function examineNode(sodium = loadSodium()): Finding {
+  const { node } = process.versions;
+  if (sodium !== null) return finding('node', 'Node.js', 'ok', `${node}.`);
+  const message = `${node}, but libsodium cannot be loaded, so blocks are signed and verified more slowly.`;
+  const remedy =
+    'Install the optional dependency sodium-native. On Linux, it needs glibc 2.33 or later, which Alpine, RHEL 8 and Debian 11 lack.';
+  return finding('node', 'Node.js', 'warning', message, remedy);
+}
 
 export function examineNatsProgram(
   environment: NodeJS.ProcessEnv,

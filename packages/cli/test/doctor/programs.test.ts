@@ -1,0 +1,7 @@
+import { expect, test } from 'vitest';
+import { examineNode } from '../../src/doctor/programs.ts';
+
+test('a missing libsodium causes a warning that states its requirements', () => {
+  const remedy = expect.stringContaining('glibc 2.33');
+  expect(examineNode(null)).toMatchObject({ check: 'node', state: 'warning', remedy });
+});
