@@ -209,7 +209,8 @@ const chain: Section = {
           medianBy(['channel'], rateOf(ofChannel('cairn_ledger_transactions_total'))),
           'transactions',
         ],
-        [medianBy(['channel'], rateOf(height)), 'blocks'],
+        // Height is a gauge. After a restore, `rate` would mistake the drop for a counter reset.
+        [medianBy(['channel'], `clamp_min(deriv(${height}[$__rate_interval]), 0)`), 'blocks'],
       ],
     }),
   ],
