@@ -4,7 +4,7 @@
  * Applications use `connect`. `createClient` takes its dependencies as arguments, for tests, the
  * simulator, and processes that already have a bus.
  */
-import { type Crypto, decodeGenesis, isName, LedgerError, toHex } from '@cairn/ledger';
+import { type Crypto, decodeGenesis, isName, LedgerError, shareClass, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 import {
@@ -179,6 +179,8 @@ export class Client {
     throw cairnError('CHANNEL_MISMATCH', { channel, message });
   }
 }
+
+shareClass(Client, 'Client');
 
 function mustBe(holds: boolean, value: unknown, rule: string): void {
   if (holds) return;

@@ -6,7 +6,7 @@
  * condition stays true forever, so the client checks it in advance. The leader enforces the second,
  * because it orders an id at most once.
  */
-import { isUnixMs, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
+import { isUnixMs, shareClass, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, isCount, type Receipt, unknownBecauseOf } from '@cairn/transport';
 import {
   boolean,
@@ -220,6 +220,8 @@ export class ChannelKey {
     return cairnError('VERSION_CONFLICT', { channel: this.#channel, id, message });
   }
 }
+
+shareClass(ChannelKey, 'ChannelKey');
 
 const READ_AND_RETRY =
   'Read its history, and append after the newest version if the event still applies.';

@@ -16,6 +16,7 @@
  *
  * A pin never changes its ledger. `ChannelClient` creates a new pin for the next one.
  */
+import { shareClass } from '@cairn/ledger';
 import {
   CairnError,
   cairnError,
@@ -138,6 +139,8 @@ export class ChannelPin {
     return new CairnError(channelMismatch(this.channel, String(this.#channelId), channelId));
   }
 }
+
+shareClass(ChannelPin, 'ChannelPin');
 
 /**
  * Returns the header that makes an orderer with a different ledger reject the request. Empty until

@@ -34,6 +34,7 @@ export * from './nkey.ts';
 export * from './numeric-settings.ts';
 export * from './preview-text.ts';
 export * from './settings-differences.ts';
+export * from './shared-class.ts';
 export * from './time-text.ts';
 export * from './transaction.ts';
 export * from './uuid.ts';

@@ -27,6 +27,7 @@ import {
   parseUpdate,
   type Root,
   SIGNATURE_BYTES,
+  shareClass,
   startChain,
   TileWriter,
   type Transaction,
@@ -235,6 +236,8 @@ export class CopyAudit {
     return verifyConsistency(this.#crypto, claim);
   }
 }
+
+shareClass(CopyAudit, 'CopyAudit');
 
 /** Decodes the header from the first 206 bytes of a block. Returns null if they are invalid. */
 export function headerIn(head: Uint8Array): BlockHeader | null {

@@ -1,5 +1,5 @@
 /** The errors that applications receive when a proof or reply fails verification. */
-import { LedgerError, TwoHistoriesError } from '@cairn/ledger';
+import { type LedgerError, shareClass, TwoHistoriesError } from '@cairn/ledger';
 import { CairnError, cairnError, type ErrorCode } from '@cairn/transport/errors';
 
 /**
@@ -16,12 +16,18 @@ export class ForkError extends CairnError {
   }
 }
 
+shareClass(ForkError, 'ForkError');
+
+/** The error may come from a `LightClient` of another copy of the library. */
+const isLedgerError = (error: unknown): error is LedgerError =>
+  Object(error).name === 'LedgerError';
+
 /**
  * Converts a `LedgerError` to a `CairnError` whose message starts with `what`. Returns other errors
  * unchanged.
  */
 export function unverified(what: string, error: unknown, channel?: string): unknown {
-  if (!(error instanceof LedgerError)) return error;
+  if (!isLedgerError(error)) return error;
   const { code, message: why } = error;
   // These codes indicate a problem with the trusted state, so the message must not blame the data
   // that was being verified.

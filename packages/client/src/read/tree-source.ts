@@ -28,6 +28,7 @@ import {
   type ReadHashes,
   type Root,
   type SignedCheckpoint,
+  shareClass,
   startChain,
   TILE_WIDTH,
   type Trust,
@@ -196,6 +197,8 @@ export class TreeSource {
     return isComplete ? result : null;
   }
 }
+
+shareClass(TreeSource, 'TreeSource');
 
 /** Returns the block in a proof: a complete config block, or the header of a data block. */
 export function blockIn(crypto: Crypto, proof: ParsedProof): WalkedBlock {

@@ -31,6 +31,7 @@ import {
   leafHash,
   parseBlockNumber,
   rootOf,
+  shareClass,
   startChain,
   stepOver,
   toHex,
@@ -295,3 +296,5 @@ export class BlockVerifier {
     return cairnError('VERIFICATION_FAILED', { channel, message });
   }
 }
+
+shareClass(BlockVerifier, 'BlockVerifier');

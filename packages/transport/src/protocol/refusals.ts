@@ -1,4 +1,5 @@
 /** Builds rejections, errors and exit codes from the error table. */
+import { shareClass } from '@cairn/ledger';
 import { type ErrorCode, errorRow, isErrorCode } from './error-table.ts';
 import type { BatchConflict, Refusal, RefusalError } from './replies.ts';
 
@@ -131,6 +132,8 @@ export class CairnError extends Error {
     return { name, code, refusal };
   }
 }
+
+shareClass(CairnError, 'CairnError');
 
 /** A newer orderer may report a cause that this release does not know. */
 const causeIn = ({ cause }: RefusalError): ErrorOptions | undefined =>
