@@ -110,6 +110,11 @@ test('a surviving learner continues alone until the voter returns', async () => 
   const { done, here, submit, wipe, untilInSync } = await startedCluster(1);
   await done('orderer', 'add', 'orderer2');
   await done('member', 'add', 'orderer2', '-c', 'mychannel', '--learner');
+  await done('orderer', 'add', 'orderer3');
+  const replace = ['member', 'replace', 'orderer2', 'orderer3', '-c', 'mychannel', '--dry-run'];
+  const { members } = JSON.parse(await done(...replace, '--json'));
+  expect(members).toContainEqual({ name: 'orderer3', role: 'learner' });
+  await done('orderer', 'remove', 'orderer3');
   await submit('before');
   await untilInSync();
   await done('kill', 'orderer1');
@@ -313,7 +318,7 @@ test.runIf(process.getuid?.() === 0)(
     const failed = promisify(execFile)(process.execPath, words, user);
     await expect(failed).rejects.toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/root previously ran Cairn here. .* "sudo chown -R 65534 /),
+      stderr: expect.stringMatching(/root created the directory .* "sudo chown -R 65534 /),
     });
   },
   300_000,

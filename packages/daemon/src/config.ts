@@ -75,6 +75,10 @@ function withValue(target: PlainObject, path: readonly string[], value: unknown)
 function withEnvironment(file: PlainObject, environment: Environment): PlainObject {
   return ordererSettings.reduce((merged, { path, variable, kind }) => {
     const text = variableIn(environment, variable);
+    if (kind === 'number' && text?.startsWith('tcp://')) {
+      const message = `${variable} must be a number, but is ${text}. Kubernetes sets this variable for a Service with a matching name. Set "enableServiceLinks: false" on the pod.`;
+      throw new SettingsError('CONFIG_INVALID', message);
+    }
     return text === undefined ? merged : withValue(merged, path, readVariable(kind, text));
   }, file);
 }

@@ -138,6 +138,11 @@ describe('an invalid orderer configuration', () => {
   test("is rejected with the key's name if a variable is out of range", () => {
     expect(refusal(MINIMAL, { CAIRN_HTTP_PORT: 'eighty' }).message).toMatch(/"http\.port"/);
   });
+
+  test('is rejected with the remedy if a Kubernetes Service has set a variable', () => {
+    const { message } = refusal(MINIMAL, { CAIRN_HTTP_PORT: 'tcp://10.0.0.1:8080' });
+    expect(message).toMatch(/^CAIRN_HTTP_PORT .*enableServiceLinks: false/);
+  });
 });
 
 describe('a seed file', () => {

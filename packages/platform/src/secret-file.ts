@@ -30,8 +30,13 @@ export function exposureOf(path: string, { mode, uid }: Stats = statSync(path)):
   if (isProvided && (mode & 0o027) === 0) return null;
   const fact = `The key file ${path} can be read by other users (mode ${(mode & 0o777).toString(8)})`;
   const canChange = !isProvided || (!isMounted && process.getuid?.() === 0);
-  if (canChange) return `${fact}; run: chmod 600 ${path}`;
-  return `${fact}. Provide it with mode 440 or 400. For a Kubernetes Secret, set "defaultMode: 0440".`;
+  // Kubernetes sets this mode on a writable volume each time that it applies `fsGroup`.
+  const remount =
+    (mode & 0o777) === 0o660
+      ? '. In Kubernetes, first set "fsGroupChangePolicy: OnRootMismatch"'
+      : '';
+  if (canChange) return `${fact}${remount}; run: chmod 600 ${path}`;
+  return `${fact}. Provide it with mode 440 or 400. For a Kubernetes Secret, set "defaultMode: 0440" and the pod's fsGroup.`;
 }
 
 /**

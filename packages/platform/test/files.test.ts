@@ -132,6 +132,14 @@ test('a pipe or device is written directly, and a directory is rejected', async 
   expect(() => writeFile(folder, 'x')).toThrow(/it is a directory/);
 });
 
+test('a file that cannot be renamed is kept if its new content cannot be gathered', async () => {
+  failWith('rename', 'ENOSYS');
+  await writers.writeLargeFile(at('file'), 'last copy');
+  const pruned = () => Promise.reject(new Error('pruned'));
+  await expect(writeLargeFile(at('file'), pruned)).rejects.toThrow('pruned');
+  expect(read('file')).toBe('last copy');
+});
+
 test('a large write deletes its own abandoned partial files, and no others', async () => {
   const others = ['database.tar.001.part', 'file.part'];
   for (const name of [`file.${randomUUID()}.part`, ...others]) {

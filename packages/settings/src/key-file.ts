@@ -26,7 +26,7 @@ export function readSeedFile(path: string): string {
   if (stats === undefined) {
     throw new SettingsError(
       'SEED_NOT_FOUND',
-      `The key file ${path} does not exist; "cairn init" creates keys.`,
+      `The key file ${path} does not exist. Check the path, and mount or restore the key. For a new cluster, "cairn init" creates keys.`,
     );
   }
   requirePrivate(path, stats);

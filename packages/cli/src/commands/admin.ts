@@ -14,7 +14,7 @@ const schema = z.object({
   channel: channelOption,
   required: option(
     wholeNumber(1).optional(),
-    'Number of signatures required for a change; default: unchanged, or 1 for a new policy',
+    'Number of signatures required for a change; default: unchanged but at most the number of administrators, or 1 for a new policy',
   ),
   ...policyOptions,
 });

@@ -60,7 +60,9 @@ const schema = z.object({
   all: toggle(
     'Apply to every channel that has these orderers as members; for add, to every channel that does not',
   ),
-  learner: toggle('For add: add as a learner, which replicates blocks but does not vote'),
+  learner: toggle(
+    'Add as a learner, which replicates blocks but does not vote. A learner is always replaced by a learner',
+  ),
   ...changeOptions,
   out: outOption,
   ...connectionOptions,
@@ -129,7 +131,13 @@ function nextMembers(
   const kept = members.filter(({ name }) => ![...leaving, ...joining].includes(name));
   if (kept.length + added.length === 0)
     throw usageError('A channel must have at least one member.');
-  return sortedByName([...kept, ...added]);
+  // Replacing a learner with a voter would change the quorum.
+  const learners = members.filter(({ role }) => role === 'learner').map(({ name }) => name);
+  const joined = added.map(
+    (member, at): Member =>
+      learners.some((name) => name === leaving[at]) ? { ...member, role: 'learner' } : member,
+  );
+  return sortedByName([...kept, ...joined]);
 }
 
 const WITHOUT_HANDOVER =

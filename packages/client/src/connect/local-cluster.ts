@@ -30,7 +30,7 @@ export function foreignOwnerOf(folder: string): string | null {
   const owner = statSync(folder, { throwIfNoEntry: false })?.uid;
   const user = process.getuid?.();
   if (owner === undefined || user === undefined || owner === user || owner === 0) return null;
-  return `${folder} belongs to another user (${owner}); choose a directory of your own`;
+  return `${folder} belongs to another user (${owner}); run as that user (in Docker, with --user), or choose a directory of your own`;
 }
 
 /**

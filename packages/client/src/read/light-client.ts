@@ -37,6 +37,7 @@ import {
   type Root,
   rootEndingWith,
   type SignedCheckpoint,
+  shareClass,
   signatureTypes,
   type Trust,
   TwoHistoriesError,
@@ -407,6 +408,8 @@ export class LightClient {
     return cairnError(code, { channel, message: `${channel}: ${why}` });
   }
 }
+
+shareClass(LightClient, 'LightClient');
 
 /** Returns true if the checkpoint carries cosignatures from orderer keys that are not trusted. */
 function isSignedByOthers(

@@ -1,4 +1,4 @@
-/** Detects a directory that is unusable because another user, usually root, ran Cairn in it. */
+/** Detects a directory that is unusable because another user, usually root, created it. */
 import { accessSync, constants, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { CommandError } from '@cairn/toolkit';
@@ -19,7 +19,7 @@ export function requireAccess(directory: string, top = directory): void {
   throw new CommandError(
     'FILE_UNWRITABLE',
     exitCodes.refused,
-    `Cannot write ${denied}, because ${by} previously ran Cairn here. To take over the directory, run "sudo chown -R ${user} ${top}".`,
+    `Cannot write ${denied}, because ${by} created the directory or ran Cairn in it. To take over the directory, run "sudo chown -R ${user} ${top}". In a container, give the volume to this user instead, for example with fsGroup.`,
   );
 }
 

@@ -95,7 +95,7 @@ export function writeOrdererFile(
   clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
   { name, http, operations }: OrdererEntry,
-  prefix: string,
+  { prefix, isFirstRelease = false }: { prefix: string; isFirstRelease?: boolean },
 ): void {
   const path = clusterDir.ordererFile(name);
   const isNew = !existsSync(path);
@@ -115,7 +115,7 @@ export function writeOrdererFile(
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));
   set(['operations', 'port'], portOf(operations));
-  // Older releases listed the channels here. They are recorded in the data directory instead.
-  document.delete('channels');
+  // Release 0.1 generated this list. In any later file, it holds the operator's own pins.
+  if (isFirstRelease) document.delete('channels');
   writeIfDifferent(path, document.toString());
 }

@@ -166,7 +166,9 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   const prefix = choosePrefix(clusterDir, cluster, options.prefix, warnings);
   writeNatsConfiguration(clusterDir, cluster, prefix);
   warnings.push(...ensureHttpUsers(clusterDir, present !== null && !isFirstRelease));
-  for (const orderer of cluster.orderers) writeOrdererFile(clusterDir, cluster, orderer, prefix);
+  for (const orderer of cluster.orderers) {
+    writeOrdererFile(clusterDir, cluster, orderer, { prefix, isFirstRelease });
+  }
   writeClusterFile(clusterDir, cluster);
   const channelsEdited = edited.map(({ channel }) => channel);
   return { cluster, keysMade: keys.length, warnings, channelsEdited, spareAdministrator };

@@ -49,7 +49,7 @@ export async function addOrderer(
     const entry = present ?? entryOf(clusterDir, name, await chooseNextPorts(before));
     const orderers = [...before.orderers, ...(present === undefined ? [entry] : [])];
     const cluster = { ...before, orderers };
-    writeOrdererFile(clusterDir, cluster, entry, prefix);
+    writeOrdererFile(clusterDir, cluster, entry, { prefix });
     writeNatsConfiguration(clusterDir, cluster, prefix);
     writeClusterFile(clusterDir, cluster);
   });

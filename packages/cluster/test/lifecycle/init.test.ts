@@ -129,9 +129,13 @@ describe('init', () => {
     initialise(clusterDir, options);
     const path = clusterDir.ordererFile('orderer1');
     appendFileSync(path, '# mine\nlimits:\n  deliverStreamsMax: 7 # a few\n');
+    foundHere(clusterDir);
+    const pin = 'channels:\n  - name: mychannel\n    genesis: ../channels/mychannel.genesis\n';
+    appendFileSync(path, pin);
     initialise(clusterDir, { ...options, ports: portsFrom(40_000, 3) });
     const text = readFileSync(path, 'utf8');
     expect(text).toContain('# mine');
+    expect(text).toContain(pin);
     expect(text).toContain('deliverStreamsMax: 7 # a few');
     expect(loadOrdererConfig(path, {}).http.port).toBe(40_010);
   });

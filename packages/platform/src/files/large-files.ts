@@ -44,7 +44,7 @@ const directoriesWithoutRename = new Set<string>();
 /**
  * Like `writeFile`, for a file that processes on other machines may also write. Writes
  * sequentially, because mounted object storage supports nothing else. `gather` returns the content.
- * It is called only once the file can be written, and again if the file cannot be renamed.
+ * It is called only once the directory is known to be writable, and again if renaming fails.
  */
 export async function writeLargeFile(
   path: string,
@@ -56,7 +56,7 @@ export async function writeLargeFile(
   const directory = dirname(target);
   await removeStalePartials(directory, (each) => PARTIAL_FILE.test(each));
   await withEntry('write', target, async (pinned) => {
-    if (directoriesWithoutRename.has(directory)) return await fill(truncate(path, mode), gather);
+    if (directoriesWithoutRename.has(directory)) return await overwrite(path, gather, mode);
     const partial = `${pinned}.${randomUUID()}${PARTIAL_SUFFIX}`;
     try {
       await fill(createEntry(partial, mode, await stat(target).catch(() => undefined)), gather);
@@ -64,11 +64,17 @@ export async function writeLargeFile(
     } catch (error) {
       await unlink(partial).catch(() => {});
       if (!isRenameUnsupported(error)) throw error;
-      await fill(truncate(path, mode), gather);
+      await overwrite(path, gather, mode);
       directoriesWithoutRename.add(directory);
     }
   });
   await syncDirectory(directory);
+}
+
+/** Gathers the content first, because the old file may be the last copy if that fails. */
+async function overwrite(path: string, gather: () => Promise<Chunks>, mode: number): Promise<void> {
+  const chunks = await gather();
+  await fill(truncate(path, mode), async () => chunks);
 }
 
 function truncate(path: string, mode: number): number {

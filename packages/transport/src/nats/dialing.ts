@@ -24,14 +24,18 @@ import { type NatsProtocol, protocolOf } from './internals.ts';
 import { connectByName, lookUp } from './name-lookup.ts';
 import { endGracefully, readPemFile } from './tls.ts';
 
+/** Unique to this copy of the library, because several copies can patch one copy of `nats`. */
+const OWNER = Symbol('cairn');
+const isOwn = (options: object): boolean => Reflect.get(options, 'cairnOwner') === OWNER;
+
 let isPatched = false;
 
 /** Enables the workarounds for the connection that uses the returned options. */
-export function dialingOptions(): { readonly resolve: false; readonly cairnOwnsSocket: true } {
+export function dialingOptions(): { readonly resolve: false; readonly cairnOwner: symbol } {
   if (!isPatched) {
     const { connect } = NodeTransport.prototype;
     NodeTransport.prototype.connect = function (server, options) {
-      if (!('cairnOwnsSocket' in options)) return connect.call(this, server, options);
+      if (!isOwn(options)) return connect.call(this, server, options);
       // The library sets the TLS server name only when it resolves the host name itself.
       const tlsName = isIP(server.hostname) === 0 ? server.hostname : server.tlsName;
       this.loadFile = async (path) => readPemFile(path);
@@ -43,14 +47,13 @@ export function dialingOptions(): { readonly resolve: false; readonly cairnOwnsS
     protocol.prepare = function () {
       const pong = prepare.call(this);
       void this.transport.closed().then((error) => {
-        if ('cairnOwnsSocket' in this.options && /_ALERT_/.test(Object(error).code))
-          pong.reject(error);
+        if (isOwn(this.options) && /_ALERT_/.test(Object(error).code)) pong.reject(error);
       });
       return pong;
     };
     isPatched = true;
   }
-  return { resolve: false, cairnOwnsSocket: true };
+  return { resolve: false, cairnOwner: OWNER };
 }
 
 /** Opens the socket on behalf of the transport. The result rejects if the socket fails. */
