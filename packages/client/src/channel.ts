@@ -14,6 +14,7 @@ import {
   type ChannelSettings,
   fromHex,
   type HeaderJson,
+  shareClass,
   type Transaction,
 } from '@cairn/ledger';
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
@@ -377,3 +378,5 @@ export class ChannelClient {
     return channelId !== null && this.#authors.isSigned(transaction, asHash(fromHex(channelId)));
   }
 }
+
+shareClass(ChannelClient, 'ChannelClient');
