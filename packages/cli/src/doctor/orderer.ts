@@ -144,7 +144,7 @@ export async function examineData(
       ? `${directory} cannot be written: ${reason}.`
       : `${directory} cannot be created: ${reason} in ${present}.`;
     const remedy = isThere
-      ? 'Change the owner of the directory and its files to the user that runs the orderer.'
+      ? 'Make sure that its volume is not read-only, and that the directory and its files belong to the user that runs the orderer.'
       : 'Create it, owned by the user that runs the orderer.';
     return [finding('data', orderer, 'problem', message, remedy), space];
   }
