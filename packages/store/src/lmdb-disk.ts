@@ -11,6 +11,8 @@
  *     page (see data-file.ts).
  * I5  The file is checked before LMDB opens it, so that damage cannot cause a crash loop (see
  *     startup-check.ts).
+ * I6  LMDB is reopened to change the limits of its free list (see free-list-policy.ts), but only
+ *     between transactions, on the same file, and while no other code can use it.
  *
  * Values are passed to LMDB's writer thread by reference. This module copies no values on the write
  * path, and the event loop never waits for a write.
@@ -18,6 +20,7 @@
 
 import { closeSync, fstatSync, ftruncateSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import {
   makeDirectory,
   movePath,
@@ -41,14 +44,18 @@ import {
   operationsOf,
 } from './disk.ts';
 import { assert, StoreError } from './errors.ts';
+import { FreeListPolicy, NARROW } from './free-list-policy.ts';
 import {
   copyDatabase,
   DATA_FILE,
+  freeListPagesOf,
   freePagesOf,
   type LmdbDatabase,
   lastPageOf,
-  openLmdbFile,
+  lmdbOpener,
+  type OpenLmdb,
   pageBytesOf,
+  unloadFreeList,
 } from './lmdb-file.ts';
 import { type SizeLimit, sizeLimitAt } from './size-limit.ts';
 import {
@@ -108,9 +115,10 @@ export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> 
     await checkBeforeOpening({ fullCheck: readOnly, ...options });
     const limit = sizeLimitAt(directory, fileBytesIn(directory), options.mapBytes);
     if (!readOnly) marker = createOpenMarker(directory);
-    const database = await openLmdbFile(directory, limit.mapBytes, readOnly);
+    const open = await lmdbOpener(directory, limit.mapBytes, readOnly);
+    const disk = new LmdbDisk({ ...options, limit, marker }, open, lock);
     if (!readOnly) syncPath(directory);
-    return new LmdbDisk({ ...options, limit, marker }, database, lock);
+    return disk;
   } catch (error) {
     marker?.close(false);
     await lock.release();
@@ -145,7 +153,11 @@ interface OpenedOptions extends LmdbDiskOptions {
 
 class LmdbDisk implements FileDisk {
   readonly #options: OpenedOptions;
-  readonly #database: LmdbDatabase;
+  readonly #open: OpenLmdb;
+  #database: LmdbDatabase;
+  readonly #freeList: FreeListPolicy;
+  #limits = NARROW;
+  #copies = 0;
   readonly #lock: FolderLock;
   readonly #file: number;
   readonly #pageBytes: number;
@@ -159,13 +171,15 @@ class LmdbDisk implements FileDisk {
   /** Set when LMDB reports a damaged page, so that the next start checks the file. */
   #isSuspect = false;
 
-  constructor(options: OpenedOptions, database: LmdbDatabase, lock: FolderLock) {
+  constructor(options: OpenedOptions, open: OpenLmdb, lock: FolderLock) {
     this.#options = options;
-    this.#database = database;
+    this.#open = open;
+    this.#database = open(this.#limits);
     this.#lock = lock;
     this.#file = openFile(join(options.directory, DATA_FILE), this.#options.readOnly ? 'r' : 'r+');
     this.#fileBytes = fstatSync(this.#file).size;
-    this.#pageBytes = pageBytesOf(database);
+    this.#pageBytes = pageBytesOf(this.#database);
+    this.#freeList = new FreeListPolicy(this.#pageBytes, () => freeListPagesOf(this.#database));
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -251,7 +265,8 @@ class LmdbDisk implements FileDisk {
     makeDirectory(unfinished, 0o700);
     try {
       const path = join(unfinished, DATA_FILE);
-      const copying = copyDatabase(this.#database, unfinished);
+      const copying = copyDatabase(this.#database, unfinished).finally(() => this.#copies--);
+      this.#copies += 1;
       await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
       await this.#writeOnce(unfinished);
       syncPath(path);
@@ -269,10 +284,10 @@ class LmdbDisk implements FileDisk {
    */
   async #writeOnce(directory: string): Promise<void> {
     const mapBytes = fileBytesIn(directory) + 2 * EXTENSION_BYTES;
-    const database = await openLmdbFile(directory, mapBytes, false);
+    const open = await lmdbOpener(directory, mapBytes, false);
     await new Promise<void>((done, fatal) => {
       const options = { ...this.#options, marker: null, directory, fatal };
-      const copy = new LmdbDisk(options, database, { release: async () => {} });
+      const copy = new LmdbDisk(options, open, { release: async () => {} });
       const [first] = copy.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1 });
       const end = (): void => void copy.close().then(done, fatal);
       if (first === undefined) end();
@@ -345,6 +360,9 @@ class LmdbDisk implements FileDisk {
   }
 
   async #write(operations: readonly DiskOperation[]): Promise<void> {
+    this.#freeList.observe(operations);
+    if (this.#freeList.shouldUnload) await unloadFreeList(this.#database);
+    if (this.#freeList.limits !== this.#limits && this.#copies === 0) await this.#reopen();
     this.#extendFile(operations);
     await this.#database.batch(() => {
       for (const operation of operations) {
@@ -352,6 +370,18 @@ class LmdbDisk implements FileDisk {
         else this.#database.remove(operation.key);
       }
     });
+  }
+
+  /** From a fresh turn of the event loop, closing an idle database lets no other code run. */
+  async #reopen(): Promise<void> {
+    await setImmediate();
+    if (this.#copies > 0 || this.#hasFailed()) return;
+    const { directory } = this.#options;
+    const [named, opened] = [statSync(join(directory, DATA_FILE)), fstatSync(this.#file)];
+    if (named.ino !== opened.ino || named.dev !== opened.dev) throw removed(directory);
+    await this.#database.close();
+    this.#limits = this.#freeList.limits;
+    this.#database = this.#open(this.#limits);
   }
 
   #committed(group: readonly PendingCommit[]): void {

@@ -14,6 +14,7 @@ import { FileError, withSafeFiles } from '@cairn/platform/files';
 import { platformName } from '@cairn/platform/system';
 import type { Database, RootDatabaseOptions } from 'lmdb';
 import { StoreError } from './errors.ts';
+import type { FreeListLimits } from './free-list-policy.ts';
 
 export const DATA_FILE = 'data.mdb';
 export const LMDB_FILES = [DATA_FILE, 'lock.mdb'];
@@ -52,25 +53,21 @@ const REQUIRED = {
 /** Submits all puts as one batch, so that the writer thread never waits for the event loop. */
 const BATCHING = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as const;
 
-/**
- * Limits the part of the free list that LMDB keeps in memory, in entries. Every commit scans that
- * part and may rewrite it. With the defaults of 50,000 and 75,000, the many small gaps left by a
- * removed or pruned channel would slow down every commit. The retain limit is lower than the load
- * limit so that the list always has room. If it were full of gaps that are too small to use, LMDB
- * would never load newly freed pages.
- */
-const FREE_LIST = { maxFreeSpaceToLoad: 500, maxFreeSpaceToRetain: 250 } as const;
+export type OpenLmdb = (limits: FreeListLimits) => LmdbDatabase;
 
-export async function openLmdbFile(
+/** Returns a synchronous function, so that a disk can reopen its file between two reads. */
+export async function lmdbOpener(
   directory: string,
   mapBytes: number,
   readOnly: boolean,
-): Promise<LmdbDatabase> {
+): Promise<OpenLmdb> {
   const { open } = await loadLmdb();
   const options = { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
-  const database = openOrExplain(open, directory, { ...options, ...FREE_LIST });
-  assertOptionsApplied(database, options);
-  return database;
+  return (limits) => {
+    const database = openOrExplain(open, directory, { ...options, ...limits });
+    assertOptionsApplied(database, options);
+    return database;
+  };
 }
 
 function openOrExplain(
@@ -137,6 +134,17 @@ export function freePagesOf(database: LmdbDatabase): number {
     HEADER_PAGES,
   );
   return Math.max(0, lastPageNumber + 1 - used);
+}
+
+export function freeListPagesOf(database: LmdbDatabase): number {
+  const { free } = database.getStats() as Statistics;
+  return free.treeLeafPageCount + free.overflowPages;
+}
+
+/** LMDB drops its copy of the free list when a transaction aborts, and reloads it on demand. */
+export async function unloadFreeList(database: LmdbDatabase): Promise<void> {
+  const { ABORT } = await loadLmdb();
+  database.transactionSync(() => ABORT);
 }
 
 /** Copies a snapshot of all committed data into an existing directory. */

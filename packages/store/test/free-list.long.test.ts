@@ -1,6 +1,11 @@
-/** The gaps that a removed channel leaves in the data file must not slow down other commits. */
+/**
+ * The gaps that pruning leaves in the data file must be reused, and the gaps that a removed channel
+ * leaves must not slow down other commits.
+ */
 import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { seededBelow } from '../../../test/support/bit-flips.ts';
 import { type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { numberedKey, TABLES } from '../src/keys.ts';
 import { temporaryDirectory } from './support/children.ts';
@@ -11,13 +16,55 @@ const directory = temporaryDirectory(afterAll);
 const IO_COUNTERS = '/proc/self/io';
 const writtenBytes = (): number =>
   Number(/wchar: (\d+)/.exec(readFileSync(IO_COUNTERS, 'utf8'))![1]);
+const fatal = (error: Error): never => {
+  throw error;
+};
+
+test('the file of a pruned channel stops growing, and stays readable meanwhile', async () => {
+  const [KEPT, STEP, TURNOVERS] = [4_096, 32, 8];
+  const options = { directory: join(directory, 'pruned'), fatal };
+  const disk = await openLmdbDisk(options);
+  const [below, content] = [seededBelow(1), new Uint8Array(30_000)];
+  const commit = (first: number, operationFor: (key: Uint8Array) => DiskOperation) => {
+    const keys = [TABLES.block, TABLES.log, TABLES.number].flatMap((table) =>
+      Array.from({ length: STEP }, (_, at) => numberedKey(0, table, first + at)),
+    );
+    return new Promise<void>((done) => disk.commit(keys.map(operationFor), done));
+  };
+  const put = (key: Uint8Array): DiskOperation => {
+    const bytes = key[5] === TABLES.block ? 5_000 + below(25_000) : 50;
+    return { type: 'put', key, value: content.subarray(0, bytes) };
+  };
+  await commit(0, put);
+  // LMDB is reopened along the way. A read in any turn of the event loop must not notice.
+  let [height, failedReads] = [STEP, 0];
+  const read = (): void => {
+    if (disk.get(numberedKey(0, TABLES.log, height - 1)) === undefined) failedReads += 1;
+    reader = setImmediate(read);
+  };
+  let reader = setImmediate(read);
+  const sizes: number[] = [];
+  while (sizes.length < TURNOVERS) {
+    await commit(height, put);
+    height += STEP;
+    for (let at = 256; height % 256 === 0 && height > KEPT && at > 0; at -= STEP) {
+      await commit(height - KEPT - at, (key) => ({ type: 'remove', key }));
+    }
+    if (height % KEPT === 0) sizes.push(disk.diskBytes());
+  }
+  clearImmediate(reader);
+  const liveBytes = disk.diskBytes() - disk.reusableBytes();
+  await disk.close();
+  expect(failedReads).toBe(0);
+  expect(sizes.at(-1)! / sizes[3]!).toBeLessThan(1.02);
+  expect(sizes.at(-1)! / liveBytes).toBeLessThan(1.2);
+  // A read-only disk checks every page and the free list.
+  await (await openLmdbDisk({ ...options, readOnly: true })).close();
+});
 
 test('a commit does not rewrite the whole free list after a removal', async ({ skip }) => {
   skip(!existsSync(IO_COUNTERS), 'only Linux counts the bytes that a process writes');
-  const fatal = (error: Error): never => {
-    throw error;
-  };
-  const disk = await openLmdbDisk({ directory, fatal });
+  const disk = await openLmdbDisk({ directory: join(directory, 'removed'), fatal });
   const commit = (operations: readonly DiskOperation[]) =>
     new Promise<void>((done) => disk.commit(operations, done));
   const heights = [0, 0];
