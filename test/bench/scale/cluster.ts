@@ -61,10 +61,10 @@ export class Orderer {
     return this.#start(cliOf(checkout), 'orderer', '--config', this.#configFile);
   }
 
-  /** Starts the orderer from this checkout, set up to prune blocks as soon as they are archived. */
-  startPruning(archiveUrl: string): Promise<void> {
+  /** Starts the orderer, set up to prune archived blocks after `keepMs`. */
+  startPruning(archiveUrl: string, checkout = thisCheckout, keepMs = 1_000): Promise<void> {
     const script = fileURLToPath(new URL('./pruning-orderer.js', import.meta.url));
-    return this.#start(script, this.#configFile, archiveUrl);
+    return this.#start(script, this.#configFile, archiveUrl, checkout, `${keepMs}`);
   }
 
   async #start(...words: readonly string[]): Promise<void> {

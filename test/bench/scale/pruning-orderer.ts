@@ -1,14 +1,17 @@
 /**
- * Runs an orderer that prunes blocks as soon as they are archived, which no setting can enable.
- * Takes the path of the configuration file and the URL of the archive.
+ * Runs an orderer that prunes blocks sooner than any setting allows. Takes the path of the
+ * configuration file, the URL of the archive, a built checkout and the retention in milliseconds.
  */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 
-import { runOrderer } from '@cairn/daemon';
-import { loadOrdererConfig } from '@cairn/daemon/config';
-
-const [configFile, archive] = process.argv.slice(2);
+const [configFile, archive, checkout, keepMs] = process.argv.slice(2);
+const load = (file: string) =>
+  import(pathToFileURL(join(checkout!, 'packages/daemon/dist', file)).href);
+const { runOrderer }: typeof import('@cairn/daemon') = await load('index.js');
+const { loadOrdererConfig }: typeof import('@cairn/daemon/config') = await load('config.js');
 const config = loadOrdererConfig(configFile!, { CAIRN_ARCHIVE: archive, CAIRN_KEEP: '1h' });
 await runOrderer(config, {
-  pruning: { keepMs: 1_000, durableAfterMs: 1_000 },
+  pruning: { keepMs: Number(keepMs), durableAfterMs: 1_000 },
   fatal: () => process.exit(1),
 });
