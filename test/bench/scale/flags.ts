@@ -25,6 +25,7 @@ export const flags = {
   starts: { value: 3, meaning: 'start: cold starts of each orderer' },
   rounds: { value: 5, meaning: 'paired, imports: rounds' },
   transactions: { value: 300_000, meaning: 'paired, imports: transactions of one round' },
+  rows: { value: 30_000, meaning: 'imports: rows of the imported file' },
   lone: { value: 300, meaning: 'paired: lone transactions of one round' },
   idle: { value: 3, meaning: 'paired: idle seconds of one round' },
   blocks: { value: 500_000, meaning: 'reads: one-transaction blocks in the channel' },

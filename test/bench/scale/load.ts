@@ -20,6 +20,7 @@ export async function submitAll(
   count: number,
   sizeBytes: number,
   nextId?: () => string,
+  ordered?: true,
 ): Promise<void> {
   const payload = payloadOf(sizeBytes);
   function* submissions(): Generator<Submission> {
@@ -27,7 +28,8 @@ export async function submitAll(
       yield nextId === undefined ? { payload } : { id: nextId(), payload };
     }
   }
-  for await (const { outcome } of channel.submitMany(submissions(), { untilCommitted: true })) {
+  const options = { untilCommitted: true, ordered };
+  for await (const { outcome } of channel.submitMany(submissions(), options)) {
     if (!isReceipt(outcome))
       throw new Error(`A transaction was rejected: ${JSON.stringify(outcome)}`);
   }

@@ -79,26 +79,36 @@ export async function measurePaired(folder: string, options: ScaleOptions): Prom
   });
 }
 
-/** Compares `submitMany` and `cairn submit --lines`. Imports are unordered up to release 0.7. */
+/**
+ * Compares `submitMany` and `cairn submit --lines`. The other checkout's `submitMany` is always
+ * unordered, and so are its imports up to release 0.7.
+ */
 export async function measureImports(folder: string, options: ScaleOptions): Promise<void> {
-  const { transactions, size, rounds } = options;
+  const { transactions, rows, size, rounds } = options;
   say(`\nimports: this checkout / ${options.against}`);
   await withSides(folder, options, async (sides) => {
     const file = join(folder, 'rows.txt');
-    const rows = Array.from({ length: transactions }, (_, at) => `row ${at} `.padEnd(size, 'x'));
-    writeFileSync(file, `${rows.join('\n')}\n`);
-    const measureImport = async ({ cluster }: Side, round: number): Promise<Figures> => {
+    const lines = Array.from({ length: rows }, (_, at) => `row ${at} `.padEnd(size, 'x'));
+    writeFileSync(file, `${lines.join('\n')}\n`);
+    const measure = async (side: Side, round: number): Promise<Figures> => {
+      const { cluster, channel } = side;
+      const rateOf = async (count: number, work: () => Promise<void>): Promise<number> => {
+        const seconds = await timeSeconds(work);
+        await waitUntilQuiet(cluster.orderers);
+        return count / seconds;
+      };
+      const submitRate = (ordered?: true) =>
+        rateOf(transactions, () => submitAll(channel, transactions, size, undefined, ordered));
+      const plain = await submitRate();
       const words = ['submit', '-c', CHANNEL, '--lines', file, '--id-prefix', `round${round}`];
-      const seconds = await timeSeconds(() => cluster.saveOutput(`${file}.output`, ...words));
-      await waitUntilQuiet(cluster.orderers);
-      return { 'imported rows/s': transactions / seconds };
+      return {
+        'plain submitMany tx/s': plain,
+        'ordered / plain submitMany tx/s': side === sides[0] ? await submitRate(true) : plain,
+        'imported rows/s': await rateOf(rows, () => cluster.saveOutput(`${file}.output`, ...words)),
+      };
     };
     for (const { channel } of sides) await submitAll(channel, options['warm-up'], size);
-    await runRounds(
-      rounds,
-      takeTurns(sides, (side) => measureThroughput(side, options)),
-    );
-    await runRounds(rounds, takeTurns(sides, measureImport));
+    await runRounds(rounds, takeTurns(sides, measure));
   });
 }
 
