@@ -82,8 +82,16 @@ test('a rebuilt index is intact, and can be converted for release 0.5', async ()
   await done('verify', '--data', data);
 }, 60_000);
 
-test('"orderer start" exits with an error if damaged data keeps a channel stopped', async () => {
+test('the only voter keeps its blocks after damage to its Raft state and a recovery', async () => {
   expect(await flipBits(data, 'S')).toBeGreaterThan(0);
+  await here('orderer', 'start', 'orderer1', '--timeout-ms', '2000');
+  await done('recover', '--all', '--yes');
+  expect(await done('verify', '-c', 'mychannel')).toContain('mychannel');
+  await done('orderer', 'stop', 'orderer1', '--force');
+}, 90_000);
+
+test('"orderer start" exits with an error if damaged data keeps a channel stopped', async () => {
+  expect(await flipBits(data, 'B')).toBeGreaterThan(0);
   expect(await here('orderer', 'start', 'orderer1')).toMatchObject({
     exitCode: 4,
     stderr: expect.stringMatching(/orderer1 is running, but \w+ has stopped.*damaged/s),

@@ -97,10 +97,24 @@ describe('an orderer with a lost disk', () => {
 });
 
 test('a channel that has lost its majority continues with the remaining orderer', async () => {
+  await done('stop', 'orderer3');
+  await submit(1);
+  const { path } = JSON.parse(await done('backup', 'orderer1', '--to', directory.path, '--json'));
   for (const orderer of ['orderer1', 'orderer2']) {
     await done('kill', orderer);
     rmSync(data(orderer), { recursive: true });
   }
+  await done('restore', path, 'orderer1');
+  await Promise.all(
+    ['orderer1', 'orderer3'].map((it) => here('start', it, '--timeout-ms', '2000')),
+  );
+  const preview = async () =>
+    (await here('recover', 'orderer3', '-c', 'mychannel', '--force')).stderr;
+  await expect
+    .poll(preview, { timeout: 60_000 })
+    .toContain('abandons 1 of the blocks of mychannel on orderer1');
+  await done('kill', 'orderer1');
+  rmSync(data('orderer1'), { recursive: true });
   expect((await here('recover', '-c', 'mychannel')).stderr).toMatch(/lost permanently.*--yes/s);
   for (const channel of ['mychannel', 'audit']) {
     expect(await done('recover', '-c', channel, '--yes')).toContain(`orderer3 leads ${channel}`);

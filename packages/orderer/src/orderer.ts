@@ -101,6 +101,9 @@ export interface OrdererOptions {
 /** How long a graceful shutdown waits for a successor before it stops anyway. */
 const TRANSFER_WAIT_MS = 1_000;
 
+const STATE_REBUILT =
+  'The Raft state was rebuilt from the stored blocks, and this orderer rejoins the channel as a new node. If the channel has no quorum without it, run "cairn recover".';
+
 export class Orderer {
   readonly name: string;
   readonly identity: Identity;
@@ -167,6 +170,11 @@ export class Orderer {
       traffic,
       telemetry,
       logOf,
+      keepAbandoned: (channel: string, number: number, block: Uint8Array) => {
+        telemetry.keepEvidence?.(channel, `abandoned-${number}`, block);
+        const text = `Block [${number}] of this orderer is not part of the channel's history. It was saved under evidence/ in the data directory.`;
+        logOf(channel).warn({}, text);
+      },
       subjects: subjectsOf(prefix),
       bootstrap,
       turns: new TurnScheduler({
@@ -336,7 +344,11 @@ export class Orderer {
     for (const warning of checkPins(pins, this.#record)) logOf(null).warn({}, warning);
     peers.begin();
     store.clearLeft();
-    for (const { channelId } of store.channels()) this.#registry.open(channelId);
+    for (const place of store.channels()) {
+      this.#registry.open(place.channelId);
+      if (this.whyUnopened(place.name)?.code !== 'DATA_DAMAGED') continue;
+      this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT));
+    }
     this.#endpoints = serveOrderer({
       ...this.#record,
       peers,
@@ -370,6 +382,7 @@ export class Orderer {
       if (diskReserve.isSpent) continue;
       diskGrowth.tick();
       this.store.maintainIndexes(this.#reportIndexError);
+      this.store.clearReplaced(this.#record.keepAbandoned, this.#reportKeptCopy);
     }
     // Each call visits every channel, so one call is enough even if the orderer slept through
     // several ticks.
@@ -385,6 +398,11 @@ export class Orderer {
   readonly #reportIndexError = ({ name }: ChannelStore, error: unknown): void => {
     const channel = this.channel(name);
     if (channel?.damage.note(error) === null) channel.fail(problemOf(error));
+  };
+
+  readonly #reportKeptCopy = (channel: string, error: unknown): void => {
+    const text = `The damaged copy of this channel stays on disk until the next start: ${problemOf(error).message}`;
+    this.#record.logOf(channel).error({}, text);
   };
 
   /**

@@ -119,6 +119,7 @@ function invited(
       prepared: () => new Map(),
       channels: () => [],
       left: () => [],
+      storedHeight: () => 0,
       hasLeft: () => hasLeft,
     } as never,
     crypto: nodeCrypto,

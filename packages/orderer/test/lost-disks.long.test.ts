@@ -1,6 +1,6 @@
 /**
  * An orderer restores unusable data from the other members. It fetches damaged blocks individually,
- * and fetches the whole channel after other damage or a rollback.
+ * and rejoins as a new node after other damage or a rollback.
  */
 
 import { describe, expect, test } from 'vitest';
@@ -96,7 +96,7 @@ describe('on a running orderer', () => {
 
 describe('a starting orderer', () => {
   test.each(['state', 'manifest'] as const)(
-    'with damage in table "%s" fetches the channel again, and votes again',
+    'with damage in table "%s" recovers, and votes again',
     (table) => {
       const { cluster, name } = running(53);
       cluster.kill(name);
@@ -160,7 +160,7 @@ describe('a starting orderer', () => {
   test('leaves its damaged data unchanged while the channel has no majority', () => {
     const { cluster, name } = running(55);
     for (const node of cluster.nodes) cluster.kill(node.name);
-    damage(cluster, name, tables.state);
+    damage(cluster, name, tables.block);
     cluster.start(name);
     cluster.world.runFor(30_000);
     expect([...cluster.node(name).content.keys()].some((key) => key[TABLE_AT] === 'B')).toBe(true);
@@ -174,7 +174,7 @@ describe('a damaged copy of a channel', () => {
   test('is kept while it holds the only intact copy of a block', () => {
     const { cluster, name } = running(57);
     cluster.kill(name);
-    damage(cluster, name, tables.state);
+    damage(cluster, name, tables.block);
     const blockTwo = `\x10\0\0\0\0B${'\0'.repeat(7)}\x02`;
     for (const { content } of cluster.alive) content.set(blockTwo, new Uint8Array(1));
     const isKnown = () => cluster.alive.every((it) => cluster.channelOf(it.name).damage.count > 0);
@@ -193,7 +193,7 @@ describe('a damaged copy of a channel', () => {
       to === lagging && (frameIn(payload) as Frame).kind === 'append' ? [] : [payload];
     submit(cluster, 1);
     cluster.kill(name);
-    damage(cluster, name, tables.state);
+    damage(cluster, name, tables.block);
     cluster.start(name);
     cluster.world.runFor(15_000);
     expect(hasLeft(cluster, name)).toBe(false);
@@ -215,7 +215,7 @@ describe('a damaged copy of a channel', () => {
   test('is reported to an administrator who asks about the channel', () => {
     const { cluster, name } = running(60);
     cluster.kill(name);
-    damage(cluster, name, tables.state);
+    damage(cluster, name, tables.block);
     cluster.start(name);
     const request = JSON.stringify({ step: 'ask', channel: CHANNEL });
     const { json } = cluster.ask(subjects.admin(name, 'join'), request);

@@ -276,12 +276,13 @@ describe('an orderer that restarts with an empty disk', () => {
   const blockKeys = (name: string): string[] =>
     [...cluster.node(name).content.keys()].filter((key) => key[5] === 'B').toSorted();
 
-  /** Damages a record that a follower needs to open its channel. */
+  /** Damages a block that a follower needs to open its channel. */
   function damageOne(): string {
     const name = ALL.find((each) => each !== cluster.leader()!.name)!;
     cluster.kill(name);
     const { content } = cluster.node(name);
-    const [key, value] = [...content].find(([each]) => each[0] === '\x10' && each[5] === 'S')!;
+    const key = blockKeys(name).at(-1)!;
+    const value = content.get(key)!;
     content.set(
       key,
       Uint8Array.from(value, (byte) => byte ^ 1),

@@ -115,6 +115,12 @@ export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Arra
   }
 }
 
+/** Returns the number of a table's last intact record, or -1 if there is none. */
+export function lastIntactNumber(disk: Disk, slot: number, table: Table): number {
+  const key = lastIntactKey(disk, slot, table);
+  return key === null ? -1 : readU64(key, REST_AT);
+}
+
 /** Iterates over a table, reading `chunk` records at a time. The table may change between reads. */
 export function* recordsIn(
   disk: Disk,

@@ -223,16 +223,20 @@ interface ChannelRecord extends Omit<ChannelPlace, 'slot'> {
 const LEFT = 0;
 
 const channel: Form<ChannelRecord> = {
-  write(record, { channelId, directory, name, isLeft }) {
+  write(record, { channelId, directory, name, isLeft, isReplaced }) {
     record.put(channelId).u64(directory);
     if (isLeft) record.u8(LEFT);
     text.write(record, name);
+    // Releases up to 0.7 ignore this trailing byte.
+    if (isReplaced) record.u8(1);
   },
   read(payload) {
     const [channelId, directory] = [payload.bytes(HASH_BYTES), payload.u64()];
     const length = payload.u8();
     const isLeft = length === LEFT;
-    return { channelId, directory, name: payload.text(isLeft ? payload.u8() : length), isLeft };
+    const name = payload.text(isLeft ? payload.u8() : length);
+    const isReplaced = payload.remaining > CHECKSUM_BYTES;
+    return { channelId, directory, name, isLeft, ...(isReplaced && { isReplaced }) };
   },
 };
 

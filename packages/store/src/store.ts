@@ -13,9 +13,11 @@
  * I5  A channel that the orderer leaves and rejoins gets a new directory number, because its votes
  *     are lost. A channel whose record was damaged also gets a new number, because the old one is
  *     lost.
+ * I6  Only `leaveChannel` discards blocks that the store has no other copy of. A damaged copy is
+ *     deleted block by block as it is replaced (`replaced-copy.ts`).
  */
 
-import { equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
+import { type Crypto, equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
 import type { HardState, Index, MemberId, Term } from '@cairn/raft';
 import { type Catalog, currentFormatView, readCatalog, readStoreRecord } from './catalog.ts';
 import { type ChannelStore, StoredChannel } from './channel-store.ts';
@@ -36,12 +38,15 @@ import {
   scrubKey,
   slotRange,
   storeKey,
+  TABLES,
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
 import { PeerStarts } from './peer-starts.ts';
-import { allIn, neededBlock, readChannelState, readFork } from './reading.ts';
+import { allIn, lastIntactNumber, neededBlock, readChannelState, readFork } from './reading.ts';
 import { FORMAT_VERSION, FORMS, open, put, type StoreRecord } from './records.ts';
+import { type KeepBlock, ReplacedCopy } from './replaced-copy.ts';
 import { type ScrubPosition, scrubForm } from './scrub-position.ts';
+import { rebuiltState } from './state-rebuild.ts';
 import type {
   ChannelPlace,
   ChannelState,
@@ -90,6 +95,8 @@ export class Store {
   readonly #prepared: Map<string, ChannelToCreate>;
   readonly #preparing = new Set<string>();
   readonly #left: ChannelPlace[];
+  /** The damaged copies that still have records, keyed by their entry in `#left`. */
+  readonly #replaced = new Map<ChannelPlace, ReplacedCopy>();
   readonly #indexResources: IndexResources;
   readonly #maintenance: IndexMaintenance;
   /**
@@ -134,7 +141,8 @@ export class Store {
     this.peerStarts = new PeerStarts(disk);
     this.#record = record;
     this.#places = found.places;
-    this.#left = found.left;
+    this.#left = [];
+    for (const place of found.left) this.#addLeft(place);
     this.#unreadable = found.unreadable;
     this.#prepared = readAllPrepared(disk);
     this.created = found.created;
@@ -177,8 +185,11 @@ export class Store {
           ...(!isEmpty && identify(neededBlock(this.#disk, unknown, 0))),
         };
         const isLeft = isEmpty || this.#places.some(({ name }) => name === place.name);
-        (isLeft ? this.#left : this.#places).push(place);
-        this.#disk.commit([put(channelKey(slot), FORMS.channel, { ...place, isLeft })], () => {});
+        const isReplaced = isLeft && !isEmpty;
+        if (isLeft) this.#addLeft({ ...place, isReplaced });
+        else this.#places.push(place);
+        const record = { ...place, isLeft, isReplaced };
+        this.#disk.commit([put(channelKey(slot), FORMS.channel, record)], () => {});
         return false;
       } catch (error) {
         if (isDamage(error)) return true;
@@ -215,36 +226,118 @@ export class Store {
     return readFork(this.#disk, slot) !== null;
   }
 
+  /** Returns the height of the longest copy of a channel in this store, even if it is damaged. */
+  storedHeight(name: string): number {
+    const copies = [...this.channels(), ...this.#replaced.keys()].filter((it) => it.name === name);
+    return (
+      1 +
+      Math.max(-1, ...copies.map(({ slot }) => lastIntactNumber(this.#disk, slot, TABLES.number)))
+    );
+  }
+
   /**
-   * Marks a channel as left, and calls `done` once that is durable. Its records are deleted in the
-   * background. The caller must stop using the channel.
+   * Marks a channel as left at an administrator's request, and calls `done` once that is durable.
+   * The records of all its copies are deleted in the background. The caller must stop using the
+   * channel.
    */
   leaveChannel(channelId: Uint8Array, done: () => void): void {
+    for (const place of [...this.#replaced.keys()]) {
+      if (equalBytes(place.channelId, channelId)) this.#discard(place);
+    }
+    this.#leave(channelId, false, done);
+  }
+
+  /** Like `leaveChannel`, but keeps every block until `clearReplaced` finds it in a new copy. */
+  replaceChannel(channelId: Uint8Array, done: () => void): void {
+    this.#leave(channelId, true, done);
+  }
+
+  #leave(channelId: Uint8Array, isReplaced: boolean, done: () => void): void {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'a channel must be durable before it is left');
-    const record = { ...place, isLeft: true };
+    const record = { ...place, isLeft: true, isReplaced };
     this.#maintenance.closeIndexOf(this.#channels[place.slot]);
     this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
       this.#places.splice(this.#places.indexOf(place), 1);
       delete this.#channels[place.slot];
-      this.#left.push(place);
-      this.#clear(place.slot);
+      this.#addLeft(isReplaced ? { ...place, isReplaced } : place);
+      if (!isReplaced) this.#clear(place.slot);
       done();
     });
+  }
+
+  #addLeft(place: ChannelPlace): void {
+    this.#left.push(place);
+    if (place.isReplaced) this.#replaced.set(place, new ReplacedCopy(this.#disk, place.slot));
+  }
+
+  #discard(place: ChannelPlace): void {
+    this.#replaced.delete(place);
+    const record = { ...place, isLeft: true, isReplaced: false };
+    this.#left[this.#left.indexOf(place)] = record;
+    this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () =>
+      this.#clear(place.slot),
+    );
+  }
+
+  /**
+   * Deletes the blocks of damaged copies that open channels have replaced by now. If `keep` throws,
+   * `failed` receives the error, and that copy stays until the next start.
+   */
+  clearReplaced(keep: KeepBlock, failed: (channel: string, error: unknown) => void): void {
+    for (const [place, old] of this.#replaced) {
+      const copy = this.#channels[this.#placeOf(place.channelId)?.slot ?? -1];
+      if (this.#isClosed || old.isBusy || copy === undefined) continue;
+      try {
+        const removals = old.nextRemovals(copy, keep);
+        if (removals === null) {
+          assert(
+            !old.hasBlocks,
+            'a damaged copy must be kept until all of its blocks are replaced',
+          );
+          this.#discard(place);
+        } else if (removals.length > 0) {
+          old.isBusy = true;
+          this.#disk.commit(removals, () => {
+            old.isBusy = false;
+            this.clearReplaced(keep, failed);
+          });
+        }
+      } catch (error) {
+        // A damaged block in the new copy may still be repaired.
+        if (isDamage(error)) continue;
+        old.isBusy = true;
+        failed(place.name, error);
+      }
+    }
+  }
+
+  /**
+   * Rebuilds the damaged Raft state of a channel from its blocks, under a new identity. Returns
+   * false, and never calls `done`, if the state is intact or cannot be derived.
+   */
+  rebuildState(channelId: Uint8Array, crypto: Crypto, done: () => void): boolean {
+    const operations = rebuiltState(this.#disk, this.#placeOf(channelId)!, crypto);
+    if (operations !== null) this.renumberChannel(channelId, done, operations);
+    return operations !== null;
   }
 
   /**
    * Gives a channel's data a new identity (directory number), because the data is missing votes or
    * acknowledgements that were sent under the current one. The blocks are kept. The caller must not
-   * read or write the channel until `done` is called.
+   * read or write the channel until `done` is called. `more` is written in the same transaction.
    */
-  renumberChannel(channelId: Uint8Array, done: () => void): void {
+  renumberChannel(
+    channelId: Uint8Array,
+    done: () => void,
+    more: readonly DiskOperation[] = [],
+  ): void {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'a channel must be durable before it is renumbered');
     const renumbered = { ...place, directory: this.#directoryFor(channelId, [place]) };
     const record = { ...renumbered, isLeft: false };
     this.#maintenance.closeIndexOf(this.#channels[place.slot]);
-    this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
+    this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record), ...more], () => {
       this.#places[this.#places.indexOf(place)] = renumbered;
       delete this.#channels[place.slot];
       done();
@@ -257,7 +350,7 @@ export class Store {
    */
   clearLeft(): void {
     this.#isClearing = true;
-    for (const { slot } of this.#left) this.#clear(slot);
+    for (const { slot, isReplaced } of this.#left) if (!isReplaced) this.#clear(slot);
   }
 
   /**
@@ -267,6 +360,8 @@ export class Store {
    */
   #clear(slot: number, deletedKey: Uint8Array = new Uint8Array(0)): void {
     if (this.#isClosed) return;
+    const isKept = [...this.#replaced.keys()].some((place) => place.slot === slot);
+    assert(!isKept, 'a damaged copy must be kept until all of its blocks are replaced');
     try {
       const operations = removalsIn(this.#disk, slot);
       const key = operations[0]?.key;

@@ -147,6 +147,8 @@ export interface ChannelPlace {
    * directory's number, or a new number if the orderer has left and rejoined the channel.
    */
   readonly directory: number;
+  /** Set on a damaged copy that the orderer has left, until a new copy has replaced its blocks. */
+  readonly isReplaced?: boolean;
 }
 
 export interface ChannelToCreate {

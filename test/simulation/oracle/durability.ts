@@ -4,6 +4,7 @@
  *   I-4   Vote requests, votes and acknowledgements are sent only after their state is durable.
  *   I-13  A member's disk holds the entry at its `match` index, and at a heartbeat's commit index.
  *   I-15  A process starts with exactly the state that was last durable.
+ *   I-30  A node never deletes its last intact copy of a committed block, except by pruning.
  *
  * A message that waited for a slow disk may be sent after its term has ended on that node, because
  * a later write, merged with its own, made a higher term durable. Such a message is harmless. If
@@ -133,6 +134,14 @@ class Durability implements Checker {
     const leader = leading === undefined ? undefined : channel.replica(leading.node);
     if (leader === undefined || !leader.isLeaderIn(term)) return null;
     return leader.issued.entries[index];
+  }
+
+  blockDeleted(node: string, channel: string, number: number, bytes: Uint8Array): void {
+    const isCommitted = this.#model
+      .channel(channel)
+      .committed.some((entry) => entry?.block != null && Buffer.compare(entry.block, bytes) === 0);
+    if (!isCommitted) return;
+    this.#verdict.fail('I-30', `${node} deletes its last copy of block ${number} of ${channel}`);
   }
 
   channelChanged: NonNullable<Checker['channelChanged']> = (node, channel, now, before) => {

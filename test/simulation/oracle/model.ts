@@ -205,10 +205,34 @@ export class Model implements Partial<Observer> {
   diskIssued(node: NodeName, transaction: DiskTransaction): void {
     for (const name of transaction.resetChannels) this.#forget(this.channel(name), node);
     if (transaction.channels.length === 0) return;
-    const writes = transaction.channels.map((record) => this.#issued(node, record));
+    const writes = transaction.channels.map((record) =>
+      transaction.rebuiltChannels?.includes(record.channel)
+        ? this.#rebuilt(node, record)
+        : this.#issued(node, record),
+    );
     const pending = this.#pending.get(node);
     if (pending === undefined) this.#pending.set(node, [{ seq: transaction.seq, writes }]);
     else pending.push({ seq: transaction.seq, writes });
+  }
+
+  /**
+   * A rebuilt state must have the same log. Its term, vote and commit index start over, which is
+   * safe only under a new identity.
+   */
+  #rebuilt(node: NodeName, record: ChannelRecordWrite): PendingWrite['writes'][number] {
+    const channel = this.channel(record.channel);
+    const replica = channel.replica(node);
+    const { last } = replica.issued;
+    if (record.last !== last && !replica.hasLostData) {
+      const text = `${node} rebuilds a log of ${channel.name} that ends at ${record.last}`;
+      this.#verdict.fail('I-15', `${text}, and its disk ends at ${last}`);
+    }
+    replica.acknowledged = { term: 0, index: 0 };
+    replica.view = null;
+    for (const forgot of this.#handlers.forgot) forgot(node, channel.name);
+    const write = { hard: record.hard, last, entries: [] };
+    replica.issued.apply(write);
+    return { replica, write };
   }
 
   #issued(node: NodeName, record: ChannelRecordWrite): PendingWrite['writes'][number] {

@@ -48,6 +48,8 @@ export interface DiskTransaction {
   readonly seq: number;
   /** Channels whose data was discarded, and which restart from this transaction's content. */
   readonly resetChannels: readonly string[];
+  /** Channels that keep their log, but get a new identity and a rebuilt hard state. */
+  readonly rebuiltChannels?: readonly string[];
   readonly channels: readonly ChannelRecordWrite[];
   readonly operations: number;
 }
@@ -156,6 +158,11 @@ export interface Observer {
   diskFailed(node: NodeName, kind: 'error' | 'full' | 'stalled'): void;
   /** The disk was modified externally. After `rolledBack` or `wiped`, it must be reread. */
   diskDamaged(node: NodeName, damage: DiskDamage): void;
+  /**
+   * A durable transaction deleted or overwrote a block. The node has no other copy of it, neither
+   * on its disk nor in a file, and has not pruned it.
+   */
+  blockDeleted(node: NodeName, channel: string, number: number, bytes: Uint8Array): void;
   life(node: NodeName, event: LifeEvent): void;
   /** Called only when the status changes. `before` is null for the first status after a start. */
   channelChanged(
@@ -199,6 +206,7 @@ export function observerOf(observers: readonly Partial<Observer>[]): Observer {
     diskCrashed: broadcast('diskCrashed'),
     diskFailed: broadcast('diskFailed'),
     diskDamaged: broadcast('diskDamaged'),
+    blockDeleted: broadcast('blockDeleted'),
     life: broadcast('life'),
     channelChanged: broadcast('channelChanged'),
     logged: broadcast('logged'),

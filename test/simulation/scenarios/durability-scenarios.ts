@@ -349,7 +349,7 @@ export const durabilityScenarios: readonly Scenario[] = [
       commitOnBareQuorum(harness);
       harness.crash('orderer3');
       harness.allowedErrors.add('DATA_DAMAGED');
-      harness.damage('orderer3', 'S', (state) => state.fill(0));
+      harness.damage('orderer3', 'B', (block) => block.fill(0));
       harness.start('orderer3');
       const hasDiscarded = () => harness.node('orderer3').orderer!.store.left().length > 0;
       harness.run(10_000);
@@ -358,7 +358,47 @@ export const durabilityScenarios: readonly Scenario[] = [
         'orderer3 keeps its copy while only two others have the block',
       );
       harness.pass();
-      harness.until('orderer3 discards its copy once the others have the block', hasDiscarded);
+      harness.until('orderer3 replaces its copy once the others have the block', hasDiscarded);
+      harness.finish();
+    },
+  },
+  {
+    key: 'replaced copy',
+    name: 'a damaged copy keeps a block that the others have lost, also across a restart',
+    bugs: [],
+    play(harness) {
+      harness.begin();
+      for (let each = 0; each < 40; each++) harness.committed(`block-${each}`, 'orderer1');
+      harness.run(2_500);
+      harness.crash('orderer3');
+      harness.allowedErrors.add('RECORD_DAMAGED').add('DATA_DAMAGED');
+      harness.damage('orderer3', 'B', (block) => block.fill(0));
+      harness.start('orderer3');
+      const node = harness.node('orderer3');
+      harness.until(
+        'orderer3 starts a new copy',
+        () => node.orderer!.store.left().length > 0,
+        15_000,
+      );
+      const damageOthers = () => {
+        for (const name of ['orderer1', 'orderer2']) {
+          const { content } = harness.node(name).disk;
+          const back = content.keys().filter((key) => key[5] === 'B').length - 1 - 20;
+          harness.damage(name, 'B', (block) => flip(block, 9), back);
+        }
+      };
+      damageOthers();
+      harness.run(3_000);
+      harness.crash('orderer3');
+      harness.start('orderer3');
+      harness.run(3_000);
+      const oldKeys = () =>
+        node.disk.content.keys().filter((key) => key.startsWith('\x10\0\0\0\0'));
+      harness.check(oldKeys().length > 0, 'the old copy is kept while the new one is incomplete');
+      // Flipping the same bit again repairs the block.
+      damageOthers();
+      harness.until('the old copy is deleted', () => oldKeys().length === 0, 60_000);
+      harness.check(node.disk.files.length === 0, 'no block was abandoned');
       harness.finish();
     },
   },
@@ -522,16 +562,16 @@ const flip = (bytes: Uint8Array, at: number): void => {
 function damagedStart(harness: Harness, table: string, change: (value: Uint8Array) => void): void {
   harness.committed('before', 'orderer1');
   harness.untilAgreed();
+  const { directory } = harness.channel('orderer3').membership;
   harness.crash('orderer3');
   harness.damage('orderer3', table, change);
   harness.allowedErrors.add('RECORD_DAMAGED').add('DATA_DAMAGED');
   harness.start('orderer3');
   harness.run(1_000);
-  const { isAlive, orderer } = harness.node('orderer3');
-  const isClosed = orderer?.whyUnopened(CHANNEL)?.code === 'DATA_DAMAGED';
-  harness.check(!isAlive || isClosed, 'orderer3 takes no part with a damaged directory');
+  const isRenumbered = harness.channel('orderer3').membership.directory !== directory;
+  harness.check(isRenumbered, 'orderer3 takes part only under a new identity');
   harness.committed('after', harness.untilLeader(['orderer1', 'orderer2']));
-  harness.finish(['orderer1', 'orderer2']);
+  harness.finish();
 }
 
 function served(harness: Harness, number: number): Uint8Array | null {

@@ -115,6 +115,9 @@ export class Trace implements Observer {
     this.#note(5, node, transaction.seq, hasOnDisk, transaction);
   }
 
+  /** The transaction that deletes the block is already in the trace. */
+  blockDeleted(): void {}
+
   diskCrashed(
     node: NodeName,
     survived: readonly DiskTransaction[],

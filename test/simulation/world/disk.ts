@@ -51,6 +51,8 @@ export class SimulatedDisk {
     freeBytes: Number.POSITIVE_INFINITY,
   };
   content = new DiskContent();
+  /** The blocks that the orderer has saved outside its store. */
+  readonly files: Uint8Array[] = [];
   readonly #world: World;
   readonly #rng: Rng;
   readonly #node: NodeName;
@@ -155,8 +157,18 @@ export class SimulatedDisk {
   }
 
   #makeDurable({ operations, transaction }: Pending): void {
-    this.content.apply(operations);
+    this.#apply(operations);
     this.#observer.diskDurable(this.#node, transaction);
+  }
+
+  #apply(operations: readonly DiskOperation[]): void {
+    const deleted = this.#reader.blocksDeletedBy(operations, this.content);
+    this.content.apply(operations);
+    for (const block of deleted) {
+      if (this.#reader.hasBlock(block, this.content)) continue;
+      if (this.files.some((file) => Buffer.compare(file, block.bytes) === 0)) continue;
+      this.#observer.blockDeleted(this.#node, block.channel, block.number, block.bytes);
+    }
   }
 
   /** Simulates a crash, after which a random prefix of the pending transactions is on disk. */
@@ -167,7 +179,7 @@ export class SimulatedDisk {
     const lost = this.#pending.slice(kept);
     this.#pending = [];
     this.#syncing = false;
-    for (const { operations } of survived) this.content.apply(operations);
+    for (const { operations } of survived) this.#apply(operations);
     const isFoundOut = this.#truth !== null;
     if (this.#truth !== null) this.#become(this.#truth);
     this.#truth = null;

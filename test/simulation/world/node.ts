@@ -213,6 +213,7 @@ export class SimulatedNode {
           }
         };
       process.orderer = new (this.#options.codeOf(release))(options, ports, {
+        keepEvidence: (_channel, _reason, block) => this.disk.files.push(block),
         logOf: (channel) => {
           const line = write(channel);
           return { debug: () => {}, info: line, warn: line, error: line };

@@ -2,13 +2,14 @@
  * Decodes disk transactions from their raw records, independently of the store's code.
  *
  *   0x02 | slot u32                    a channel's name and id
- *   0x10 | slot u32 | table u8 | ...   S: state, L: log entry, N: block number record, B: block
+ *   0x10 | slot u32 | table u8 | ...   S: state, L: log entry, N: block number record, B: block,
+ *                                      K: first unpruned block
  *
  * It reads only what the oracle needs: the hard state, the log's bounds, and entries with their
  * blocks.
  */
 import type { EntryKind, Index, MemberId, Term } from '@cairn/raft';
-import type { DiskOperation, DiskRecord } from '@cairn/store';
+import type { Disk, DiskOperation, DiskRecord } from '@cairn/store';
 import type { ChannelRecordWrite, DiskTransaction, WrittenEntry } from '../oracle/observer.ts';
 
 const CHANNEL = 0x02;
@@ -16,6 +17,7 @@ const RECORDS = 0x10;
 const LOG = 0x4c;
 const STATE = 0x53;
 const BLOCK = 0x42;
+const KEPT = 0x4b;
 const KINDS: readonly EntryKind[] = ['noop', 'data', 'config'];
 
 function u32(bytes: Uint8Array, at: number): number {
@@ -26,6 +28,15 @@ function u32(bytes: Uint8Array, at: number): number {
 
 function u64(bytes: Uint8Array, at: number): number {
   return u32(bytes, at) * 0x1_0000_0000 + u32(bytes, at + 4);
+}
+
+type Records = Pick<Disk, 'get'>;
+
+interface StoredBlock {
+  readonly channel: string;
+  readonly number: number;
+  readonly key: Uint8Array;
+  readonly bytes: Uint8Array;
 }
 
 /** One channel's records in one transaction. */
@@ -71,19 +82,48 @@ export class RecordReader {
   read(seq: number, operations: readonly DiskOperation[]): DiskTransaction {
     const slots: SlotRecords[] = [];
     const resetChannels: string[] = [];
+    const renumbered: number[] = [];
     for (const operation of operations) {
       if (operation.type !== 'put') continue;
+      const { key } = operation;
+      if (key[0] === CHANNEL && this.#names.has(u32(key, 1))) renumbered.push(u32(key, 1));
       const again = this.#learnName(operation);
       if (again !== null) resetChannels.push(again);
       this.#sort(operation.key, operation.value, slots);
     }
     const channels: ChannelRecordWrite[] = [];
+    const rebuiltChannels: string[] = [];
     for (const records of slots) {
       const channel = this.#names.get(records.slot);
       if (records.state === null || channel === undefined) continue;
+      if (renumbered.includes(records.slot)) rebuiltChannels.push(channel);
       channels.push(writeOf(channel, records.state, records));
     }
-    return { seq, resetChannels, channels, operations: operations.length };
+    return { seq, resetChannels, rebuiltChannels, channels, operations: operations.length };
+  }
+
+  /** Returns the blocks that the operations would delete or overwrite on this disk. */
+  blocksDeletedBy(operations: readonly DiskOperation[], disk: Records): StoredBlock[] {
+    const blocks: StoredBlock[] = [];
+    for (const { key } of operations) {
+      const bytes = key[0] === RECORDS && key[5] === BLOCK ? disk.get(key) : undefined;
+      const channel = bytes && this.#names.get(u32(key, 1));
+      if (bytes && channel) blocks.push({ channel, number: u64(key, 6), key, bytes });
+    }
+    return blocks;
+  }
+
+  /** Returns whether any copy of the channel on this disk holds the block or has pruned it. */
+  hasBlock({ channel, number, key, bytes }: StoredBlock, disk: Records): boolean {
+    return [...this.#names].some(([slot, name]) => {
+      if (name !== channel) return false;
+      const own = Buffer.from(key);
+      own.writeUInt32BE(slot, 1);
+      const stored = disk.get(own);
+      if (stored !== undefined && Buffer.compare(stored, bytes) === 0) return true;
+      const kept = disk.get(Uint8Array.of(...own.subarray(0, 5), KEPT));
+      return kept !== undefined && number < u64(kept, 0);
+    });
   }
 
   #sort(key: Uint8Array, value: Uint8Array, slots: SlotRecords[]): void {

@@ -3,7 +3,13 @@
  * complete log. It addresses orderers individually, because after a restore the channel's shared
  * endpoints may have no responder.
  */
-import { administer, channelStatus, discoverChannels, surveyChannel } from '@cairn/client';
+import {
+  administer,
+  askOrderer,
+  channelStatus,
+  discoverChannels,
+  surveyChannel,
+} from '@cairn/client';
 import {
   byKey,
   type Connection,
@@ -56,6 +62,8 @@ interface Recovery {
   readonly channel: string;
   readonly survivors: readonly RecoverReply[];
   readonly chosen: RecoverReply;
+  /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
+  readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
 }
 
 /** Returns the orderers that have data for the channel, most complete log first. */
@@ -75,6 +83,21 @@ async function survivorsOf(channel: string, connection: Connection): Promise<Rec
   );
 }
 
+async function abandonedBy(
+  { channel, channelId, blocks: kept }: RecoverReply,
+  survivors: readonly RecoverReply[],
+  connection: Connection,
+): Promise<Recovery['abandoned']> {
+  const counts = (await ordererNames(connection)).map(async (orderer) => {
+    let height = survivors.find((each) => each.orderer === orderer)?.blocks ?? 0;
+    const copy = await askOrderer(orderer, channel, connection);
+    if ((copy?.channelId ?? channelId) === channelId)
+      height = Math.max(height, copy?.storedHeight ?? 0);
+    return { orderer, blocks: height - kept };
+  });
+  return (await Promise.all(counts)).filter(({ blocks }) => blocks > 0);
+}
+
 async function planRecovery(
   channel: string,
   { orderer, force }: Input,
@@ -90,14 +113,15 @@ async function planRecovery(
     const message = `${orderer} did not respond or has no blocks of ${channel}.`;
     throw notFound(message);
   }
-  if (force) return { channel, survivors, chosen };
+  const abandoned = await abandonedBy(chosen, survivors, connection);
+  if (force) return { channel, survivors, chosen, abandoned };
   if (chosen.lastTerm !== best.lastTerm || chosen.lastIndex !== best.lastIndex) {
     throw refused(
       `${best.orderer} has a longer log than ${chosen.orderer}, and the extra entries would be lost. Add --force to proceed anyway.`,
     );
   }
   const { stale } = await findChannelCopies(channel, connection, [chosen.orderer]);
-  if (stale.length === 0) return { channel, survivors, chosen };
+  if (stale.length === 0) return { channel, survivors, chosen, abandoned };
   throw refused(
     `${channel} was removed after the copy on ${chosen.orderer} was made. Delete that copy with "cairn channel remove -c ${channel}", or add --force to bring the channel back.`,
   );
@@ -201,13 +225,21 @@ async function confirmRecovery(
     ]),
   );
   session.terminal.note(columns(rows));
+  for (const { channel, chosen, abandoned } of recoveries) {
+    for (const { orderer, blocks } of abandoned) {
+      const range = `${chosen.blocks} to ${chosen.blocks + blocks - 1}`;
+      session.terminal.note(
+        `This abandons ${blocks} of the blocks of ${channel} on ${orderer} (${range}). They stay in its data directory.`,
+      );
+    }
+  }
   const what = recoveries
     .map(
       ({ channel, chosen }) => `${chosen.orderer} will continue as the only voter in ${channel}.`,
     )
     .join(' ');
   await confirm(session, {
-    loss: `${what} Blocks that exist only on other orderers will be lost permanently, and those orderers must never be restarted with their old data.`,
+    loss: `${what} Blocks that exist only on other orderers, including any that did not respond, will be lost permanently from the channel, and those orderers must never be restarted with their old data.`,
     word: all ? 'all' : recoveries[0]!.channel,
     yes,
   });
@@ -229,11 +261,11 @@ async function run(input: Input, session: Session): Promise<Result> {
     await confirmRecovery(recoveries, input, session);
     let failure: CairnError | null = null;
     for (const [at, recovery] of recoveries.entries()) {
-      const { channel, chosen } = recovery;
+      const { channel, chosen, abandoned } = recovery;
       try {
         await recoverChannel(recovery, approvals[at]!, connection, session);
         const text = `${tick} ${chosen.orderer} leads ${channel}.`;
-        terminal.print(json ? JSON.stringify({ ...chosen, recovered: true }) : text);
+        terminal.print(json ? JSON.stringify({ ...chosen, recovered: true, abandoned }) : text);
       } catch (error) {
         if (!all || !(error instanceof CairnError)) throw error;
         terminal.note(`${channel}: ${error.message}`);
@@ -242,7 +274,7 @@ async function run(input: Input, session: Session): Promise<Result> {
     }
     if (failure !== null) throw failure;
     return {
-      text: '  Start the other members with empty data directories. They will catch up and then vote.',
+      text: '  Rename the data directories of the other members, and start them. They will catch up and then vote.',
     };
   });
 }

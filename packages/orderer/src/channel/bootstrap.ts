@@ -1,6 +1,6 @@
 /**
  * Creates and deletes channels in this data directory. Both are triggered by an administrator's
- * command, never by the orderer's configuration.
+ * command, never by the orderer's configuration or by another member.
  *
  * Creation has two phases. The first stores the genesis block on every member, which leaves the
  * channel *prepared* but inactive. The second starts the channel. No member starts until all are
@@ -33,7 +33,7 @@ import {
   toBase64,
   toHex,
 } from '@cairn/ledger';
-import type { ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
+import type { ChannelPlace, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn } from '../blocks/damage.ts';
 import { refusedWith } from '../errors.ts';
@@ -110,6 +110,7 @@ export class ChannelBootstrap {
       channel,
       channels: store.channels().length + store.prepared().size,
       removed: open?.membership.isChannelRemoved === true,
+      storedHeight: store.storedHeight(channel),
       left: left.map(({ channelId }) => toHex(channelId)),
     };
     const active = store.channels().find(({ name }) => name === channel);
@@ -208,9 +209,28 @@ export class ChannelBootstrap {
   }
 
   /**
+   * Rebuilds the Raft state of a channel that could not be opened, and calls `done` if the channel
+   * then has a new identity. This needs no other member, and deletes nothing.
+   */
+  rebuild(place: ChannelPlace, done: () => void): void {
+    const { store, crypto, end, open } = this.#needs;
+    const { name, channelId } = place;
+    // A lower commit index would let a leader overwrite the blocks of a fork.
+    if (store.isForked(place)) return;
+    this.step<void>(name, ignore, (finish) => {
+      const reopen = (): void => {
+        open(channelId);
+        done();
+        finish();
+      };
+      if (!store.rebuildState(channelId, crypto, () => end(name, reopen))) finish();
+    });
+  }
+
+  /**
    * Rejoins the channel as a new node because the local data is unusable. A stale copy keeps its
-   * blocks. Damaged data is deleted and fetched again from the leader, but only after the leader
-   * has shown that it can send every block, because the damaged copy may be the last one.
+   * blocks. A damaged copy is fetched again, once the leader has shown that it can send old blocks.
+   * That proves nothing about the other blocks, so the store keeps each one until it is replaced.
    */
   renew(name: string, leader: string): void {
     const { store, end: stop, problemOf } = this.#needs;
@@ -225,7 +245,7 @@ export class ChannelBootstrap {
       this.#needs.fetchBlock({ orderer: leader, channel: name, number: EARLY_BLOCK }, (answer) => {
         if (answer === null || !this.#canServeAllBlocks(answer)) return finish();
         stop(name, () =>
-          store.leaveChannel(channelId, () => {
+          store.replaceChannel(channelId, () => {
             finish();
             this.invited(leader, name, channelId, true);
           }),

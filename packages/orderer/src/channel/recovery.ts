@@ -5,7 +5,7 @@
  * No election or membership change is possible without a quorum, so the orderer directly appends
  * the entries that an election and a membership change would have produced:
  *
- * 1. A no-op in the next term.
+ * 1. A no-op in a term that no other copy has used.
  * 2. If a membership change was in progress, the config block that completes it.
  * 3. A config block, marked as a recovery, that makes this orderer's new node the only voter.
  * 4. The config block that completes this membership change, as a leader would propose it.
@@ -76,6 +76,13 @@ interface Continuation {
   /** The chain state after `blocks`. */
   readonly state: ChainState;
 }
+
+/**
+ * The other members may have elected leaders that this orderer never heard of. Raft takes entries
+ * with the same index and term to be identical, so reusing one of those terms would hide the
+ * difference between the abandoned entries and the new ones.
+ */
+const TERM_GAP = 1_000_000;
 
 type Done = (outcome: RecoverReply | StepRefusal) => void;
 
@@ -161,7 +168,7 @@ function recoveryUpdate(
 function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Channel): Continuation {
   const { newest } = channel.log;
   const { state } = newest;
-  const term = (channel.term + 1) as Term;
+  const term = (channel.term + TERM_GAP) as Term;
   const { config } = state.config;
   if (config.outgoing.length === 0) return { newest, term, blocks: [], state };
   const proposer = formerNodeOf(config, ordererName);

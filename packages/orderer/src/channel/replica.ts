@@ -17,6 +17,7 @@ import {
   type Entry,
   type HardState,
   type Index,
+  type MemberId,
   type Message,
   toIndex,
   type Write,
@@ -24,7 +25,7 @@ import {
 import type { ChannelWrite, IndexBatch } from '@cairn/store';
 import type { AppendMessage, AppendVerdict, ChainLog, LogEntry } from '../blocks/chain-log.ts';
 import { assert } from '../errors.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import { type ChannelRecord, ownNodeIn } from '../record/record.ts';
 import { countReason } from '../telemetry.ts';
 
 /**
@@ -66,7 +67,7 @@ export class Replica {
     const verdict = log.checkAppend(message, raft);
     if (verdict.kind === 'pass') {
       raft.step(message);
-      this.#adopt(verdict.fresh, message.commit);
+      this.#adopt(verdict.fresh, message);
       return null;
     }
     const reason = verdict.kind === 'conflict' ? 'conflictBelowCommit' : verdict.reason;
@@ -74,11 +75,11 @@ export class Replica {
     return verdict.kind === 'drop' ? null : verdict;
   }
 
-  #adopt(fresh: readonly LogEntry[], leaderCommit: Index): void {
+  #adopt(fresh: readonly LogEntry[], { from, commit: leaderCommit }: AppendMessage): void {
     const { raft, log } = this.#channel;
     const first = fresh[0];
     if (first === undefined || raft.termAt(first.index) !== first.term) return;
-    if (first.index <= log.newest.index) this.#truncateFrom(first.index);
+    if (first.index <= log.newest.index) this.#truncateFrom(first.index, from);
     for (const entry of fresh) this.append(entry);
     assert(
       log.newest.index === raft.lastIndex,
@@ -109,10 +110,19 @@ export class Replica {
     if (entry.block !== null) ids.add(entry.block);
   }
 
-  #truncateFrom(index: Index): void {
-    const { log, ids } = this.#channel;
+  /**
+   * Raft truncates only uncommitted entries, unless `cairn recover` has abandoned them. The leader
+   * after a recovery is a node that this log does not know. A copy with a new identity may also have
+   * forgotten its commit index. In both cases, the blocks are saved before the truncation is written.
+   */
+  #truncateFrom(index: Index, leader: MemberId): void {
+    const { log, ids, host, orderer, store } = this.#channel;
+    const { nextNodeId } = log.newest.state.config.config;
+    const mayHaveReceipts = leader >= nextNodeId || ownNodeIn(log.config, orderer) === null;
     for (const { block } of log.truncateFrom(index)) {
       if (block !== null) ids.remove(block);
+      if (block !== null && mayHaveReceipts)
+        host.keepAbandoned(store.name, block.header.number, block.bytes);
     }
   }
 

@@ -10,9 +10,9 @@
  * remaining members might have more blocks. A non-voting orderer requests no votes, so it asks the
  * members for their commit position instead.
  *
- * An orderer whose data for a channel is unusable discards the data and rejoins, but only if the
+ * An orderer whose data for a channel is unusable starts a new copy and rejoins, but only if the
  * leader keeps inviting it. The leader does so only while the responding members form a quorum that
- * holds every committed block. Otherwise the damaged data may be the last copy, and is kept.
+ * holds every committed block, because a member of release 0.7 then deletes its data immediately.
  */
 import { nodeOf, nodeSigningBytes } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
@@ -24,7 +24,7 @@ import type { Outbound } from './outbound.ts';
 /** Interval between invitations, in 100 ms ticks. */
 const EVERY_TICKS = 10;
 /**
- * The number of consecutive invitations required before this orderer discards its data and rejoins.
+ * The number of consecutive invitations required before this orderer replaces its data and rejoins.
  * Sending this many takes longer than a leader can last without a quorum, so a deposed leader
  * cannot trigger a rejoin.
  */
@@ -118,7 +118,7 @@ export class Invitations {
     this.#outbound.notify(channel, from, { kind: 'joinRequest', replaced, signature });
   }
 
-  /** Discards unusable data after enough consecutive invitations from the same leader. */
+  /** Replaces unusable data after enough consecutive invitations from the same leader. */
   receivedForData(channel: string, from: string): void {
     const { ports, problemOf, bootstrap } = this.#orderer;
     if (!isDataLost(problemOf(channel))) return;

@@ -45,6 +45,8 @@ export interface OrdererServices {
   readonly diskGrowth: DiskGrowth;
   readonly cache: BlockCache;
   readonly archives: Archives;
+  /** Durably saves a block that may have a receipt, before it is deleted. Throws on failure. */
+  keepAbandoned(channel: string, number: number, block: Uint8Array): void;
 }
 
 /** One channel's connection to its other members. */

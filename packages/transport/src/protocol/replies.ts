@@ -445,6 +445,8 @@ export interface JoinReply {
   readonly removed: boolean;
   /** The ids of channels with this name that the orderer has left. */
   readonly left: readonly string[];
+  /** The height of the orderer's longest copy, even a damaged one. Releases up to 0.7 omit it. */
+  readonly storedHeight?: number;
   readonly height: number | null;
   readonly channelId: string | null;
   /** The genesis block in base64, or null if the orderer has none. */
@@ -463,6 +465,7 @@ export const joinReplyShape = object<JoinReply>({
   channels: anyNumber,
   removed: boolean,
   left: list(hash.unchecked()),
+  storedHeight: count.optional(),
   height: count.nullable().unchecked(),
   channelId: hash.nullable(),
   genesis: text.nullable(),
