@@ -10,7 +10,8 @@ import {
 } from '../checks.ts';
 import type { BlocksOptions, FollowOptions, SearchOptions, Time } from '../options.ts';
 import { endingOnReturn, endingWith, isSignal } from '../signals.ts';
-import type { ChannelReader, StreamRange } from './reader.ts';
+import type { ChannelReader } from './reader.ts';
+import type { StreamRange } from './stream.ts';
 import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts';
 import type { VerifiedBlock } from './verified-block.ts';
 

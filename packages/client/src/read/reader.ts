@@ -41,8 +41,13 @@ import {
   proveChecks,
   readChecks,
 } from '../checks.ts';
-import { READ_ATTEMPT_TIMEOUT_MS, READ_WAIT_MS, STRANGE_REPLIES_MAX } from '../limits.ts';
-import type { BlockOptions, FollowOptions, Place, ProveOptions, ReadOptions } from '../options.ts';
+import {
+  READ_ATTEMPT_TIMEOUT_MS,
+  READ_WAIT_MS,
+  STRANGE_REPLIES_MAX,
+  TIMEOUT_MS_DEFAULT,
+} from '../limits.ts';
+import type { BlockOptions, Place, ProveOptions, ReadOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { eitherSignal } from '../signals.ts';
 import { type AskingPorts, ask, type Question, signalsOf } from './asking.ts';
@@ -60,7 +65,7 @@ import {
   presentInfo,
   transactionReplyIn,
 } from './replies.ts';
-import { type Check, type StreamContent, streamBlocks } from './stream.ts';
+import { type Check, type StreamContent, type StreamRange, streamBlocks } from './stream.ts';
 import { findFirstSince } from './time-range.ts';
 import { nullIfMissing } from './tree-source.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
@@ -79,13 +84,6 @@ const isFromLeader = ({ leader, state }: InfoReply): boolean =>
   leader !== null && state === 'leader';
 
 export type BlockName = number | 'newest' | 'oldest' | 'config';
-
-export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'signal'> {
-  readonly from: NonNullable<FollowOptions['from']>;
-  /** The last block, or null to follow the channel indefinitely. */
-  readonly to: number | 'newest' | null;
-  readonly stallTimeoutMs: number | null;
-}
 
 export interface ReaderOptions {
   readonly channel: string;
@@ -362,8 +360,9 @@ export class ChannelReader {
   async *#resolve({ from, to }: StreamRange, limits: ReadOptions) {
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
-    const { clock } = this.#ports;
-    const { signal, timeoutMs = FOLLOW_WAIT_MS } = limits;
+    const { clock, timeoutMs: requestMs = TIMEOUT_MS_DEFAULT } = this.#ports;
+    const { signal, timeoutMs: stallMs } = limits;
+    const timeoutMs = stallMs === undefined ? FOLLOW_WAIT_MS : Math.min(stallMs, requestMs);
     const beganMs = clock.wallMs();
     const known = await waitWithin(clock, limits, this.extent({ signal }));
     const confirmed = async () =>

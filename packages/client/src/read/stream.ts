@@ -24,11 +24,18 @@ import {
 } from '@cairn/transport';
 import { backoffMs } from '../backoff.ts';
 import { STRANGE_REPLIES_MAX } from '../limits.ts';
-import type { ConnectionListener } from '../options.ts';
+import type { ConnectionListener, FollowOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { untilDoneOrAborted } from '../signals.ts';
 import { type AskingPorts, notConnected, waitForConnection } from './asking.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from './block-batch.ts';
+
+export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'signal'> {
+  readonly from: NonNullable<FollowOptions['from']>;
+  /** The last block, or null to follow the channel indefinitely. */
+  readonly to: number | 'newest' | null;
+  readonly stallTimeoutMs: number | null;
+}
 
 export interface StreamOptions {
   readonly subject: string;

@@ -7,10 +7,15 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import { isCount } from '@cairn/transport';
-import type { SearchOptions, Time } from '../options.ts';
+import type { ReadOptions, SearchOptions, Time } from '../options.ts';
 import { findLast } from '../search.ts';
 import { hasCode } from './fork-error.ts';
-import type { ChannelReader, StreamRange } from './reader.ts';
+import type { StreamRange } from './stream.ts';
+
+interface SearchedChannel {
+  extent(options: ReadOptions): Promise<{ kept: number; height: number; isConfirmed: boolean }>;
+  knownBlock(number: number, options: ReadOptions): Promise<Pick<HeaderJson, 'timestampMs'>>;
+}
 
 /**
  * Finds the first block from `from` to `to` with a timestamp at or after `since`. If there is none,
@@ -21,7 +26,7 @@ import type { ChannelReader, StreamRange } from './reader.ts';
  * unreadable block fails the search only if the result depends on its timestamp.
  */
 export async function findFirstSince(
-  reader: Pick<ChannelReader, 'extent' | 'knownBlock'>,
+  reader: SearchedChannel,
   since: Time,
   { from = 0, to = Number.POSITIVE_INFINITY, timeoutMs, signal }: SearchOptions,
 ): Promise<{ readonly first: number; readonly end: number; readonly isComplete: boolean }> {
@@ -67,7 +72,7 @@ export interface TimeRange extends StreamRange {
 
 /** Yields the blocks that are in both the range of numbers and the range of times. */
 export async function* streamTimeRange<T extends Pick<HeaderJson, 'kind' | 'timestampMs'>>(
-  reader: ChannelReader,
+  reader: SearchedChannel,
   { since, until, kind, timeoutMs, onComplete, ...range }: TimeRange,
   open: (range: StreamRange) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, undefined> {

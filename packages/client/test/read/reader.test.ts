@@ -31,7 +31,7 @@ function outage() {
   };
   const settle = async (promise: Promise<unknown>) => {
     const outcome = promise.catch(codeOf);
-    await world.time.pass(40_000);
+    await world.time.pass(15_000);
     return await Promise.race([outcome, 'pending']);
   };
   return { world, ledger, elect, settle, channel: world.client.channel(CHANNEL) };
