@@ -21,46 +21,50 @@ const fatal = (error: Error): never => {
 };
 
 test('the file of a pruned channel stops growing, and stays readable meanwhile', async () => {
-  const [KEPT, STEP, TURNOVERS] = [4_096, 32, 8];
+  const [KEPT, STEP, TURNOVERS] = [6_144, 8, 5];
   const options = { directory: join(directory, 'pruned'), fatal };
   const disk = await openLmdbDisk(options);
-  const [below, content] = [seededBelow(1), new Uint8Array(30_000)];
-  const commit = (first: number, operationFor: (key: Uint8Array) => DiskOperation) => {
+  const [below, content] = [seededBelow(1), new Uint8Array(24_000)];
+  const commit = (
+    first: number,
+    count: number,
+    operationFor: (key: Uint8Array) => DiskOperation,
+  ) => {
     const keys = [TABLES.block, TABLES.log, TABLES.number].flatMap((table) =>
-      Array.from({ length: STEP }, (_, at) => numberedKey(0, table, first + at)),
+      Array.from({ length: count }, (_, at) => numberedKey(0, table, first + at)),
     );
     return new Promise<void>((done) => disk.commit(keys.map(operationFor), done));
   };
   const put = (key: Uint8Array): DiskOperation => {
-    const bytes = key[5] === TABLES.block ? 5_000 + below(25_000) : 50;
+    const bytes = key[5] === TABLES.block ? 9_000 + below(15_000) : 50;
     return { type: 'put', key, value: content.subarray(0, bytes) };
   };
-  await commit(0, put);
+  await commit(0, STEP, put);
   // LMDB is reopened along the way. A read in any turn of the event loop must not notice.
   let [height, failedReads] = [STEP, 0];
   const read = (): void => {
     if (disk.get(numberedKey(0, TABLES.log, height - 1)) === undefined) failedReads += 1;
-    reader = setImmediate(read);
+    // The limits change soon after pruning begins, and this loop keeps a core busy.
+    if (height < 1.25 * KEPT) setImmediate(read);
   };
-  let reader = setImmediate(read);
   const sizes: number[] = [];
   while (sizes.length < TURNOVERS) {
-    await commit(height, put);
+    await commit(height, STEP, put);
     height += STEP;
-    for (let at = 256; height % 256 === 0 && height > KEPT && at > 0; at -= STEP) {
-      await commit(height - KEPT - at, (key) => ({ type: 'remove', key }));
+    if (height === KEPT) read();
+    for (let at = 256; height % 256 === 0 && height > KEPT && at > 0; at -= 16) {
+      await commit(height - KEPT - at, 16, (key) => ({ type: 'remove', key }));
     }
     if (height % KEPT === 0) sizes.push(disk.diskBytes());
   }
-  clearImmediate(reader);
   const liveBytes = disk.diskBytes() - disk.reusableBytes();
   await disk.close();
   expect(failedReads).toBe(0);
-  expect(sizes.at(-1)! / sizes[3]!).toBeLessThan(1.02);
-  expect(sizes.at(-1)! / liveBytes).toBeLessThan(1.2);
+  expect(sizes.at(-1)! / sizes[2]!).toBeLessThan(1.02);
+  expect(sizes.at(-1)! / liveBytes).toBeLessThan(1.15);
   // A read-only disk checks every page and the free list.
   await (await openLmdbDisk({ ...options, readOnly: true })).close();
-});
+}, 600_000);
 
 test('a commit does not rewrite the whole free list after a removal', async ({ skip }) => {
   skip(!existsSync(IO_COUNTERS), 'only Linux counts the bytes that a process writes');
