@@ -11,8 +11,9 @@
  * degraded state ends automatically once free space exceeds its threshold by 25%.
  *
  * Free pages that pruning left in the data file count as free space, because new blocks reuse them.
- * However, a quarter of the reserve must be free on the file system itself, because pages cannot be
- * reused while a backup is running.
+ * Pages that stay free while the file grows do not count: their gaps are too small, or LMDB does not
+ * find them. A quarter of the reserve must be free on the file system itself, because pages cannot
+ * be reused while a backup is running.
  */
 
 import type { Clock } from './ports.ts';
@@ -25,6 +26,8 @@ export interface DiskReserveNeeds {
   freeBytes(): number;
   /** Returns the size of the free pages within the data file. */
   reusableBytes(): number;
+  /** Returns the size of the data file, including its free pages. */
+  diskBytes(): number;
   /** Called when the state changes (see the table above). */
   readonly changed?: (state: DiskState, freeBytes: number) => void;
 }
@@ -36,6 +39,8 @@ const POLL_INTERVAL_MS = 100;
 const SPENT_SHARE = 0.5;
 const ON_DISK_SHARE = 0.25;
 const RECOVERY_SHARE = 1.25;
+/** Less growth proves nothing, because one large block may not fit where later blocks do. */
+const GROWTH_SHARE = 1 / 16;
 
 export class DiskReserve {
   readonly #needs: DiskReserveNeeds;
@@ -44,6 +49,10 @@ export class DiskReserve {
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #roomBytes = 0;
   #state: DiskState = 'free';
+  /** The free pages that LMDB left unused while it last grew the file. */
+  #strandedBytes = 0;
+  /** The size of the file when the current measurement began, and the fewest free bytes since. */
+  #measured = { diskBytes: 0, unusedBytes: 0 };
 
   constructor(needs: DiskReserveNeeds) {
     this.#needs = needs;
@@ -88,12 +97,27 @@ export class DiskReserve {
     const { reserveBytes } = this.#needs;
     const onDisk = this.#needs.freeBytes();
     const isShort = isBelow(onDisk, reserveBytes * ON_DISK_SHARE, before === 'spent');
-    const freeBytes = isShort ? onDisk : onDisk + this.#needs.reusableBytes();
+    const reusableBytes = this.#measureReusableBytes();
+    const freeBytes = isShort ? onDisk : onDisk + reusableBytes;
     this.#roomBytes = Math.max(0, freeBytes - reserveBytes);
     if (isBelow(freeBytes, reserveBytes * SPENT_SHARE, before === 'spent')) this.#state = 'spent';
     else this.#state = isBelow(freeBytes, reserveBytes, before !== 'free') ? 'low' : 'free';
     if (this.#state !== before) this.#needs.changed?.(this.#state, freeBytes);
     return this.#state;
+  }
+
+  #measureReusableBytes(): number {
+    const unusedBytes = this.#needs.reusableBytes();
+    const measured = this.#measured;
+    // A closed disk reports no free pages, and cannot report its size.
+    const diskBytes = unusedBytes === 0 ? measured.diskBytes : this.#needs.diskBytes();
+    measured.unusedBytes = Math.min(measured.unusedBytes, unusedBytes);
+    if (diskBytes - measured.diskBytes > this.#needs.reserveBytes * GROWTH_SHARE) {
+      this.#strandedBytes = measured.unusedBytes;
+      this.#measured = { diskBytes, unusedBytes };
+    }
+    this.#strandedBytes = Math.min(this.#strandedBytes, unusedBytes);
+    return unusedBytes - this.#strandedBytes;
   }
 }
 

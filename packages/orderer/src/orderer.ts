@@ -192,6 +192,7 @@ export class Orderer {
         clock,
         freeBytes: () => ports.disk.freeBytes(),
         reusableBytes: () => ports.disk.reusableBytes(),
+        diskBytes: () => ports.disk.diskBytes(),
         changed: (state, freeBytes) => {
           // A disk that is closing or has failed reports no free space. That is not worth logging,
           // because any failure was already logged.

@@ -35,6 +35,7 @@ describe('the disk reserve', () => {
       clock,
       freeBytes: () => freeBytes,
       reusableBytes: () => reusableBytes,
+      diskBytes: () => 2_000,
       changed: (state, bytes) => told.push(`${state} ${bytes}`),
     });
     const stateWith = (bytes: number): string => {
@@ -50,6 +51,29 @@ describe('the disk reserve', () => {
     // disk itself.
     reusableBytes = 1_000;
     expect([50, 25, 24, 31, 32].map(stateWith)).toEqual(['', '', 'low spent', 'low spent', '']);
+  });
+
+  test('does not count free pages that stay unused while the data file grows', () => {
+    let [nowMs, diskBytes, reusableBytes] = [0, 0, 0];
+    const reserve = new DiskReserve({
+      reserveBytes: 160,
+      clock: { monotonicMs: () => nowMs },
+      freeBytes: () => 1_260 - diskBytes,
+      reusableBytes: () => reusableBytes,
+      diskBytes: () => diskBytes,
+    });
+    const roomWith = (fileBytes: number, freePageBytes: number): number => {
+      [nowMs, diskBytes, reusableBytes] = [nowMs + 1_000, fileBytes, freePageBytes];
+      return reserve.roomBytes;
+    };
+    expect(roomWith(1_000, 500)).toBe(600);
+    expect(roomWith(1_010, 500), 'after one block that fit no gap').toBe(590);
+    expect(roomWith(1_020, 500), 'after steady growth').toBe(80);
+    expect(roomWith(1_020, 700), 'after more pruning').toBe(280);
+    expect(roomWith(1_020, 100), 'after smaller blocks have filled the gaps').toBe(80);
+    expect(roomWith(1_020, 300), 'after those blocks were pruned').toBe(280);
+    expect(roomWith(1_120, 300), 'after more growth').toBe(180);
+    expect([roomWith(1_140, 300), reserve.isLow]).toEqual([0, true]);
   });
 });
 

@@ -122,6 +122,7 @@ function astray() {
     reserveBytes: 1,
     clock: { monotonicMs: () => 0 },
     reusableBytes: () => 0,
+    diskBytes: () => 0,
     freeBytes: () => 1,
   });
   // Kill its orderer, so that the channel receives nothing else.
