@@ -66,6 +66,7 @@ test('a detached cluster runs until "down", and keeps its addresses and data acr
   const first = await cairn([...up, '--orderers', '1', ...anyFreePorts]);
   expect(first.exitCode, first.stderr).toBe(0);
   const cluster = JSON.parse(first.stdout);
+  expect((await cairnHere([...up, '--nats-port', '9'])).stderr).toContain('keeps its ports');
   const submitted = await submitKept(dir);
   expect(submitted.exitCode).toBe(0);
   const down = await cairnHere(['down', '--dir', dir]);

@@ -11,6 +11,10 @@ This page describes every \`cairn\` command and its options. If you work from a 
 An option takes precedence over its environment variable. With \`--json\`, standard output contains only JSON, with one
 object per line. Progress messages go to standard error. Set \`NO_COLOR\` to disable colors.
 
+An option that does not apply to the selected action is a usage error, and so is a second value for a list, a filter or an
+input. If you repeat a setting such as \`--dir\`, \`--server\` or \`--port\`, the last value wins. Options that cannot change
+the result, such as \`--server\` in an offline check or \`--yes\` where nothing is asked, only cause a warning.
+
 The CLI takes the NATS address from the first of these that is set: \`--server\`, \`CAIRN_NATS_URL\`, \`NATS_URL\`, the context
 given by \`--context\`, or the local cluster's \`cluster.json\`. It takes its credentials from \`--creds\`, \`--nkey\`,
 \`--context\`, or the local cluster's client key.

@@ -7,12 +7,23 @@
  * the other options that it uses. An option that no mode mentions is used by all of them.
  */
 import { usageError } from '@cairn/toolkit';
-import type { Command, Option, RawValues } from './command.ts';
 import { isIgnoredSinceRelease } from './released-flags.ts';
 
 export type Modes<Key = string> = Readonly<Record<string, readonly Key[]>>;
 
-type Declared = Pick<Command, 'name' | 'options' | 'modes'>;
+type RawValues = Readonly<Record<string, unknown>>;
+
+interface Option {
+  readonly key: string;
+  readonly flag: string;
+  readonly positional?: boolean;
+}
+
+interface Declared {
+  readonly name: string;
+  readonly options: readonly Option[];
+  readonly modes: Modes;
+}
 
 export const labelOf = ({ positional, key, flag }: Option): string =>
   positional ? `<${key}>` : `--${flag}`;
@@ -57,8 +68,9 @@ export function checkMode(command: Declared, input: RawValues, typed: readonly s
   const name = `${command.name} ${mode}`.trim();
   return command.options.flatMap((option) => {
     const { key } = option;
+    if (!typed.includes(key) || !isSet(input[key])) return [];
     const using = modesUsing(command, key);
-    if (!typed.includes(key) || !isSet(input[key]) || using.includes(mode)) return [];
+    if (using.includes(mode)) return [];
     const label = labelOf(option);
     if (isIgnoredSinceRelease(command.name, mode, key))
       return [`${label} has no effect on ${name}.`];

@@ -34,6 +34,7 @@ import type {
   SubmitManyOptions,
   SubmitOptions,
   Time,
+  TreeOptions,
 } from './options.ts';
 import type { ChannelPin } from './pin.ts';
 import type { AskingPorts } from './read/asking.ts';
@@ -244,7 +245,7 @@ export class ChannelClient {
    * Example requests are `checkpoint`, `update 17`, `proof 17 0` and `tile/0/000`. The result is
    * not verified, so pass it to a `LightClient` or to `verifyProof`.
    */
-  readTree(request: string, options: BlockOptions = {}): Promise<Uint8Array> {
+  readTree(request: string, options: TreeOptions = {}): Promise<Uint8Array> {
     return this.#reader.tree(request, options);
   }
 

@@ -3,7 +3,7 @@
  * types.
  *
  * Each call declares its options in one table. A new option does not compile without its check, and
- * `test/inputs.test.ts` fails until a probe shows its effect.
+ * `test/inputs.long.test.ts` fails until a probe shows its effect.
  */
 import { asBytes, isPlausibleUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
@@ -20,6 +20,7 @@ import type {
   SearchOptions,
   SubmitManyOptions,
   SubmitOptions,
+  TreeOptions,
 } from './options.ts';
 import { rejectHarmful, releasedCalls } from './released-options.ts';
 import { isSignal } from './signals.ts';
@@ -98,11 +99,12 @@ export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };
 
 export const proveChecks: Checks<ProveOptions> = { ...readChecks, state: text };
 
-export const blockChecks: Checks<BlockOptions> = {
+export const treeChecks: Checks<TreeOptions> = {
   ...readChecks,
   waitMs: duration,
-  certified: boolean,
 };
+
+export const blockChecks: Checks<BlockOptions> = { ...treeChecks, certified: boolean };
 
 export const configureChecks: Checks<ConfigureOptions> = {
   ...readChecks,
@@ -201,6 +203,19 @@ export function checkOptions<Options extends object>(
     if (Object.hasOwn(checks, name)) checkOption(call, name as keyof Options, options, checks);
     else rejectHarmful(call, name, options, Object.keys(checks));
   }
+}
+
+/**
+ * Rejects bounds that are swapped, because an empty result would hide the mistake. A range that
+ * starts just after its end is valid: a reader that has caught up asks for it.
+ */
+export function checkRange(
+  range: Partial<Record<'from' | 'to' | 'after' | 'before' | 'since' | 'until', unknown>>,
+): void {
+  const { from, to, after, before, since, until } = range;
+  if (Number(until) < Number(since)) throw malformed('until must not be earlier than since.');
+  if (Number(to) + 1 < Number(from)) throw malformed('to must not be less than from.');
+  if (Number(before) < Number(after)) throw malformed('before must not be less than after.');
 }
 
 function checkOption<Options extends object>(

@@ -12,6 +12,7 @@ import {
   boolean,
   type Checks,
   checkOptions,
+  checkRange,
   malformed,
   must,
   readChecks,
@@ -146,7 +147,7 @@ export class ChannelKey {
    */
   history(options: HistoryOptions = {}): AsyncIterableIterator<KeyEntry> {
     checkOptions('history', options, historyChecks);
-    if (Number(options.until) < Number(options.since)) throw malformed(TIMES_SWAPPED);
+    checkRange(options);
     const { timeoutMs } = options;
     const read = this.#prepareRead(options);
     return endingOnReturn(options.signal, (signal) => read({ timeoutMs, signal }));
@@ -227,7 +228,6 @@ const READ_AND_RETRY =
   'Read its history, and append after the newest version if the event still applies.';
 const AFTER_MISSING =
   'append requires the option after: the newest version that you have read, or 0 for a new key.';
-const TIMES_SWAPPED = 'until must not be earlier than since, even for a history in reverse.';
 const ID_GIVEN =
   'append has no option id, because the key and version determine the id. Use the eventId field of the payload.';
 

@@ -211,6 +211,8 @@ export interface BlockOptions extends ReadOptions {
   readonly certified?: boolean | undefined;
 }
 
+export type TreeOptions = Omit<BlockOptions, 'certified'>;
+
 export interface ConfigureOptions extends ReadOptions {
   /** The `settledBy` value of the `Configuration` on which the change is based. */
   readonly settledBy: string;

@@ -2,7 +2,7 @@
 
 import type { ChannelClient } from '@cairn/client';
 import { throttled } from '@cairn/http';
-import { CairnError } from '@cairn/transport';
+import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { ChannelSelector } from './channels.ts';
 import {
@@ -175,7 +175,10 @@ function parseResumePoint(request: RouteRequest): {
 } {
   const seen = parseLastEventId(request);
   const { name, channelId } = parseChannel(request);
-  return { seen, selector: { name, channelId: channelId ?? seen?.channelId ?? null } };
+  const resumed = seen?.channelId ?? channelId;
+  if (resumed === (channelId ?? resumed)) return { seen, selector: { name, channelId: resumed } };
+  const message = `Last-Event-ID belongs to the ledger ${resumed}, but the request is for ${channelId}. Start again without Last-Event-ID.`;
+  throw cairnError('CHANNEL_MISMATCH', { channel: name, message });
 }
 
 function parseLastEventId(request: RouteRequest): EventPosition | null {

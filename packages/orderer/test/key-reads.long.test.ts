@@ -112,7 +112,7 @@ describe('a key with 230 versions', () => {
     const [since, until] = [randomTime(), randomTime()].sort() as [number, number];
     return {
       after: maybe(random.below(120)),
-      before: maybe(100 + random.below(140)),
+      before: maybe(120 + random.below(120)),
       since: maybe(since),
       until: maybe(until),
       limit: maybe(1 + random.below(120)),

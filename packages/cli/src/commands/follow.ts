@@ -129,6 +129,9 @@ export const followCommand = defineCommand({
           if (++printed === count) return {};
           await terminal.drain(signal);
         }
+        if (printed === 0 && input.from === 'newest') {
+          terminal.note('There are no blocks in this range, which starts at the newest block.');
+        }
         if (bounded?.complete === false) terminal.note(INCOMPLETE_NOTE);
         return {};
       } catch (error) {

@@ -65,11 +65,12 @@ export const historyCommand = defineCommand({
       }
       if (printed > 0) return {};
       const missing = `The key ${key.name} of ${input.channel} has no versions`;
-      if ((before ?? since ?? until) !== undefined) {
-        // An empty statement must not hide a typo in the key.
-        if ((await key.newest({ signal })) !== null)
-          return { notes: [`${missing} in this range.`] };
-      } else if (after !== undefined) return { notes: [`${missing} after version ${after}.`] };
+      const isRange = (before ?? since ?? until) !== undefined;
+      const notes = [isRange ? `${missing} in this range.` : `${missing} after version ${after}.`];
+      // A script may poll a key that does not exist yet.
+      if (after === 0 && !isRange) return { notes };
+      // An empty statement must not hide a typo in the key.
+      if ((isRange || after) && (await key.newest({ signal })) !== null) return { notes };
       throw notFound(`${missing}. Check its name, which is case-sensitive.`);
     });
   },

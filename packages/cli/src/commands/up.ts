@@ -107,6 +107,13 @@ export const upCommand = defineCommand({
         `The cluster in ${clusterDir.directory} is running with ${ordererCount} orderers. Stop it with "cairn down", or choose another --dir.`,
       );
     }
+    // Port 0 accepts any port, including the one in use.
+    const ports = (['natsPort', 'httpPort', 'operationsPort'] as const).filter((key) => input[key]);
+    if (running !== null && ports.some((key) => session.typed?.includes(key))) {
+      terminal.note(
+        warningLine('A running cluster keeps its ports. To change them, stop it first.'),
+      );
+    }
     if (running?.missing.length === 0) {
       terminal.note(
         `The cluster in ${clusterDir.directory} is already up. Stop it with "cairn down".`,

@@ -186,7 +186,7 @@ export const userCommand = defineCommand({
   modes: {
     'add --http': ['name', 'readOnly', 'channels', 'yes'],
     add: ['name', 'readOnly', 'channels', 'prefix'],
-    remove: ['name', 'prefix'],
+    remove: ['name'],
     list: [],
   },
   run,

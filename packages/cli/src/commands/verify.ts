@@ -43,7 +43,7 @@ const schema = z.object({
     'Verify the "cairn postgres" mirror at this database URL, without the cluster; requires --genesis',
   ),
   schema: schemaOption,
-  genesis: text('Trust the genesis block in this file'),
+  genesis: text('Trust the genesis block in this file, and require the ledger to start with it'),
   signatures: option(
     wholeNumber(1).optional(),
     'Require signatures from this many voters on --proof; default: a majority',

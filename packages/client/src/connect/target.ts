@@ -123,11 +123,21 @@ export function findTarget(
       options.inboxPrefix ??
       context?.inboxPrefix ??
       (name === null ? undefined : inboxPrefixOf(name)),
-    tls: options.tls ?? tlsIn(find) ?? context?.tls,
+    tls: mergeTls([options.tls, tlsIn(find), context?.tls]),
     cluster: isLocal ? local : null,
     addressFrom: address === null ? null : (address.from ?? optionNames.servers),
     loginFrom: login?.from ?? null,
   };
+}
+
+/** Takes each setting from the first source that has it. A certificate stays with its own key. */
+function mergeTls(sources: readonly (NatsTls | undefined)[]): NatsTls | undefined {
+  const given = sources.filter((source) => source !== undefined);
+  if (given.length < 2) return given[0];
+  const { caFile } = given.find((source) => source.caFile !== undefined) ?? {};
+  const { certFile, keyFile } = given.find((source) => source.certFile ?? source.keyFile) ?? {};
+  const { handshakeFirst } = given.find((source) => source.handshakeFirst !== undefined) ?? {};
+  return { caFile, certFile, keyFile, handshakeFirst };
 }
 
 interface ResolvedSetting {

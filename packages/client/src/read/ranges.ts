@@ -3,6 +3,7 @@ import type { HeaderJson } from '@cairn/ledger';
 import {
   blocksChecks,
   checkOptions,
+  checkRange,
   followChecks,
   malformed,
   searchChecks,
@@ -28,6 +29,7 @@ export interface BlockRange extends AsyncIterableIterator<VerifiedBlock> {
 
 export function readBlocks(reader: ChannelReader, options: BlocksOptions): BlockRange {
   checkOptions('blocks', options, blocksChecks);
+  checkRange(options);
   const { from = 'oldest', to = 'newest', stallTimeoutMs = STALL_TIMEOUT_MS_DEFAULT } = options;
   const onComplete = () => void Object.assign(blocks, { complete: true });
   const range = { from, to, stallTimeoutMs, kind: options.kind, onComplete };
@@ -37,6 +39,7 @@ export function readBlocks(reader: ChannelReader, options: BlocksOptions): Block
 
 export async function firstBlockSince(reader: ChannelReader, since: Time, options: SearchOptions) {
   checkOptions('firstBlockSince', options, searchChecks);
+  checkRange({ from: options.from, to: options.to });
   const expected = time(since);
   if (expected !== null) throw malformed(`The argument of firstBlockSince must be ${expected}.`);
   let found = await findFirstSince(reader, since, options);

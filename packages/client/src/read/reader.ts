@@ -40,6 +40,7 @@ import {
   malformed,
   proveChecks,
   readChecks,
+  treeChecks,
 } from '../checks.ts';
 import {
   READ_ATTEMPT_TIMEOUT_MS,
@@ -47,7 +48,7 @@ import {
   STRANGE_REPLIES_MAX,
   TIMEOUT_MS_DEFAULT,
 } from '../limits.ts';
-import type { BlockOptions, Place, ProveOptions, ReadOptions } from '../options.ts';
+import type { BlockOptions, Place, ProveOptions, ReadOptions, TreeOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { eitherSignal } from '../signals.ts';
 import { type AskingPorts, ask, type Question, signalsOf } from './asking.ts';
@@ -290,8 +291,8 @@ export class ChannelReader {
   }
 
   /** Fetches a checkpoint, proof or tile of the block tree, without verifying it. */
-  async tree(request: string, options: BlockOptions): Promise<Uint8Array> {
-    checkOptions('readTree', options, blockChecks);
+  async tree(request: string, options: TreeOptions): Promise<Uint8Array> {
+    checkOptions('readTree', options, treeChecks);
     return this.#readTree(request, { ...options, waitMs: options.waitMs ?? READ_WAIT_MS });
   }
 

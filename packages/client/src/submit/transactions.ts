@@ -10,6 +10,7 @@ import {
   asBytes,
   checkClientTxId,
   encodedTransactionBytes,
+  equalBytes,
   LedgerError,
   TRANSACTION_BYTES_MAX,
   type Transaction,
@@ -57,11 +58,21 @@ export function transactionOf(
   const bytes = encodedTransactionBytes(transaction) + signatureBytes;
   if (bytes <= TRANSACTION_BYTES_MAX) {
     if (authorship == null) return transaction;
-    // Copy only these fields: a signed record also has an id and a payload of its own.
+    rejectForeignSignature(transaction, authorship);
     return { ...transaction, author: authorship.author, signature: authorship.signature };
   }
   const message = `The transaction has ${bytes} bytes; no channel accepts more than ${TRANSACTION_BYTES_MAX}. Submit its hash instead.`;
   return refusal('TRANSACTION_TOO_LARGE', { channel, id: checkedId, message });
+}
+
+/**
+ * An application may pass a whole signed record as the authorship. The signature of another record
+ * is invalid here, and a channel without a writer policy would store it forever.
+ */
+function rejectForeignSignature({ id, payload }: Transaction, record: Partial<Transaction>): void {
+  const signed = asBytes(record.payload) ?? payload;
+  if ((record.id ?? id) === id && equalBytes(signed, payload)) return;
+  throw malformed(`The authorship given for ${id} is of a transaction with another id or payload.`);
 }
 
 /** Checks types at run time. A wrong type is an application bug, so this throws. */

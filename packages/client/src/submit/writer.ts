@@ -14,7 +14,7 @@ import {
   type Receipt,
   TIMEOUT_MS_MAX,
 } from '@cairn/transport';
-import { checkOptions, malformed, submitChecks, submitManyChecks } from '../checks.ts';
+import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { AskingPorts } from '../read/asking.ts';
@@ -179,6 +179,11 @@ export class ChannelWriter {
     let { channelId } = pin;
     const { concurrency } = options;
     const isRepeated = options.untilCommitted === true;
+    if (isRepeated && options.timeoutMs !== undefined) {
+      warnOnce(
+        'submitMany ignores timeoutMs, because untilCommitted retries without a time limit.',
+      );
+    }
     const timeoutMs = isRepeated ? TIMEOUT_MS_MAX : (options.timeoutMs ?? defaultMs);
     const headers = traceHeaders(options.trace);
     const limit = new OpenLimit(clock);

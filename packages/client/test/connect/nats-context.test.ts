@@ -96,6 +96,11 @@ describe('a NATS CLI context', () => {
     expect(credentials).toEqual({ kind: 'jwt', jwt: 'eyJ.a.b' });
   });
 
+  test('keeps its TLS settings if a variable sets a different one', () => {
+    const { tls } = targetIn({ url: 'nats://near', tls_first: true }, { NATS_CA: 'ca.pem' });
+    expect(tls).toEqual({ caFile: 'ca.pem', handshakeFirst: true });
+  });
+
   test('can start with the TLS handshake', () => {
     expect(targetIn({ url: 'nats://near', tls_first: true }).tls).toEqual({ handshakeFirst: true });
     expect(targetIn({ url: 'nats://near', tls_first: false }).tls).toBeUndefined();

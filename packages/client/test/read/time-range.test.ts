@@ -37,7 +37,7 @@ test('times, numbers and kinds narrow the range together', async () => {
   expect(numbersOf(await read({ since, until, from: 3, to: 5 }))).toEqual([3, 4, 5]);
   expect(numbersOf(await read({ since, until, from: all[9]!, to: 11 }))).toEqual([10, 11]);
   expect(numbersOf(await read({ since, kind: 'config', to: 0 }))).toEqual([0]);
-  expect(await read({ since: until, until: since })).toEqual([]);
+  await expect(async () => read({ since: until, until: since })).rejects.toThrow('not be earlier');
 });
 
 test('follow starts at a time in the past', async () => {

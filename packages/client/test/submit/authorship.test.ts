@@ -30,14 +30,21 @@ test('submitMany rejects an item with an invalid authorship', async () => {
   await expect(submitted.next()).rejects.toThrow('The field authorship of a submission must be');
 });
 
-test('an authorship cannot replace the id or the payload', async () => {
-  const world = stage();
-  const heard = serveBatch(world, accept);
-  const other = { ...signed, id: 'payment-18', payload: utf8('pay 6') };
-  submit(world, { id: 'payment-17', authorship: { ...other, ...authorship } }, 'pay 5');
-  await world.time.pass(10);
-  expect(heard.map(({ message }) => message.payload)).toEqual([frame]);
-});
+test.each([{ id: 'payment-18' }, { payload: utf8('pay 6') }])(
+  'the authorship of another transaction is rejected (%#)',
+  async (other) => {
+    const world = stage();
+    const heard = serveBatch(world, accept);
+    const outcome = submit(
+      world,
+      { id: 'payment-17', authorship: { ...other, ...authorship } },
+      'pay 5',
+    );
+    await world.time.pass(10);
+    expect(outcome.error?.message).toContain('another id or payload');
+    expect(heard).toHaveLength(0);
+  },
+);
 
 test('a signed transaction that is passed as the authorship supplies a missing id', async () => {
   const world = stage();

@@ -15,7 +15,7 @@ import {
   sendChange,
   setChannelListed,
 } from '@cairn/cluster';
-import { formatCount, until } from '@cairn/toolkit';
+import { formatCount, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
 import { savedChangeResult } from '../../channel-changes/change-command.ts';
 import type { Result, Session } from '../../command.ts';
@@ -57,7 +57,8 @@ async function remove(removal: Removal): Promise<Result> {
   const names = holders.map(({ orderer }) => orderer);
   // The members have deleted the channel. Only orderers that missed the removal still have it.
   if (stale.length === holders.length) {
-    if (dryRun) return resultOf(removal, 'would be removed');
+    const withheld = resultWithoutDeleting(removal);
+    if (withheld !== null) return withheld;
     if (!stale.every(({ channelId }) => channelId === removedId(clusterDir, channel))) {
       const loss = `${channel} was already removed. Its remaining blocks on ${names.join(', ')} will be deleted.`;
       await confirm(session, { loss, word: channel, yes });
@@ -83,13 +84,27 @@ async function remove(removal: Removal): Promise<Result> {
       clusterDir,
     );
     if (keptIn !== undefined) return savedChangeResult(session, keptIn);
-    if (dryRun) return resultOf(removal, 'would be removed');
   }
-  markChannelRemoved(clusterDir, channel);
-  await setChannelListed(clusterDir, channel, false);
-  if (input.detach) return resultOf(removal, 'no longer accepts transactions; its blocks are kept');
+  if (!dryRun && input.out === undefined) {
+    markChannelRemoved(clusterDir, channel);
+    await setChannelListed(clusterDir, channel, false);
+  }
+  const withheld = resultWithoutDeleting(removal);
+  if (withheld !== null) return withheld;
   await waitUntilKnown(removal, members);
   return await deleteAll(removal, [...new Set([...members, ...names])], stale);
+}
+
+/** Returns the result if an option forbids deleting blocks, however far an earlier run got. */
+function resultWithoutDeleting(removal: Removal): Result | null {
+  const { dryRun, out, detach } = removal.input;
+  if (dryRun) return resultOf(removal, 'would be removed');
+  if (out !== undefined) {
+    throw usageError(
+      `The removal of ${removal.channel} is already approved, so there is no change to write. To delete its blocks, repeat the command without --out.`,
+    );
+  }
+  return detach ? resultOf(removal, 'no longer accepts transactions; its blocks are kept') : null;
 }
 
 /** Waits until every member has either stored the removal or deleted the channel. */
