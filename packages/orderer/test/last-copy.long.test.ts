@@ -89,6 +89,16 @@ describe('the only voter', () => {
     expect(cluster.channelOf('orderer1').damage.count).toBe(0);
   });
 
+  test('repairs intact blocks that have lost their checksums', () => {
+    const cluster = running(1);
+    const hashes = hashesOf(cluster, 'orderer1');
+    const { content } = cluster.node('orderer1');
+    const lost = keysOf(cluster, 'orderer1', 'N').slice(3, 8);
+    for (const key of lost) content.delete(key);
+    expect(cluster.world.runUntil(() => lost.every((key) => content.has(key)), 60_000)).toBe(true);
+    expect(hashesOf(cluster, 'orderer1')).toEqual(hashes);
+  });
+
   test.each([
     ['header', 100],
     ['signature', 170],

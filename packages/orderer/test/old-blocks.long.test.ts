@@ -307,6 +307,8 @@ describe('an orderer that restarts with an empty disk', () => {
 
   test('keeps damaged data until the leader can serve pruned blocks', () => {
     cut();
+    // Let the deletion of the pruned records finish, because a restart would resume it.
+    cluster.world.runFor(1_000);
     silence();
     const name = damageOne();
     cluster.start(name);

@@ -191,6 +191,11 @@ export class StoredChannel implements ChannelPlace {
     return this.#isReadable(number) ? this.#bytesOf(number) : null;
   }
 
+  /** Returns a block's record without checking it. The caller must verify it against the chain. */
+  uncheckedBlock(number: number): Uint8Array | undefined {
+    return this.#disk.get(numberedKey(this.slot, TABLES.block, number));
+  }
+
   #bytesOf(number: number): Uint8Array {
     if (this.isPruned(number)) throw blockPruned(this, number);
     return neededBlock(this.#disk, this, number);

@@ -107,9 +107,9 @@ export const diskMutants: readonly Mutant[] = [
     bug: 'B-16',
     does: 'a member that has forgotten its vote continues as the same node',
     file: 'packages/store/src/store.ts',
-    find: 'this.renumberChannel(channelId, done, operations);',
-    replace: 'this.#disk.commit(operations, done);',
-    expects: ['scenario', 'I-3', 'I-12', 'I-15'],
+    find: 'this.#directoryFor(channelId, [place])',
+    replace: 'more.length > 0 ? place.directory : this.#directoryFor(channelId, [place])',
+    expects: ['scenario'],
     scenario: 'B-16',
   },
 ];

@@ -1,4 +1,4 @@
-/** The places that can supply a copy of a damaged block: the other members, and the archives. */
+/** The places that can supply a copy of a damaged block: members, archives and this disk. */
 import { decodeBlock, LedgerError, toHex } from '@cairn/ledger';
 import { isOfFile } from '../archive/reading/archives.ts';
 import type { RepairedChannel } from './repaired-channel.ts';
@@ -19,8 +19,22 @@ export function sourcesOf(channel: RepairedChannel): BlockSource[] {
   const others = channel.log.config.members.filter(
     ({ name }) => name !== channel.orderer.ordererName,
   );
-  return [...others.map(({ name }) => memberSource(channel, name)), archiveSource(channel)];
+  const members = others.map(({ name }) => memberSource(channel, name));
+  return [...members, archiveSource(channel), localSource(channel)];
 }
+
+/** A block whose checksum record is damaged may itself be intact, and be the only copy. */
+const localSource = ({ store }: RepairedChannel): BlockSource => ({
+  name: 'this disk',
+  fetch(numbers, done) {
+    const copies = new Map<number, Uint8Array>();
+    for (const number of numbers) {
+      const bytes = store.uncheckedBlock(number);
+      if (bytes !== undefined) copies.set(number, bytes);
+    }
+    done(copies);
+  },
+});
 
 const memberSource = ({ link }: RepairedChannel, name: string): BlockSource => ({
   name,
