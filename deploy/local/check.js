@@ -21,4 +21,6 @@ try {
 }
 run(requireTool('@biomejs', 'biome', 'bin', 'biome'), 'check', '.');
 build();
+const { preparePreview } = await import('@cairn/grafana');
+await preparePreview();
 run(requireTool('typescript', 'bin', 'tsc'), '-p', 'test/tsconfig.packages.json');

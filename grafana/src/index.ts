@@ -1,14 +1,15 @@
 /**
  * Generates the dashboard JSON in `grafana/dashboards`, and exports the parts of `npm run watch`
- * that tests use.
+ * that the preview and the tests use.
  */
 import { channel } from './channel.ts';
 import { dashboardOf } from './frame.ts';
 import { orderer } from './orderer.ts';
 import { overview } from './overview.ts';
 
-export { renderDashboard, startPreview } from './preview.ts';
-export { ask, labelValues, type Sample } from './watch/ask.ts';
+export { preparePreview } from './prepare-preview.ts';
+export { startPreview } from './preview.ts';
+export { ask, askRange, labelValues, type Sample, type Series } from './watch/ask.ts';
 export { exitCodes, WatchError } from './watch/errors.ts';
 export { type ReplayOptions, silentOrderers } from './watch/local-cluster.ts';
 export { ensurePrometheus, findPrometheus } from './watch/programs.ts';

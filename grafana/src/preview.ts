@@ -4,14 +4,12 @@
  */
 import { readFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
-import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { basename, dirname, extname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import type { Content, Panel, Variable } from './render.ts';
+import { extname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { preparePreview, previewDirectory } from './prepare-preview.ts';
 
-const workspace = fileURLToPath(new URL('..', import.meta.url));
-const uplot = dirname(createRequire(import.meta.url).resolve('uplot'));
+const uplot = join(previewDirectory, 'node_modules', 'uplot', 'dist');
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -27,8 +25,8 @@ function fileOf(path: string): string | null {
   const parts = /^\/(?:(page)\/)?([\w.-]*)$/.exec(path);
   const [, folder = '', name = ''] = parts ?? [];
   if (parts === null || name.startsWith('.')) return null;
-  if (folder === 'page') return join(workspace, 'dist', 'page', name);
-  if (name === '') return join(workspace, 'preview', 'index.html');
+  if (folder === 'page') return join(previewDirectory, 'dist', 'page', name);
+  if (name === '') return join(previewDirectory, 'page', 'index.html');
   return name.startsWith('uPlot') ? join(uplot, name) : null;
 }
 
@@ -43,39 +41,14 @@ function sendFile(path: string, response: ServerResponse): void {
   }
 }
 
-interface Dashboard {
-  readonly title: string;
-  readonly panels: readonly (Panel & {
-    title: string;
-    gridPos: Record<'x' | 'y' | 'w' | 'h', number>;
-  })[];
-  readonly templating: { readonly list: readonly Variable[] };
-  readonly annotations: { readonly list?: readonly { expr: string; iconColor: string }[] };
-}
+type Render = (prometheus: string, parameters: Record<string, string>) => Promise<unknown>;
 
-/** `parameters` are the dashboard's name, a time range in Unix seconds, and any variables. */
-export async function renderDashboard(prometheus: string, parameters: Record<string, string>) {
-  // Grafana's package takes a second to load, so it is not imported until the first request.
-  const { query, renderPanel, timesOf, withDefaults } = await import('./render.ts');
-  const { dashboard: name = 'overview', from: start, to: end, ...variables } = parameters;
-  const file = join(workspace, 'dashboards', `${basename(name)}.json`);
-  const { title, panels, templating, annotations }: Dashboard = JSON.parse(
-    readFileSync(file, 'utf8'),
-  );
-  const to = Math.floor(Number(end ?? Date.now() / 1000));
-  const from = Math.floor(Number(start ?? to - 900));
-  const view = await withDefaults({ prometheus, from, to, variables }, templating.list);
-  const marks = (annotations.list ?? []).map(async ({ expr, iconColor: color }) => {
-    const timesMs = (await query({ expr }, view)).flatMap(({ points }) => [...points.values()]);
-    return [...new Set(timesMs)].map((timeMs) => ({ time: timeMs / 1000, color }));
-  });
-  const rendered = panels.map(async (panel) => {
-    const content: Content | null = panel.type === 'row' ? null : await renderPanel(panel, view);
-    return { title: panel.title, gridPos: panel.gridPos, content };
-  });
-  const [allPanels, allMarks] = await Promise.all([Promise.all(rendered), Promise.all(marks)]);
-  return { title, view, times: timesOf(view), panels: allPanels, marks: allMarks.flat() };
-}
+/** Grafana's package takes a second to load, so it is not imported until the first request. */
+const renderDashboard: Render = async (...parameters) => {
+  const built = pathToFileURL(join(previewDirectory, 'dist', 'dashboard.js'));
+  const loaded: { renderDashboard: Render } = await import(built.href);
+  return await loaded.renderDashboard(...parameters);
+};
 
 export interface Preview {
   readonly url: string;
@@ -84,6 +57,7 @@ export interface Preview {
 
 /** Starts the server. Port 0 selects any free port. */
 export async function startPreview(prometheus: string, port: number): Promise<Preview> {
+  await preparePreview();
   const server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '/', 'http://preview');
     if (pathname !== '/rendered') return sendFile(pathname, response);

@@ -9,23 +9,22 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   findPrometheus,
+  preparePreview,
   type RunningPrometheus,
   startPreview,
   startPrometheus,
 } from '@cairn/grafana';
-import {
-  type Content,
-  type Panel,
-  renderPanel,
-  type Text,
-  withDefaults,
-} from '@cairn/grafana/render';
 import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { withDefaults } from '../../grafana/preview/src/frames.ts';
+import type { Content, Panel, Text } from '../../grafana/preview/src/render.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 import { dashboards, panelsOf } from './dashboard-files.ts';
+
+await preparePreview();
+const { renderPanel } = await import('../../grafana/preview/src/render.ts');
 
 const program = findPrometheus(process.env);
 const browserProgram = spawnSync('which', ['chromium'], { encoding: 'utf8' }).stdout?.trim() ?? '';

@@ -1,6 +1,9 @@
 /** The preview server serves the page and the rendered dashboards, and no other files. */
-import { startPreview } from '@cairn/grafana';
+import { preparePreview, startPreview } from '@cairn/grafana';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+
+// The first installation can take longer than a hook may.
+await preparePreview();
 
 let preview: Awaited<ReturnType<typeof startPreview>>;
 

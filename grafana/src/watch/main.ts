@@ -101,10 +101,13 @@ async function stay(
   channel: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const preview = await startPreview(url, 0);
-  say('Previews of the dashboards, without Grafana:');
-  say(`  ${preview.url}/?dashboard=channel&channel=${channel}`);
-  for (const name of ['overview', 'orderer']) say(`  ${preview.url}/?dashboard=${name}`);
+  // Prometheus is useful without the previews, whose first installation needs the network.
+  const preview = await startPreview(url, 0).catch(({ message }: Error) => void say(message));
+  if (preview !== undefined) {
+    say('Previews of the dashboards, without Grafana:');
+    say(`  ${preview.url}/?dashboard=channel&channel=${channel}`);
+    for (const name of ['overview', 'orderer']) say(`  ${preview.url}/?dashboard=${name}`);
+  }
   say(`Try  ${url}/graph?g0.expr=consensus_etcdraft_is_leader%3E0`);
   say(
     'Then stop the leader in another terminal with "cairn orderer stop NAME", or run the full demonstration: npm run watch -- --replay',
@@ -112,7 +115,7 @@ async function stay(
   say('Press Ctrl-C to stop.');
   const interrupted = new Promise((done) => signal.addEventListener('abort', done));
   await Promise.race([interrupted, ended]);
-  preview.close();
+  preview?.close();
   if (signal.aborted) return;
   throw new WatchError(exitCodes.failed, `Prometheus exited unexpectedly; its log is ${log}.`);
 }

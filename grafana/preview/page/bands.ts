@@ -1,5 +1,5 @@
 /** Draws state timelines. */
-import type { Text } from '@cairn/grafana/render';
+import type { Text } from '../src/render.js';
 import type { ContentOf, Place } from './model.ts';
 
 const LABEL_WIDTH = 130;

@@ -1,6 +1,6 @@
 /** The rendered dashboard that the server sends, and the drawing area of a panel. */
-import type { renderDashboard } from '@cairn/grafana';
-import type { Content } from '@cairn/grafana/render';
+import type { renderDashboard } from '../src/dashboard.js';
+import type { Content } from '../src/render.js';
 
 export type Dashboard = Awaited<ReturnType<typeof renderDashboard>>;
 export type Panel = Dashboard['panels'][number];

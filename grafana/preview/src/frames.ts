@@ -2,8 +2,8 @@
  * Stands in for Grafana's Prometheus data source, which has no Apache-licensed package: it resolves
  * a dashboard's variables, runs a panel's queries, and returns data frames of the same shape.
  */
+import { askRange, labelValues, type Series } from '@cairn/grafana';
 import type { FieldDTO, FieldType } from '@grafana/data';
-import { askRange, labelValues, type Series } from './watch/ask.ts';
 
 /** The data to show. Times are in seconds. */
 export interface View {
