@@ -53,6 +53,13 @@ function placesOf(
   return found;
 }
 
+/** Returns the identifiers and complete strings of a file, but no words from its comments. */
+function namesIn(source: SourceFile): ReadonlySet<unknown> {
+  const names = new Set<unknown>();
+  visit(source.tree, ({ name, value }) => void names.add(name ?? value));
+  return names;
+}
+
 const fileOf = (place: string): string => place.replace(/:\d+$/, '');
 
 describe('source files', () => {
@@ -259,11 +266,18 @@ describe('the documentation', () => {
     const files = spans.filter((span) => /[a-z]\.(ts|js)$/.test(span) && !isListed(span));
     const paths = sources.map(({ path }) => `/${path.replace('/src/', '/')} /${path}`).join(' ');
     expect(files.filter((file) => !new RegExp(`/${file}( |$)`).test(paths))).toEqual([]);
-    const code = packageSources.map(({ text }) => text).join('\n');
     const members = spans.filter((span) => /^[A-Z]\w*[a-z]\.#?\w+$|^[a-z]+[A-Z]\w+$/.test(span));
-    const last = members.map((span) => span.split('.').at(-1) ?? '');
-    const isForeign = (name: string): boolean => name in exceptions.foreignNames;
-    expect(last.filter((name) => !isForeign(name) && !code.includes(name))).toEqual([]);
+    const names = new Map(packageSources.map((source) => [source, namesIn(source)]));
+    const exists = (span: string): boolean => {
+      const [member = '', owner] = span.replace('#', '').split('.').reverse();
+      const declaration = new RegExp(`\\b(class|interface|type|const) ${owner}\\b`);
+      const isOwner = ({ text }: SourceFile) => owner === undefined || declaration.test(text);
+      const isIn = (source: SourceFile) => names.get(source)!.has(member) && isOwner(source);
+      return (
+        [member, span].some((name) => name in exceptions.foreignNames) || packageSources.some(isIn)
+      );
+    };
+    expect([...new Set(members)].filter((span) => !exists(span))).toEqual([]);
   });
 
   const slugOf = (heading: string): string =>

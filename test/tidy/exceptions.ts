@@ -88,6 +88,14 @@ export const otherVariables: Exceptions = {
 
 /** Names in the documentation that look like Cairn identifiers, but belong to other software. */
 export const foreignNames: Exceptions = {
+  'ConsensusType.State': "a field of Fabric's channel configuration",
+  defaultMode: 'a field of Kubernetes',
+  fsGroup: 'a field of Kubernetes',
+  structuredClone: 'a function of JavaScript',
+  timeoutMillis: 'an example of a misspelled option (docs/operations/upgrade.md)',
+  timoutMs: 'an example of a misspelled option (docs/operations/upgrade.md)',
+  idempotencyKey: 'an example of a misspelled option (docs/operations/upgrade.md)',
+  orderId: 'an example of an unknown option (docs/operations/upgrade.md)',
   ListenAddress: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
   LocalMSPDir: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
   Location: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
