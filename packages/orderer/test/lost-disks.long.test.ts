@@ -77,21 +77,6 @@ describe('on a running orderer', () => {
       submit(cluster, 2);
     },
   );
-
-  test('a replacement block is accepted only if the hash chain proves it', () => {
-    const { cluster, name } = running(52);
-    const other = cluster.nodes.find((node) => node.name !== name)!;
-    const { repair, damage: found } = cluster.channelOf(name);
-    damage(cluster, name, tables.block);
-    const bytes = cluster.channelOf(other.name).visible.bytesOf(3);
-    for (const at of [0, 60, 150, bytes.length - 1]) {
-      const forged = Uint8Array.from(bytes);
-      forged[at]! ^= 1;
-      expect(repair.accept(3, forged), `byte ${at}`).toBe(false);
-    }
-    expect(repair.accept(2, bytes)).toBe(false);
-    expect(found.count).toBeGreaterThan(0);
-  });
 });
 
 describe('a starting orderer', () => {

@@ -154,6 +154,17 @@ describe('after a salvage', () => {
     expectRepaired(VICTIM, 15_000);
   });
 
+  test.each([0, 60, 150, -1])('a copy with a flipped bit in byte %i is rejected', (place) => {
+    const forged = cluster.blocksOf(VICTIM).map(({ bytes }) => Uint8Array.from(bytes));
+    forged[50]![place < 0 ? forged[50]!.length + place : place]! ^= 1;
+    cluster.archive.fill(ARCHIVE, toHex(channel().channelId), forged);
+    cluster.archivesOf.set(VICTIM, [ARCHIVE]);
+    for (const name of OTHERS) cluster.kill(name);
+    salvage(VICTIM, 'BN', 45, 50);
+    cluster.world.runFor(3_000);
+    expect(channel().damage.blocks.has(50)).toBe(true);
+  });
+
   test('a gap does not consume the disk reserve', () => {
     cluster.freeBytes.set(VICTIM, 0);
     salvage(VICTIM, 'B', 5, 500);

@@ -75,7 +75,7 @@ describe('a search by time in 900 blocks, of which 512 are pruned,', () => {
   async function search(since: number, isLost: (number: number) => boolean, bounds = {}) {
     const reads: number[] = [];
     const reader = {
-      extent: async () => ({ kept: 512, height: 900 }),
+      extent: async () => ({ kept: 512, height: 900, isConfirmed: true }),
       knownBlock: async (number: number) => {
         reads.push(number);
         if (isLost(number)) throw cairnError('ARCHIVE_DAMAGED');
