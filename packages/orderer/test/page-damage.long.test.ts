@@ -11,7 +11,10 @@ import { createLedger, runTrial } from './support/store-trial.ts';
 
 const isFull = process.env.CAIRN_CAMPAIGN === 'full';
 const chosenSeeds = process.env.CAIRN_SEEDS?.split(',').map(Number);
-const seeds = chosenSeeds ?? [...Array(isFull ? 5_000 : 60).keys()];
+/** A key moved into the handovers, a damaged filter, and a key that grew into its value. */
+const RARE_SEEDS = [653, 3534, 4986];
+const seeds =
+  chosenSeeds ?? (isFull ? [...Array(5_000).keys()] : [...Array(60).keys(), ...RARE_SEEDS]);
 // No trial depends on a sync, and syncs would take most of the time.
 const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'cairn-pages-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

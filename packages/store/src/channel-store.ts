@@ -422,6 +422,11 @@ export class StoredChannel implements ChannelPlace {
     for (let number = resumeIn(blocks, from); number <= committed; number += 1) {
       yield stepOf({ part: blocks, number }, () => this.checkBlock(number));
     }
+    for (const sweep = this.tree.sweep(); ; ) {
+      const step = stepOf({ part: blocks, number: committed }, () => sweep.next().value ?? 0);
+      if (step.bytes === 0 && step.damage === null) return;
+      yield step;
+    }
   }
 
   /** Returns the number of bytes read. Throws `RECORD_DAMAGED` if the block needs a repair. */

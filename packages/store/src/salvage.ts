@@ -178,5 +178,8 @@ async function readIntactRecord(
     value = Buffer.alloc(valueBytes);
     await file.read(value, 0, valueBytes, position);
   }
-  return !hasOwnChecksum(key) || isSound(key, value) ? { key, value } : null;
+  // The checksum does not cover where the key ends. At the end of a page, a longer key takes its
+  // extra bytes from the value, so only the value's length shows the damage.
+  const isIntact = !hasOwnChecksum(key) || (value.length === valueBytes && isSound(key, value));
+  return isIntact ? { key, value } : null;
 }

@@ -16,7 +16,7 @@ import {
   TABLES,
   tableRange,
 } from './keys.ts';
-import { allIn, lastIntactKey } from './reading.ts';
+import { allIn, lastIntactKey, recordsIn } from './reading.ts';
 import { FORMS, type Form, isSound, open, put } from './records.ts';
 import type { ChannelPlace, SubtreeRoot, TreePart } from './types.ts';
 
@@ -101,6 +101,19 @@ export class TreeStore {
       old.written();
       done();
     });
+  }
+
+  /**
+   * Deletes damaged roots and handovers, and yields the size of each record read. They already count
+   * as missing, and a record whose key is damaged would never be overwritten.
+   */
+  *sweep(): Generator<number, void> {
+    for (const table of [TABLES.subtree, TABLES.handover]) {
+      for (const { key, value } of recordsIn(this.#disk, this.#channel, table, 1)) {
+        if (!isSound(key, value)) this.#disk.commit([{ type: 'remove', key }], () => {});
+        yield key.length + value.length;
+      }
+    }
   }
 
   handovers(): readonly number[] {

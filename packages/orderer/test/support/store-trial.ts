@@ -286,7 +286,8 @@ class Member {
       repairs.push(written((done) => channel.repairBlock(block, done)));
       this.#held.add(number!);
     }
-    await Promise.all(repairs);
+    // The scrub makes some repairs itself, and a second scrub must not overtake those writes.
+    await Promise.all([...repairs, written((done) => this.#disk.commit([], done))]);
     const missing = this.#ledger.entries.slice(channel.load().last - 1);
     await this.append(missing.findIndex(({ block }) => block !== null && !peer.has(block.number)));
     const keep = (_: string, __: number, bytes: Uint8Array) => void this.#saved.push(bytes);
