@@ -22,7 +22,7 @@ test('docs/internals/code-tour.md describes every other package and orderer dire
     readdirSync(join(checkout, folder), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => `${folder}/${name}`);
-  const places = ['packages', 'packages/orderer/src', 'packages/orderer/src/archive'];
+  const places = ['packages', 'packages/orderer/src'];
   const isNamed = (folder: string): boolean =>
     linked.some((path) => `${path}/`.startsWith(`${folder}/`));
   expect(places.flatMap(foldersIn).filter((folder) => !isNamed(folder))).toEqual([]);

@@ -4,8 +4,8 @@
  */
 
 export { damageIn } from './blocks/damage.ts';
-export { toCreate } from './channel/bootstrap.ts';
 export type { BackupOutcome } from './endpoints/orderer-endpoints.ts';
+export { toCreate } from './joining/bootstrap.ts';
 export { Orderer, type OrdererOptions } from './orderer.ts';
 export type * from './ports.ts';
 export * from './readiness.ts';

@@ -11,7 +11,7 @@
  */
 import { BEHIND_MAX } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
-import { type ChannelProblem, isDataLost } from './record/problem.ts';
+import { type ChannelProblem, isDataLost } from './state/problem.ts';
 
 export type ReadinessCode =
   | 'STOPPING'

@@ -3,11 +3,7 @@
  * released.
  */
 import { beforeEach, expect, test } from 'vitest';
-import {
-  BLOCK_CACHE_BYTES,
-  BlockCache,
-  type CacheEntry,
-} from '../src/archive/reading/block-cache.ts';
+import { BLOCK_CACHE_BYTES, BlockCache, type CacheEntry } from '../src/archive/block-cache.ts';
 import { World } from './support/world.ts';
 
 const MEBIBYTE = 1024 * 1024;

@@ -1,8 +1,8 @@
 import { encodeKey, toBase64, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
-import { ChannelBootstrap } from '../src/channel/bootstrap.ts';
-import { INVITED_MAX } from '../src/channel/invited-channels.ts';
+import { ChannelBootstrap } from '../src/joining/bootstrap.ts';
+import { INVITED_MAX } from '../src/joining/invited-channels.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 /** Starts three orderers without a channel, and returns helpers for their `join` endpoint. */

@@ -7,7 +7,7 @@ import { ModelChannel, signerOf } from '../../../test/support/model-channel.ts';
 import { AuthorSignatures, signaturesHere } from '../src/blocks/author-signatures.ts';
 import { type AppendMessage, type AppendVerdict, ChainLog } from '../src/blocks/chain-log.ts';
 import { UnverifiedAppends } from '../src/channel/unverified-appends.ts';
-import type { ChannelRecord } from '../src/record/record.ts';
+import type { ChannelRecord } from '../src/state/channel-record.ts';
 
 const channel = new ModelChannel();
 channel.grow(40);

@@ -1,7 +1,7 @@
 import { type MemberId, type Message, type Term, toIndex } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
 import { Replica } from '../src/channel/replica.ts';
-import type { ChannelRecord } from '../src/record/record.ts';
+import type { ChannelRecord } from '../src/state/channel-record.ts';
 
 /** Creates a replica whose writes and messages are only counted. */
 function replica(send: (message: Message) => void) {

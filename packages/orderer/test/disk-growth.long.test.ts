@@ -6,7 +6,7 @@ import { settingsOf, toHex } from '@cairn/ledger';
 import type { GrowthRecord } from '@cairn/store';
 import { diskDaysLeft } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { DiskGrowth } from '../src/disk-growth.ts';
+import { DiskGrowth } from '../src/resources/disk-growth.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@
  * resumes automatically.
  */
 import { describe, expect, test } from 'vitest';
-import { DiskReserve } from '../src/disk-reserve.ts';
+import { DiskReserve } from '../src/resources/disk-reserve.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const MEBIBYTE = 1024 * 1024;

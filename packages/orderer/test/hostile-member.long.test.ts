@@ -15,7 +15,7 @@ import {
   type FramedMessage,
   type MemberNotice,
 } from '../src/frames/index.ts';
-import { AcknowledgementSeal } from '../src/peers/acknowledgements.ts';
+import { AcknowledgementSeal } from '../src/joining/acknowledgements.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 type Said = Omit<FramedMessage, 'from' | 'to'> & Readonly<Record<string, unknown>>;

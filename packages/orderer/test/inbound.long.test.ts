@@ -9,10 +9,8 @@ import { subjectsOf, whole } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
 import { frameIn } from '../../../test/support/forged-frames.ts';
 import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
-import type { ChannelBootstrap } from '../src/channel/bootstrap.ts';
 import type { CatchUp } from '../src/channel/catch-up.ts';
 import type { Channel } from '../src/channel/channel.ts';
-import { DiskReserve } from '../src/disk-reserve.ts';
 import {
   decodeHeartbeats,
   encodeHeads,
@@ -22,7 +20,7 @@ import {
   NO_START,
   splitFrame,
 } from '../src/frames/index.ts';
-import type { LeaderSpread } from '../src/leader-spread.ts';
+import type { ChannelBootstrap } from '../src/joining/bootstrap.ts';
 import { Inbound } from '../src/peers/inbound.ts';
 import type { OrdererRecord } from '../src/peers/orderer-record.ts';
 import { Outbound } from '../src/peers/outbound.ts';
@@ -31,6 +29,8 @@ import { PeerVersions } from '../src/peers/peer-versions.ts';
 import { Traffic } from '../src/peers/traffic.ts';
 import type { Ports } from '../src/ports.ts';
 import { thisRelease } from '../src/release.ts';
+import { DiskReserve } from '../src/resources/disk-reserve.ts';
+import type { LeaderSpread } from '../src/resources/leader-spread.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const wholeFrame = (...given: Parameters<typeof encodeRaftMessage>): Uint8Array =>

@@ -14,9 +14,9 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import type { ChainLog } from '../src/blocks/chain-log.ts';
-import { JoiningNodes } from '../src/channel/joining.ts';
-import type { PeerActivity } from '../src/record/peer-activity.ts';
-import type { ChannelRecord } from '../src/record/record.ts';
+import { JoiningNodes } from '../src/channel/join-requests.ts';
+import type { ChannelRecord } from '../src/state/channel-record.ts';
+import type { PeerActivity } from '../src/state/peer-activity.ts';
 
 const signers = [1, 2, 3].map((seed) => nodeCrypto.createSigner(new Uint8Array(32).fill(seed)));
 const config = initialConfig(

@@ -1,6 +1,6 @@
 import type { ConfState, MemberId } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
-import { confChangeBetween } from '../src/record/raft-configuration.ts';
+import { confChangeBetween } from '../src/state/raft-configuration.ts';
 
 function conf(voters: number[], rest: Partial<Record<keyof ConfState, number[]>> = {}): ConfState {
   const ids = (list: number[] = []) => list as MemberId[];

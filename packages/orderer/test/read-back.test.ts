@@ -3,7 +3,7 @@
  */
 import { formatBlockLengths, TILE_WIDTH } from '@cairn/ledger';
 import { expect, test } from 'vitest';
-import { readBack } from '../src/archive/pruning/read-back.ts';
+import { readBack } from '../src/pruning/read-back.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { STALLED_MS, StallWatch } from '../src/leader-transfers.ts';
+import { STALLED_MS, StallWatch } from '../src/hosting/leader-transfers.ts';
 
 function watching(writingMs: readonly number[]): boolean[] {
   const watch = new StallWatch();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../src/channel/channel.ts';
-import { Quiescence } from '../src/record/quiescence.ts';
-import { Ticker } from '../src/ticker.ts';
+import { Ticker } from '../src/hosting/ticker.ts';
+import { Quiescence } from '../src/state/quiescence.ts';
 import { World } from './support/world.ts';
 
 const TICK_MS = 100;

@@ -13,7 +13,7 @@ import { expect, test } from 'vitest';
 import { AuthorSignatures } from '../src/blocks/author-signatures.ts';
 import type { AppendMessage, ChainLog } from '../src/blocks/chain-log.ts';
 import { UnverifiedAppends } from '../src/channel/unverified-appends.ts';
-import type { ChannelRecord } from '../src/record/record.ts';
+import type { ChannelRecord } from '../src/state/channel-record.ts';
 import { blockOf } from './support/desk.ts';
 
 const writer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));

@@ -10,7 +10,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { AuthorSignatures } from '../src/blocks/author-signatures.ts';
-import type { ChannelRecord } from '../src/record/record.ts';
+import type { ChannelRecord } from '../src/state/channel-record.ts';
 import type { Part } from '../src/submissions/reply-writer.ts';
 import { SubmitRequest } from '../src/submissions/request.ts';
 import { UnverifiedRequests } from '../src/submissions/unverified.ts';

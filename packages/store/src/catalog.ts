@@ -2,8 +2,8 @@
 import { HASH_BYTES, readU32 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
 import { DAMAGE_REMEDY, StoreError } from './errors.ts';
-import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
 import { channelKey, slotRange, storeKey } from './keys.ts';
+import { isFirstFormat, migratedView, migrationOf } from './legacy/first-release-format.ts';
 import { allIn } from './reading.ts';
 import {
   FORMAT_VERSION,

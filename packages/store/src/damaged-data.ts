@@ -13,8 +13,12 @@ import { readStoreRecord } from './catalog.ts';
 import { lockDirectory } from './directory-lock.ts';
 import type { Disk } from './disk.ts';
 import { isDamage, type StoreError } from './errors.ts';
-import { type DirectoryNumbers, isFirstFormat, migrationOf } from './first-release/format.ts';
-import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
+import {
+  type DirectoryNumbers,
+  isFirstFormat,
+  migrationOf,
+} from './legacy/first-release-format.ts';
+import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from './legacy/first-release-lock.ts';
 import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { FORMAT_VERSION } from './records.ts';

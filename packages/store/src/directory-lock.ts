@@ -5,7 +5,7 @@
  * The main lock is on the `lock/` subdirectory, which only the directory's owner can open (see
  * `folder-lock.ts`). It works across containers that share a volume, but not across machines.
  *
- * The locks of earlier releases are acquired as well. `first-release/lock.ts` implements the lock
+ * The locks of earlier releases are acquired as well. `legacy/first-release-lock.ts` implements the lock
  * of 0.1, and this file implements the lock of 0.2 and 0.3, which is a small LMDB environment in
  * the same subdirectory. Each process registers there as a reader, which LMDB backs with a kernel
  * file lock, and a write transaction decides which process owns the directory. That lock is not
@@ -20,7 +20,7 @@ import { errnoOf, FileError, removeFile, resolveLinks, withSafeFiles } from '@ca
 import { type FolderLock, type Holder, lockFolder } from '@cairn/platform/lock';
 import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
-import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
+import { mayHaveFirstLock, takeFirstLock } from './legacy/first-release-lock.ts';
 import { DATA_FILE, LMDB_FILES, loadLmdb } from './lmdb-file.ts';
 import { checkBeforeOpening } from './startup-check.ts';
 

@@ -8,7 +8,6 @@ export {
   type DiskRange,
   type DiskRecord,
 } from './disk.ts';
-export { downgradeData, downgradeSteps } from './downgrade.ts';
 export {
   assert,
   damagedRecord,
@@ -17,8 +16,9 @@ export {
   type StoreErrorCode,
   type StoreErrorDetails,
 } from './errors.ts';
-export { returnToFirstRelease } from './first-release/return.ts';
 export type { IndexStatistics } from './id-index/id-index.ts';
+export { downgradeData, downgradeSteps } from './legacy/downgrade.ts';
+export { returnToFirstRelease } from './legacy/first-release-return.ts';
 export { type FileDisk, openLmdbDisk } from './lmdb-disk.ts';
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './restore.ts';

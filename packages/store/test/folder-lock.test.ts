@@ -7,7 +7,7 @@ import { type FolderLock, lockFolder } from '@cairn/platform/lock';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { pretendPlatform } from '../../../test/support/pretend-platform.ts';
 import { lockDirectory } from '../src/directory-lock.ts';
-import { downgradeData } from '../src/downgrade.ts';
+import { downgradeData } from '../src/legacy/downgrade.ts';
 import { openLmdbDisk } from '../src/lmdb-disk.ts';
 import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
 

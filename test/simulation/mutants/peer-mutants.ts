@@ -26,7 +26,7 @@ export const peerMutants: readonly Mutant[] = [
     name: 'any seal proves',
     bug: 'one word forever',
     does: 'an orderer accepts a forged record of its own acknowledgement',
-    file: 'packages/orderer/src/peers/lost-data.ts',
+    file: 'packages/orderer/src/joining/lost-data.ts',
     find: 'if (!this.#seal.isOwn(channel.channelId, notice))',
     replace: 'if (false)',
     expects: ['I-21'],

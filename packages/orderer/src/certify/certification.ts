@@ -28,10 +28,10 @@ import {
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
-import { STEP_MS } from '../background-work.ts';
 import { Reads } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import { STEP_MS } from '../resources/background-work.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { ChannelTree } from './channel-tree.ts';
 import { CheckpointSignatures, type Collected, type SignedHead } from './checkpoint-signatures.ts';
 import { Contradictions, type ForkSuspicions } from './contradictions.ts';

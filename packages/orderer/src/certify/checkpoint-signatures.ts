@@ -29,7 +29,7 @@ import {
   verifyCosignature,
 } from '@cairn/ledger';
 import type { Head } from '../frames/index.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** A tree size and root, signed by a voter. */
 export type SignedHead = Omit<Head, 'channelId'>;

@@ -33,7 +33,7 @@ import {
   verifierOf,
 } from '@cairn/ledger';
 import type { Conflict } from '../blocks/chain-log.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
 

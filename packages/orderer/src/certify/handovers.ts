@@ -55,7 +55,7 @@ import {
   utf8Decode,
   votersOf,
 } from '@cairn/ledger';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import type { CheckpointSignatures } from './checkpoint-signatures.ts';
 
 type Signed = Pick<Cosignature, 'publicKey'>;

@@ -18,7 +18,7 @@
 import { type Checkpoint, formatOrigin, type Hash } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
 import type { LogPoint } from '../blocks/chain-log.ts';
-import { type ChannelRecord, ownNodeIn } from '../record/record.ts';
+import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
 

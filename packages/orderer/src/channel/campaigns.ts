@@ -3,7 +3,7 @@
  * while this orderer is drained or cannot write. Raft still decides every election.
  */
 import { type MemberId, NO_MEMBER } from '@cairn/raft';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
 const OTHERS_FIRST_ELECTIONS = 4;

@@ -5,7 +5,7 @@
  * An input (a message, a tick, a submission, a completed write or one of a component's timers)
  * changes state and marks the channel dirty. `runTurn` then does all work that has become possible,
  * in this order: propose, send, write, apply. The channel's components share one `ChannelRecord`
- * (`record/record.ts`) and hold no reference to the channel itself. Nothing here blocks: time,
+ * (`state/channel-record.ts`) and hold no reference to the channel itself. Nothing here blocks: time,
  * randomness, the bus and the disk are all injected.
  *
  * Invariants, in addition to those in `replica.ts`:
@@ -43,7 +43,7 @@ import {
   type Term,
 } from '@cairn/raft';
 import type { ScrubPosition, ScrubStep } from '@cairn/store';
-import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
+import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import { encodeHeaderReply } from '../blocks/block-json.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
@@ -55,17 +55,17 @@ import { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
 import type { CommitNotice, Heartbeat } from '../frames/index.ts';
 import type { Clock } from '../ports.ts';
-import type { LeaderStatus } from '../record/leader-status.ts';
-import type { ChannelHost, ChannelLink } from '../record/orderer-services.ts';
-import type { PeerActivity } from '../record/peer-activity.ts';
-import { type ChannelProblem, type ChannelState, isDataLost } from '../record/problem.ts';
-import type { Quiescence } from '../record/quiescence.ts';
-import type { QuorumCheckCallback } from '../record/quorum-checks.ts';
-import type { ChannelRecord } from '../record/record.ts';
-import type { ChannelTime } from '../record/time.ts';
 import type { UnreadOrderer } from '../release.ts';
 import { ChannelRepair } from '../repair/channel-repair.ts';
 import type { KnownDamage } from '../repair/known-damage.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
+import type { ChannelHost, ChannelLink } from '../state/orderer-services.ts';
+import type { PeerActivity } from '../state/peer-activity.ts';
+import { type ChannelProblem, type ChannelState, isDataLost } from '../state/problem.ts';
+import type { Quiescence } from '../state/quiescence.ts';
+import type { QuorumCheckCallback } from '../state/quorum-checks.ts';
+import type { ChannelTime } from '../state/time.ts';
 import type { ChannelIdentity } from '../submissions/reply-writer.ts';
 import { type ReplyToRequest, SubmitRequest, type SubmittedFrame } from '../submissions/request.ts';
 import {
@@ -76,7 +76,7 @@ import {
 import type { ChannelCounters } from '../telemetry.ts';
 import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
-import { JoiningNodes, type JoinRequest } from './joining.ts';
+import { JoiningNodes, type JoinRequest } from './join-requests.ts';
 import { Leadership } from './leadership.ts';
 import { Membership, UNNAMED } from './membership.ts';
 import { LINGER_TIMEOUT_MS_MIN, Proposer } from './proposer.ts';

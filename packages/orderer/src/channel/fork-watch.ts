@@ -15,8 +15,8 @@ import { equalBytes } from '@cairn/ledger';
 import { type MemberId, toIndex } from '@cairn/raft';
 import type { Conflict } from '../blocks/chain-log.ts';
 import type { CommitNotice, CommittedPoint } from '../frames/index.ts';
-import type { ChannelProblem } from '../record/problem.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
+import type { ChannelProblem } from '../state/problem.ts';
 
 /** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
 const ASK_EVERY_MS = 200;

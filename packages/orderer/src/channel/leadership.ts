@@ -1,6 +1,6 @@
 /** Transfers a channel's leadership away from this orderer, and chooses the successor. */
 import { type MemberId, NO_MEMBER, type RaftStatus } from '@cairn/raft';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import type { Membership } from './membership.ts';
 
 /**

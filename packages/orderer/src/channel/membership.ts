@@ -2,7 +2,7 @@
  * Tracks which node of a channel this orderer is. A node is identified by its data directory.
  *
  * The configuration lists the nodes. A directory that is not listed yet receives blocks and asks to
- * join (`joining.ts`). Until then it has no id, and never votes or campaigns. A removed node still
+ * join (`join-requests.ts`). Until then it has no id, and never votes or campaigns. A removed node still
  * serves reads addressed to it by name, and rejects submissions as a follower does. It also answers
  * vote requests, because a candidate that has not learned of the removal might still need its vote.
  */
@@ -10,7 +10,7 @@ import { type ChannelConfig, type ConfigAt, nodeOf } from '@cairn/ledger';
 import { type Index, type MemberId, NO_MEMBER, toIndex, toMemberId } from '@cairn/raft';
 import type { FrameSender } from '../blocks/chain-log.ts';
 import { StartError } from '../errors.ts';
-import { type ChannelRecord, type Identity, ownNodeIn } from '../record/record.ts';
+import { type ChannelRecord, type Identity, ownNodeIn } from '../state/channel-record.ts';
 
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNNAMED = toMemberId(0xffff_ffff);

@@ -7,7 +7,7 @@
 import { type Crypto, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
 import { StartError } from '../errors.ts';
-import type { Identity } from '../record/record.ts';
+import type { Identity } from '../state/channel-record.ts';
 import { otherKeyIn } from './membership.ts';
 
 export interface Pin {

@@ -28,12 +28,12 @@ import type { ProposeResult } from '@cairn/raft';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { decideBatch } from '../submissions/batcher.ts';
 import { bodyParts } from '../submissions/queue.ts';
 import type { Submissions } from '../submissions/submissions.ts';
 import { countReason } from '../telemetry.ts';
-import type { JoiningNodes } from './joining.ts';
+import type { JoiningNodes } from './join-requests.ts';
 import type { Replica } from './replica.ts';
 
 export interface ProposerNeeds {

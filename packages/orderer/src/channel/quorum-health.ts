@@ -1,6 +1,6 @@
 /** Reports whether a quorum of a channel's voters is responding, up to date and able to write. */
 import { type MemberId, majorityOf } from '@cairn/raft';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 export class QuorumHealth {
   readonly #channel: ChannelRecord;

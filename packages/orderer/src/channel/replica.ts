@@ -25,7 +25,7 @@ import {
 import type { ChannelWrite, IndexBatch } from '@cairn/store';
 import type { AppendMessage, AppendVerdict, ChainLog, LogEntry } from '../blocks/chain-log.ts';
 import { assert } from '../errors.ts';
-import { type ChannelRecord, ownNodeIn } from '../record/record.ts';
+import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
 
 /**

@@ -39,7 +39,7 @@ import {
 import { type MemberId, majorityOf } from '@cairn/raft';
 import type { ErrorCode, Receipt } from '@cairn/transport';
 import type { Certification } from '../certify/certification.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import type { Proposer } from './proposer.ts';
 

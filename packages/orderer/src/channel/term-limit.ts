@@ -13,7 +13,7 @@
  * Invariant: no matter which terms members send, the group never runs out of terms for elections.
  */
 import { type Message, majorityOf, termsExplained, termsExplainedMax, votersOf } from '@cairn/raft';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** Older versions accepted terms up to this value from any member. */
 const RAISED_MAX = 2 ** 52;

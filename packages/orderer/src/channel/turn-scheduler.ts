@@ -13,7 +13,7 @@ import type { HardState, Index } from '@cairn/raft';
 import type { ChannelWrite, Store } from '@cairn/store';
 import { assert } from '../errors.ts';
 import type { Clock } from '../ports.ts';
-import { problemOf } from '../record/problem.ts';
+import { problemOf } from '../state/problem.ts';
 import type { StoreObserver } from '../telemetry.ts';
 import type { Channel } from './channel.ts';
 

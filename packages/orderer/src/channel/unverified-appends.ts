@@ -24,7 +24,7 @@ import {
 } from '@cairn/ledger';
 import type { Entry } from '@cairn/raft';
 import type { AppendMessage } from '../blocks/chain-log.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** The number of non-empty appends that a leader sends without an acknowledgment. */
 const WAITING_MAX = 64;

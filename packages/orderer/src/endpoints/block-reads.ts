@@ -18,7 +18,7 @@
  */
 import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
-import type { FetchFailure } from '../archive/reading/block-fetcher.ts';
+import type { FetchFailure } from '../archive/block-fetcher.ts';
 import { damageIn } from '../blocks/damage.ts';
 import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
 import type { ChannelServices, EndpointContext, PendingRead, Reader } from './context.ts';

@@ -3,7 +3,7 @@
  * receipt if this orderer were behind: that a transaction or block does not exist, which block is
  * the latest, and how long the chain is.
  *
- * Only the leader can answer, and it must first pass a quorum check (`record/quorum-checks.ts`)
+ * Only the leader can answer, and it must first pass a quorum check (`state/quorum-checks.ts`)
  * that was started after the query arrived. Every other orderer asks the leader through its `info`
  * endpoint. Queries that arrive while a request is in flight share the next request, because the
  * pending reply may already be too old for them.

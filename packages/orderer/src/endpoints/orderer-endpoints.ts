@@ -34,8 +34,8 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../channel/bootstrap.ts';
-import { recover } from '../channel/recovery.ts';
+import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
+import { recover } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import { respondRefusal } from './replies.ts';

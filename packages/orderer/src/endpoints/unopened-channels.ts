@@ -19,7 +19,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
-import { type ChannelProblem, problemOf } from '../record/problem.ts';
+import { type ChannelProblem, problemOf } from '../state/problem.ts';
 import { respondRefusal } from './replies.ts';
 
 interface UnopenedChannel {

@@ -11,7 +11,7 @@
  *   heartbeat := channel id 32 | 1 | sender's node id u32 | term u64 | commit u64 | probe u64
  *              | channel id 32 | 2 | sender's node id u32 | term u64 | probe u64   (response)
  *
- * A `start` identifies one run of an orderer (see `peers/starts.ts`). The receiver's start is the
+ * A `start` identifies one run of an orderer (see `joining/starts.ts`). The receiver's start is the
  * latest one that the sender has stored for the receiver, or zeros if there is none.
  *
  * A hundred idle channels thus cost one message per peer and interval instead of a hundred. A frame

@@ -16,10 +16,10 @@ import {
   dropReasons,
   submissionCodes,
 } from '@cairn/transport';
-import type { ChannelPruner } from '../archive/pruning/channel-pruner.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { Orderer } from '../orderer.ts';
 import type { TrafficCount } from '../peers/traffic.ts';
+import type { ChannelPruner } from '../pruning/channel-pruner.ts';
 import { countReason, linkDropReasons, type ReasonCounts, verifyReasons } from '../telemetry.ts';
 import type { Surroundings } from './surroundings.ts';
 import type { Sample } from './weighted-histogram.ts';

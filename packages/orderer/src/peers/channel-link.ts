@@ -1,6 +1,6 @@
 /** Binds the orderer's peer components to one channel, which uses them as its `ChannelLink`. */
 import type { Channel } from '../channel/channel.ts';
-import type { ChannelLink } from '../record/orderer-services.ts';
+import type { ChannelLink } from '../state/orderer-services.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peers } from './peers.ts';
 

@@ -10,12 +10,12 @@
 import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import { type Heartbeat, HeartbeatFrameWriter, type SenderState } from '../frames/index.ts';
+import type { Starts } from '../joining/starts.ts';
 import type { FrameVersion } from '../release.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Publisher } from './publisher.ts';
-import type { Starts } from './starts.ts';
 
 /** Maximum number of challenges sent to one orderer per tick. */
 const GREETINGS_MAX = 5;
@@ -27,7 +27,7 @@ interface Beats {
 
 export interface HeartbeatSenderNeeds {
   readonly versions: PeerVersions;
-  readonly starts: Pick<Starts, 'marksFor'>;
+  readonly starts: Pick<Starts<Peer>, 'marksFor'>;
 }
 
 export class HeartbeatSender {

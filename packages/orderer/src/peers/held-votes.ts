@@ -10,8 +10,8 @@
 import { getOrCreate } from '@cairn/platform';
 import type { Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
+import { isAcknowledgement } from '../joining/acknowledgements.ts';
 import type { Clock } from '../ports.ts';
-import { isAcknowledgement } from './acknowledgements.ts';
 import type { Peer } from './peer.ts';
 
 export interface HeldVote {

@@ -40,12 +40,13 @@ import {
   type Reassembler,
   readMacs,
 } from '../frames/index.ts';
+import { isAcknowledgement } from '../joining/acknowledgements.ts';
+import type { Invitations } from '../joining/invitations.ts';
+import type { LostData } from '../joining/lost-data.ts';
+import type { Starts } from '../joining/starts.ts';
 import type { FrameVersion } from '../release.ts';
 import type { LinkDropReason } from '../telemetry.ts';
-import { isAcknowledgement } from './acknowledgements.ts';
 import type { ClockExchange } from './clock-exchange.ts';
-import type { Invitations } from './invitations.ts';
-import type { LostData } from './lost-data.ts';
 import type { NewerConfigs } from './newer-configs.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Outbound } from './outbound.ts';
@@ -53,7 +54,6 @@ import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Probes } from './probes.ts';
-import type { Starts } from './starts.ts';
 
 interface CheckedFrame {
   readonly frame: Frame;
@@ -75,7 +75,7 @@ export interface InboundNeeds {
   readonly table: PeerTable;
   readonly clocks: Pick<ClockExchange, 'received'>;
   readonly outbound: Outbound;
-  readonly starts: Pick<Starts, 'received'>;
+  readonly starts: Pick<Starts<Peer>, 'received'>;
   readonly probes: Pick<Probes, 'suspectLeader'>;
   readonly lostData: Pick<LostData, 'acknowledged' | 'checkMessage' | 'receiveProof'>;
   readonly invitations: Pick<Invitations, 'received' | 'receivedForData' | 'notifyIfRemoved'>;

@@ -19,7 +19,7 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import type { Channel } from '../channel/channel.ts';
-import type { BlockSource } from '../channel/invited-channels.ts';
+import type { BlockSource } from '../joining/invited-channels.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { ORDERERS_MAX, type PeerTable } from './peer-table.ts';
 

@@ -3,15 +3,15 @@
 import type { KeyPair } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
 import type { Subjects } from '@cairn/transport';
-import type { ChannelBootstrap } from '../channel/bootstrap.ts';
 import type { CatchUp } from '../channel/catch-up.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { TurnScheduler } from '../channel/turn-scheduler.ts';
 import type { TraceNotice } from '../frames/index.ts';
+import type { ChannelBootstrap } from '../joining/bootstrap.ts';
 import type { Ports } from '../ports.ts';
-import type { OrdererServices } from '../record/orderer-services.ts';
-import type { Identity } from '../record/record.ts';
 import type { Release } from '../release.ts';
+import type { Identity } from '../state/channel-record.ts';
+import type { OrdererServices } from '../state/orderer-services.ts';
 import type { Logger, OrdererTelemetry } from '../telemetry.ts';
 import type { Traffic } from './traffic.ts';
 

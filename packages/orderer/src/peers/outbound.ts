@@ -29,7 +29,8 @@ import {
   type AcceptedAppend,
   type AcknowledgementSeal,
   isAcknowledgement,
-} from './acknowledgements.ts';
+} from '../joining/acknowledgements.ts';
+import type { Starts } from '../joining/starts.ts';
 import { type Append, Appends } from './appends.ts';
 import { HeartbeatSender } from './heartbeat-sender.ts';
 import { HeldVotes, isPromise, isVote } from './held-votes.ts';
@@ -38,12 +39,11 @@ import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import { Publisher } from './publisher.ts';
-import type { Starts } from './starts.ts';
 
 export interface OutboundNeeds {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
-  readonly starts: Pick<Starts, 'marksFor' | 'mayPromise'>;
+  readonly starts: Pick<Starts<Peer>, 'marksFor' | 'mayPromise'>;
   readonly seal: AcknowledgementSeal;
 }
 

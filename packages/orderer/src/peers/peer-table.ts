@@ -43,11 +43,6 @@ const LISTED_TICKS = 10;
  * many names.
  */
 export const ORDERERS_MAX = 1_000;
-/**
- * This limit exceeds the number of voters in a channel. It is needed because an orderer can claim
- * any node id.
- */
-export const NODES_MAX = 64;
 
 export class PeerTable {
   readonly #orderer: PeerTableNeeds;

@@ -5,24 +5,26 @@
  * this folder handles one concern, such as detecting a lost data directory. Work on a channel runs
  * inside `TurnScheduler.guard`, so a fault stops only that channel.
  */
+
 import { utf8 } from '@cairn/ledger';
 import { contentTypes, headerNames } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import type { BlockSource } from '../channel/invited-channels.ts';
+import { AcknowledgementSeal } from '../joining/acknowledgements.ts';
+import { Invitations } from '../joining/invitations.ts';
+import type { BlockSource } from '../joining/invited-channels.ts';
+import { LostData } from '../joining/lost-data.ts';
+import { Starts } from '../joining/starts.ts';
 import { Repairs } from '../repair/repairs.ts';
 import { Scrub } from '../repair/scrub.ts';
-import { AcknowledgementSeal } from './acknowledgements.ts';
 import { ClockExchange } from './clock-exchange.ts';
 import { Inbound } from './inbound.ts';
-import { Invitations } from './invitations.ts';
-import { LostData } from './lost-data.ts';
 import { type FetchBlock, NewerConfigs } from './newer-configs.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Outbound } from './outbound.ts';
+import type { Peer } from './peer.ts';
 import { PeerTable } from './peer-table.ts';
 import { PeerVersions } from './peer-versions.ts';
 import { Probes } from './probes.ts';
-import { Starts } from './starts.ts';
 
 const FETCH_TIMEOUT_MS = 2_000;
 
@@ -32,7 +34,7 @@ export class Peers {
   readonly outbound: Outbound;
   readonly #orderer: OrdererRecord;
   readonly #clockExchange: ClockExchange;
-  readonly #starts: Starts;
+  readonly #starts: Starts<Peer>;
   readonly #invitations: Invitations;
   readonly #inbound: Inbound;
   readonly #probes: Probes;

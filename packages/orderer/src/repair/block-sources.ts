@@ -1,6 +1,6 @@
 /** The places that can supply a copy of a damaged block: members, archives and this disk. */
 import { decodeBlock, LedgerError, toHex } from '@cairn/ledger';
-import { isOfFile } from '../archive/reading/archives.ts';
+import { isOfFile } from '../archive/archives.ts';
 import type { RepairedChannel } from './repaired-channel.ts';
 
 const ARCHIVE_READ_BYTES = 64 * 1024;

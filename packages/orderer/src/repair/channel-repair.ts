@@ -14,7 +14,7 @@
  * The mark is removed only in the healthy state, so a restart never hides a problem.
  */
 import { ID_INDEX, SCRUB_PARTS, SCRUB_START, type ScrubPosition } from '@cairn/store';
-import { STEP_MS } from '../background-work.ts';
+import { STEP_MS } from '../resources/background-work.ts';
 import { IndexRebuild } from './index-rebuild.ts';
 import { RepairPass } from './repair-pass.ts';
 import type { RepairedChannel } from './repaired-channel.ts';

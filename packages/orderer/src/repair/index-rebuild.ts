@@ -7,8 +7,8 @@
  */
 import { leavesOf } from '@cairn/ledger';
 import type { IndexBatch, IndexSource } from '@cairn/store';
-import { STEP_MS } from '../background-work.ts';
 import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
+import { STEP_MS } from '../resources/background-work.ts';
 import type { RepairedChannel } from './repaired-channel.ts';
 
 const BATCH_IDS = 5_000;

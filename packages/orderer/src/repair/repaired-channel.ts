@@ -1,9 +1,9 @@
 /** The parts of a channel's record that repair uses. */
-import type { Archives } from '../archive/reading/archives.ts';
-import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
+import type { Archives } from '../archive/archives.ts';
+import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import type { ChainRecord, ChannelBlocks } from '../blocks/channel-blocks.ts';
-import type { DiskReserve } from '../disk-reserve.ts';
 import type { Clock } from '../ports.ts';
+import type { DiskReserve } from '../resources/disk-reserve.ts';
 import type { ChannelCounters, Logger } from '../telemetry.ts';
 import type { KnownDamage } from './known-damage.ts';
 

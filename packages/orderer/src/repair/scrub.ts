@@ -4,8 +4,8 @@
  */
 import type { ScrubPosition, ScrubStep, Store } from '@cairn/store';
 import type { DamageReports } from '../blocks/damage.ts';
-import type { DiskReserve } from '../disk-reserve.ts';
 import type { Ports } from '../ports.ts';
+import type { DiskReserve } from '../resources/disk-reserve.ts';
 
 interface Channel {
   readonly name: string;

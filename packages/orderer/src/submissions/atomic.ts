@@ -22,7 +22,7 @@
 import { bodyBytesMax, utf8, type WriteRules } from '@cairn/ledger';
 import { type BatchConflict, errorRow } from '@cairn/transport';
 import { equalMarks, leafMarkOf } from '../blocks/leaf-mark.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
 import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts';
 import type { SubmitRequest } from './request.ts';

@@ -14,7 +14,7 @@
  * transactions go into the block. `Proposer` also applies the linger hint, which can postpone a cut.
  */
 import type { BatchConfig } from '@cairn/ledger';
-import type { PipelineLimits } from '../record/orderer-services.ts';
+import type { PipelineLimits } from '../state/orderer-services.ts';
 
 export type BlockCapacity = Pick<BatchConfig, 'maxTransactions' | 'preferredBytes'>;
 

@@ -21,7 +21,7 @@
  *   or cannot read its id index
  *
  * A confirmed leader's log contains every entry that can still commit, and the leader has already
- * searched that log for the id (`record/quorum-checks.ts`).
+ * searched that log for the id (`state/quorum-checks.ts`).
  */
 import {
   type BatchConflict,
@@ -34,7 +34,7 @@ import {
 } from '@cairn/transport';
 import { equalMarks, type LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
 import { type Refused, refusedAs } from './reply-writer.ts';
 import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';

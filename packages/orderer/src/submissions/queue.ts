@@ -16,7 +16,7 @@ import { TRANSACTIONS_MAX } from '@cairn/ledger';
 import { Lanes } from '@cairn/transport';
 import { IdTable, NO_PLACE } from '../blocks/id-table.ts';
 import { assert } from '../errors.ts';
-import type { QueueLimits } from '../record/orderer-services.ts';
+import type { QueueLimits } from '../state/orderer-services.ts';
 import { type BlockCapacity, countToCut } from './batcher.ts';
 import type { SubmitRequest } from './request.ts';
 

@@ -38,7 +38,7 @@ import type { Index, Term } from '@cairn/raft';
 import { type SubmissionCode, VERIFY_BATCH_SIZE } from '@cairn/transport';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
 import { locationIn } from '../blocks/transaction-lookup.ts';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
 import { AtomicBatches, brokenBatchRule } from './atomic.ts';
 import { Deadlines } from './deadlines.ts';

@@ -13,7 +13,7 @@
  */
 import { authorAt, mayWrite, type SignedMessage } from '@cairn/ledger';
 import { Allowance, Lanes } from '@cairn/transport';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
 

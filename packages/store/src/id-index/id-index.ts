@@ -14,10 +14,10 @@
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
 import { TABLES } from '../keys.ts';
+import { legacyPageOf } from '../legacy/id-table.ts';
 import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubRead } from '../scrub-position.ts';
 import type { ChannelPlace, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
 import type { FilterBudget } from './filters.ts';
-import { legacyPageOf } from './legacy-table.ts';
 import { IndexLookup } from './lookup.ts';
 import {
   blocksToRebuild,

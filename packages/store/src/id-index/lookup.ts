@@ -6,10 +6,10 @@
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
 import type { Disk } from '../disk.ts';
 import { TABLES } from '../keys.ts';
+import { legacyPageOf } from '../legacy/id-table.ts';
 import type { ChannelPlace, IndexedTransaction } from '../types.ts';
 import { type FilterBudget, RunFilter } from './filters.ts';
 import { IdHash } from './hash.ts';
-import { legacyPageOf } from './legacy-table.ts';
 import { isMigrating, LEGACY_PAGE, type Searchable } from './manifest.ts';
 import { findRecord, readChecked } from './pages.ts';
 import { ENTRY_BYTES, highAt, lowAt, pageAt, type Run, viewOf } from './runs.ts';

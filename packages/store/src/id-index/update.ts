@@ -15,10 +15,10 @@ import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
 import { numberedKey, TABLES, tableRange } from '../keys.ts';
+import { legacyPagesAfter } from '../legacy/id-table.ts';
 import { CHECKSUM_BYTES } from '../records.ts';
 import type { ChannelPlace, IndexBatch, IndexSource } from '../types.ts';
 import { IdHash } from './hash.ts';
-import { legacyPagesAfter } from './legacy-table.ts';
 import {
   blocksToRebuild,
   DECODED_BLOCK_BYTES,

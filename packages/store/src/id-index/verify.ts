@@ -6,9 +6,9 @@
  */
 import type { Disk } from '../disk.ts';
 import { TABLES } from '../keys.ts';
+import { legacyPagesAfter } from '../legacy/id-table.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { IdHash } from './hash.ts';
-import { legacyPagesAfter } from './legacy-table.ts';
 import { LEGACY_PAGE, type Manifest } from './manifest.ts';
 import { damagedIndex, idOfRecord, readChecked, recordEnd } from './pages.ts';
 import {

@@ -22,7 +22,7 @@ import {
   type ArchiveAnswer,
   type ArchiveSettings,
   type Ports,
-} from '../../ports.ts';
+} from '../ports.ts';
 
 const BACKOFF_MS = 3_000;
 /** Number of files whose length tables are cached. */

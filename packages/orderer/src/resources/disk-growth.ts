@@ -10,7 +10,7 @@
  * The counters are saved every ten minutes and at shutdown, so a crash loses at most ten minutes.
  */
 import type { Disk, Store } from '@cairn/store';
-import type { Clock } from './ports.ts';
+import type { Clock } from '../ports.ts';
 
 export interface DiskGrowthNeeds {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;

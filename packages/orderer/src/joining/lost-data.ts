@@ -17,10 +17,13 @@ import type { MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import { type SealedAcknowledgement, sealBytes } from '../frames/index.ts';
 import type { AcceptedAppend, AcknowledgementSeal } from './acknowledgements.ts';
-import type { OrdererRecord } from './orderer-record.ts';
-import type { Outbound } from './outbound.ts';
-import { NODES_MAX } from './peer-table.ts';
+import type { JoiningOrderer, NoticeSender } from './joining-orderer.ts';
 
+/**
+ * This limit exceeds the number of voters in a channel. It is needed because an orderer can claim
+ * any node id.
+ */
+const NODES_MAX = 64;
 const REMEDY =
   'This orderer neither votes nor acknowledges until it rejoins as a new node, which happens automatically if a majority of the members is up';
 
@@ -29,13 +32,13 @@ type Remembered = {
 };
 
 export class LostData {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: JoiningOrderer;
   readonly #seal: AcknowledgementSeal;
-  readonly #outbound: Outbound;
+  readonly #outbound: NoticeSender;
   /** The latest acknowledgement from each member, kept for the lifetime of this process. */
   readonly #newest = new WeakMap<Channel, Map<MemberId, Remembered>>();
 
-  constructor(orderer: OrdererRecord, seal: AcknowledgementSeal, outbound: Outbound) {
+  constructor(orderer: JoiningOrderer, seal: AcknowledgementSeal, outbound: NoticeSender) {
     this.#orderer = orderer;
     this.#seal = seal;
     this.#outbound = outbound;

@@ -10,10 +10,10 @@
  */
 import { readAscii } from '@cairn/ledger';
 import type { Disk, DiskRecord } from '../disk.ts';
+import { damagedIndex, idOfRecord } from '../id-index/pages.ts';
 import { legacyIndexKey, REST_AT, TABLES, tableRange } from '../keys.ts';
 import { CHECKSUM_BYTES, isSound } from '../records.ts';
 import type { ChannelPlace } from '../types.ts';
-import { damagedIndex, idOfRecord } from './pages.ts';
 
 export interface LegacyPage {
   readonly lower: string;

@@ -3,7 +3,7 @@
  * and each is followed by a pause of the same length. Maintenance therefore takes at most half of
  * the CPU time, however many channels need it.
  */
-import type { Clock } from './ports.ts';
+import type { Clock } from '../ports.ts';
 
 /** A step should return once it has run for this long. */
 export const STEP_MS = 10;

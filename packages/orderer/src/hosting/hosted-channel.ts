@@ -5,20 +5,20 @@
  * call their functions while it is being opened.
  */
 import type { ChannelStore } from '@cairn/store';
-import type { Pruner } from './archive/pruning/pruner.ts';
-import type { BackgroundWork } from './background-work.ts';
-import type { Channel } from './channel/channel.ts';
-import { openChannel } from './channel/open.ts';
-import { ChannelEndpoints } from './endpoints/channel-endpoints.ts';
-import type { EndpointServices } from './endpoints/context.ts';
-import type { LiveStates } from './endpoints/live-states.ts';
-import { createLink } from './peers/channel-link.ts';
-import type { OrdererRecord } from './peers/orderer-record.ts';
-import type { Peers } from './peers/peers.ts';
-import type { Signatures } from './ports.ts';
-import type { ChannelHost } from './record/orderer-services.ts';
-import { problemOf } from './record/problem.ts';
-import { silentChannelObserver } from './telemetry.ts';
+import type { Channel } from '../channel/channel.ts';
+import { openChannel } from '../channel/open.ts';
+import { ChannelEndpoints } from '../endpoints/channel-endpoints.ts';
+import type { EndpointServices } from '../endpoints/context.ts';
+import type { LiveStates } from '../endpoints/live-states.ts';
+import { createLink } from '../peers/channel-link.ts';
+import type { OrdererRecord } from '../peers/orderer-record.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { Signatures } from '../ports.ts';
+import type { Pruner } from '../pruning/pruner.ts';
+import type { BackgroundWork } from '../resources/background-work.ts';
+import type { ChannelHost } from '../state/orderer-services.ts';
+import { problemOf } from '../state/problem.ts';
+import { silentChannelObserver } from '../telemetry.ts';
 import type { Ticker } from './ticker.ts';
 
 /** The orderer-wide components that serve every open channel. */

@@ -3,7 +3,7 @@
  * about their removal.
  *
  * An unresponsive member might be newly added, might have lost its data directory, or might be
- * down. The leader invites it in every case, and `channel/joining.ts` handles its reply.
+ * down. The leader invites it in every case, and `channel/join-requests.ts` handles its reply.
  *
  * An orderer that was removed while it was down still requests votes, and is told of its removal in
  * reply. It then stops serving the shared read subjects until it knows a leader, because the
@@ -17,9 +17,8 @@
 import { nodeOf, nodeSigningBytes } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
-import { isDataLost } from '../record/problem.ts';
-import type { OrdererRecord } from './orderer-record.ts';
-import type { Outbound } from './outbound.ts';
+import { isDataLost } from '../state/problem.ts';
+import type { JoiningOrderer, NoticeSender } from './joining-orderer.ts';
 
 /** Interval between invitations, in 100 ms ticks. */
 const EVERY_TICKS = 10;
@@ -38,8 +37,8 @@ interface Invited {
 }
 
 export class Invitations {
-  readonly #orderer: OrdererRecord;
-  readonly #outbound: Outbound;
+  readonly #orderer: JoiningOrderer;
+  readonly #outbound: NoticeSender;
   #ticks = 0;
   /**
    * Channels answered in this tick. Signing a reply to every frame of a flood would be too
@@ -49,7 +48,7 @@ export class Invitations {
   /** The current series of consecutive invitations, by channel name. */
   readonly #invited = new Map<string, Invited>();
 
-  constructor(orderer: OrdererRecord, outbound: Outbound) {
+  constructor(orderer: JoiningOrderer, outbound: NoticeSender) {
     this.#orderer = orderer;
     this.#outbound = outbound;
   }

@@ -24,10 +24,10 @@ import {
 } from '@cairn/ledger';
 import { clauseOf, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
-import type { Channel } from '../../channel/channel.ts';
-import type { ArchiveAnswer, ArchiveSettings, Random } from '../../ports.ts';
-import type { Logger } from '../../telemetry.ts';
-import { archivedFileOf, isLack, isOfFile, isUnproved, newQuestion } from '../reading/archives.ts';
+import { archivedFileOf, isLack, isOfFile, isUnproved, newQuestion } from '../archive/archives.ts';
+import type { Channel } from '../channel/channel.ts';
+import type { ArchiveAnswer, ArchiveSettings, Random } from '../ports.ts';
+import type { Logger } from '../telemetry.ts';
 import { ArchivedCopy, type Doubt } from './archived-copy.ts';
 import { type BlocksToRead, type ReadBackNeeds, type ReadOutcome, readBack } from './read-back.ts';
 

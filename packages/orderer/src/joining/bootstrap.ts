@@ -9,7 +9,7 @@
  * acknowledgements.
  *
  * - An orderer never creates a genesis block. It starts a channel that is not prepared on its disk
- *   only when the leader invites it (`peers/invitations.ts`), and then as a non-voting node whose
+ *   only when the leader invites it (`joining/invitations.ts`), and then as a non-voting node whose
  *   data directory is in no configuration. `invited-channels.ts` decides which invitations to
  *   accept.
  * - The steps for one channel run sequentially. Each is idempotent and is answered once it is
@@ -36,12 +36,12 @@ import {
 import type { ChannelPlace, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn } from '../blocks/damage.ts';
+import type { Channel } from '../channel/channel.ts';
+import { otherKeyIn } from '../channel/membership.ts';
 import { refusedWith } from '../errors.ts';
-import { type Identity, ownNodeIn } from '../record/record.ts';
+import { type Identity, ownNodeIn } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import type { Channel } from './channel.ts';
 import { InvitedChannels, type InvitedNeeds } from './invited-channels.ts';
-import { otherKeyIn } from './membership.ts';
 
 export interface ChannelBootstrapNeeds extends InvitedNeeds {
   /**

@@ -17,9 +17,9 @@
  * early.
  */
 import type { Cancellable } from '@cairn/platform';
-import type { Channel } from './channel/channel.ts';
-import type { Clock } from './ports.ts';
-import { TickCount } from './record/quiescence.ts';
+import type { Channel } from '../channel/channel.ts';
+import type { Clock } from '../ports.ts';
+import { TickCount } from '../state/quiescence.ts';
 
 const PHASES = 10;
 /** Number of channels added to a phase before the next phase is used. */

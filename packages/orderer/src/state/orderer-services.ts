@@ -3,16 +3,16 @@
 import type { Crypto, Signer } from '@cairn/ledger';
 import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelWrite } from '@cairn/store';
-import type { Archives } from '../archive/reading/archives.ts';
-import type { BlockCache } from '../archive/reading/block-cache.ts';
-import type { DiskGrowth } from '../disk-growth.ts';
-import type { DiskReserve } from '../disk-reserve.ts';
+import type { Archives } from '../archive/archives.ts';
+import type { BlockCache } from '../archive/block-cache.ts';
 import type { CommitNotice, Head } from '../frames/index.ts';
-import type { LeaderSpread } from '../leader-spread.ts';
 import type { Signatures } from '../ports.ts';
 import type { OtherReleases } from '../release.ts';
+import type { DiskGrowth } from '../resources/disk-growth.ts';
+import type { DiskReserve } from '../resources/disk-reserve.ts';
+import type { LeaderSpread } from '../resources/leader-spread.ts';
+import type { SigningPace } from '../resources/signing-pace.ts';
 import type { ChannelObserver, Logger } from '../telemetry.ts';
-import type { SigningPace } from './signing-pace.ts';
 
 export interface QueueLimits {
   readonly transactionsMax: number;

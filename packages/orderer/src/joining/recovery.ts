@@ -40,10 +40,10 @@ import type { ChannelUpdate, EntryToWrite } from '@cairn/store';
 import type { RecoverReply } from '@cairn/transport';
 import type { LogPoint } from '../blocks/chain-log.ts';
 import { nextBlock } from '../blocks/next-block.ts';
+import type { Channel } from '../channel/channel.ts';
 import type { Ports } from '../ports.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { type ChannelBootstrap, noDataMessage, type StepRefusal } from './bootstrap.ts';
-import type { Channel } from './channel.ts';
 
 /** The orderer that continues alone. */
 interface Survivor {

@@ -16,8 +16,8 @@
  * be reused while a backup is running.
  */
 
-import type { Clock } from './ports.ts';
-import type { Logger } from './telemetry.ts';
+import type { Clock } from '../ports.ts';
+import type { Logger } from '../telemetry.ts';
 
 export interface DiskReserveNeeds {
   readonly reserveBytes: number;

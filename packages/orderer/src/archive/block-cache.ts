@@ -7,7 +7,7 @@
  * separate wait queue, and the queues are served round-robin.
  */
 import { Lanes } from '@cairn/transport';
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../ports.ts';
 
 export const BLOCK_CACHE_BYTES = 32 * 1024 * 1024;
 /**

@@ -10,10 +10,10 @@
  * - A channel that has just changed its leader is not moved again for a while.
  */
 import type { DrainReply, ErrorCode } from '@cairn/transport';
-import type { Channel } from './channel/channel.ts';
-import type { Leadership } from './channel/leadership.ts';
-import type { OrdererRecord } from './peers/orderer-record.ts';
-import type { Logger } from './telemetry.ts';
+import type { Channel } from '../channel/channel.ts';
+import type { Leadership } from '../channel/leadership.ts';
+import type { OrdererRecord } from '../peers/orderer-record.ts';
+import type { Logger } from '../telemetry.ts';
 
 const PAUSE_MS = 2_000;
 const LED_MS_MIN = 5_000;

@@ -24,7 +24,7 @@ import { changeData } from '../lmdb-disk.ts';
 import { allIn, readChannelState } from '../reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_RUNS, isSound, put } from '../records.ts';
 import type { ChannelPlace } from '../types.ts';
-import { firstState } from './format.ts';
+import { firstState } from './first-release-format.ts';
 
 /**
  * The last bytes of a config block with a version 1 document. Canonical JSON sorts this field last.

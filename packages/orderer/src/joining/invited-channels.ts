@@ -19,8 +19,8 @@ import {
   votersOf,
 } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
-import type { Identity } from '../record/record.ts';
-import type { Channel } from './channel.ts';
+import type { Channel } from '../channel/channel.ts';
+import type { Identity } from '../state/channel-record.ts';
 
 /**
  * The maximum number of pending invitations from any one orderer. An invitation is pending until

@@ -14,8 +14,8 @@ import { toHex } from '@cairn/ledger';
 import type { Cancellable, NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
 import { UNNAMED_USER } from '@cairn/transport';
-import { refusedBecause } from '../../errors.ts';
-import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../../ports.ts';
+import { refusedBecause } from '../errors.ts';
+import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../ports.ts';
 import { Archives, isLack } from './archives.ts';
 import type { BlockCache, CacheEntry } from './block-cache.ts';
 

@@ -7,11 +7,11 @@
 
 import type { NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
-import type { Channel } from '../../channel/channel.ts';
-import type { PruningInfo } from '../../endpoints/context.ts';
-import type { OrdererRecord } from '../../peers/orderer-record.ts';
-import type { Archive, ArchiveSettings } from '../../ports.ts';
-import { isOfFile, type WantedBlocks } from '../reading/archives.ts';
+import { isOfFile, type WantedBlocks } from '../archive/archives.ts';
+import type { Channel } from '../channel/channel.ts';
+import type { PruningInfo } from '../endpoints/context.ts';
+import type { OrdererRecord } from '../peers/orderer-record.ts';
+import type { Archive, ArchiveSettings } from '../ports.ts';
 import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './channel-pruner.ts';
 
 interface Backoff {

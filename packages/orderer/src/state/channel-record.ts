@@ -8,7 +8,7 @@
 
 import type { Block, ChannelConfig } from '@cairn/ledger';
 import { type MemberId, toMemberId } from '@cairn/raft';
-import type { BlockFetcher } from '../archive/reading/block-fetcher.ts';
+import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import type { AuthorSignatures } from '../blocks/author-signatures.ts';
 import type { ChainRecord } from '../blocks/channel-blocks.ts';
 import type { KeyVersions } from '../blocks/key-versions.ts';

@@ -25,11 +25,18 @@
 import { equalBytes } from '@cairn/ledger';
 import type { PeerStart, Store } from '@cairn/store';
 import { type HeartbeatFrame, NO_START, type StartMark } from '../frames/index.ts';
+import type { Ports } from '../ports.ts';
 import type { AcknowledgementSeal } from './acknowledgements.ts';
-import type { OrdererRecord } from './orderer-record.ts';
-import type { Peer } from './peer.ts';
 
-export interface StartsNeeds {
+/** The part of `Peer` that concerns starts. */
+interface StartingPeer {
+  readonly name: string;
+  readonly publicKey: Uint8Array;
+  directory: number | null;
+  hasStoredStart: boolean;
+}
+
+export interface StartsNeeds<Peer> {
   readonly seal: AcknowledgementSeal;
   /**
    * Sends another orderer a heartbeat frame immediately, to confirm that its start record is stored
@@ -59,9 +66,9 @@ const NUMBERS = 2 ** 32;
 /** No channel has this id. */
 const NO_CHANNEL = new Uint8Array(32);
 
-export class Starts {
+export class Starts<Peer extends StartingPeer> {
   readonly #store: Store;
-  readonly #needs: StartsNeeds;
+  readonly #needs: StartsNeeds<Peer>;
   readonly #nonce: number;
   /** This orderer's current start record, or `NO_START` until the record is on disk. */
   #own: StartMark = NO_START;
@@ -79,7 +86,7 @@ export class Starts {
    */
   readonly #noted = new Set<Peer>();
 
-  constructor({ store, ports }: Pick<OrdererRecord, 'store' | 'ports'>, needs: StartsNeeds) {
+  constructor({ store, ports }: { store: Store; ports: Ports }, needs: StartsNeeds<Peer>) {
     this.#store = store;
     this.#needs = needs;
     this.#nonce = 1 + ports.random.below(NUMBERS - 1);
@@ -144,7 +151,7 @@ export class Starts {
    * that have rejoined as new nodes.
    */
   mayPromise(orderer: Peer): boolean {
-    const may = orderer.state === 'bound' || this.#outdated !== null;
+    const may = orderer.hasStoredStart || this.#outdated !== null;
     this.#hasPromised ||= may;
     return may;
   }

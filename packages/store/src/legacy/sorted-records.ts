@@ -4,7 +4,7 @@
  * group in temporary storage, and the groups are then sorted one at a time.
  */
 import { compareSlices } from '@cairn/ledger';
-import { blockOfRecord, idOfRecord, recordEnd } from './pages.ts';
+import { blockOfRecord, idOfRecord, recordEnd } from '../id-index/pages.ts';
 
 const SAMPLES_PER_GROUP = 256;
 const PAGES_PER_APPEND = 4_096;

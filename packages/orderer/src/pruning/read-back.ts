@@ -14,8 +14,8 @@ import {
   TILE_WIDTH,
 } from '@cairn/ledger';
 import { type NetworkFailure, networkFailure } from '@cairn/platform';
-import type { Archive, Clock } from '../../ports.ts';
-import { archivedFileOf, isOfFile } from '../reading/archives.ts';
+import { archivedFileOf, isOfFile } from '../archive/archives.ts';
+import type { Archive, Clock } from '../ports.ts';
 
 export interface ReadBackNeeds {
   readonly archive: Archive;

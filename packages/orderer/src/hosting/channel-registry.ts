@@ -5,14 +5,14 @@
 import { equalBytes, type Genesis } from '@cairn/ledger';
 import type { ChannelStore } from '@cairn/store';
 import type { ServiceRequest } from '@cairn/transport';
-import { toCreate } from './channel/bootstrap.ts';
-import type { Channel } from './channel/channel.ts';
-import { UnopenedChannels } from './endpoints/unopened-channels.ts';
-import { StartError } from './errors.ts';
+import type { Channel } from '../channel/channel.ts';
+import { UnopenedChannels } from '../endpoints/unopened-channels.ts';
+import { StartError } from '../errors.ts';
+import { toCreate } from '../joining/bootstrap.ts';
+import type { OrdererRecord } from '../peers/orderer-record.ts';
+import type { Clock } from '../ports.ts';
+import { problemOf } from '../state/problem.ts';
 import { HostedChannel, type SharedComponents } from './hosted-channel.ts';
-import type { OrdererRecord } from './peers/orderer-record.ts';
-import type { Clock } from './ports.ts';
-import { problemOf } from './record/problem.ts';
 
 /** Grace period for pending work when the orderer stops and before a channel is deleted. */
 export const OPEN_WORK_MS = 500;

@@ -2,7 +2,7 @@
  * Adds a data directory to a channel as a node, either for a new member or to replace a lost
  * directory.
  *
- * The invited orderer (`peers/invitations.ts`) signs a join request with its own key. The leader
+ * The invited orderer (`joining/invitations.ts`) signs a join request with its own key. The leader
  * proposes the node, which becomes a voter once it has caught up (`proposer.ts`).
  *
  * Invariants:
@@ -25,7 +25,7 @@ import {
   verifierOf,
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
-import type { ChannelRecord } from '../record/record.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 /**
  * A request to add a data directory as a node. `replaced` is the node it replaces, or 0 for none.
