@@ -24,13 +24,13 @@ COPY packages/settings/package.json packages/settings/
 COPY packages/client/package.json packages/client/
 COPY packages/console/package.json packages/console/
 COPY packages/gateway/package.json packages/gateway/
-COPY packages/fabric/package.json packages/fabric/
-COPY packages/postgres/package.json packages/postgres/
+COPY packages/integrations/fabric/package.json packages/integrations/fabric/
+COPY packages/integrations/postgres/package.json packages/integrations/postgres/
 COPY packages/platform/package.json packages/platform/
 COPY packages/toolkit/package.json packages/toolkit/
-COPY packages/archiver/package.json packages/archiver/
-COPY packages/witness/package.json packages/witness/
-COPY packages/importer/package.json packages/importer/
+COPY packages/integrations/archiver/package.json packages/integrations/archiver/
+COPY packages/integrations/witness/package.json packages/integrations/witness/
+COPY packages/integrations/importer/package.json packages/integrations/importer/
 COPY packages/cluster/package.json packages/cluster/
 COPY packages/cli/package.json packages/cli/
 COPY packages/testing/package.json packages/testing/
@@ -45,7 +45,7 @@ FROM manifests AS build
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspace @cairn/cli --workspace @cairn/console --include-workspace-root
 COPY packages packages
 RUN node_modules/.bin/turbo run build --filter=@cairn/cli \
-    && find packages -mindepth 2 -maxdepth 2 -name src -exec rm -r {} + \
+    && rm -r packages/*/src packages/integrations/*/src \
     && find packages \( -name '*.map' -o -name '*.tsbuildinfo' \) -exec rm {} + \
     && mkdir empty bin && ln -s ../packages/cli/bin/cairn.js bin/cairn
 

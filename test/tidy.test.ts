@@ -2,6 +2,7 @@
  * Enforces the conventions that the linter cannot: file headers, import rules, reachability, and
  * consistency between the code and the documentation. `tidy/exceptions.ts` lists the exceptions.
  */
+
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { commands } from '@cairn/cli';
@@ -10,7 +11,7 @@ import { metricNames } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
 import { errorCodes } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { checkout } from './docs/checkout.ts';
+import { checkout, packageFolders } from './docs/checkout.ts';
 import * as exceptions from './tidy/exceptions.ts';
 import {
   importCycles,
@@ -129,7 +130,7 @@ test('every listed exception is for a file that exists', () => {
 
 describe('packages', () => {
   const sourcesOf = (packageName: string): SourceFile[] =>
-    packageSources.filter(({ path }) => path.startsWith(`packages/${packageName}/`));
+    packageSources.filter(({ path }) => path.startsWith(`${packageFolders.get(packageName)}/`));
 
   const cairnPackagesIn = (specifiers: readonly string[]): string[] =>
     [...new Set(specifiers.flatMap((specifier) => packageOf(specifier) ?? []))].sort();
@@ -138,7 +139,7 @@ describe('packages', () => {
     const imported = cairnPackagesIn(sourcesOf(name).flatMap(specifiersIn));
     const allowed = allowedImports(name);
     expect(imported.filter((target) => !allowed.includes(target))).toEqual([]);
-    const manifest = JSON.parse(textOf(`packages/${name}/package.json`));
+    const manifest = JSON.parse(textOf(`${packageFolders.get(name)}/package.json`));
     // Development dependencies are for tests, except in the console, which bundles its imports.
     const needed = name === 'console' ? manifest.devDependencies : manifest.dependencies;
     const declared = cairnPackagesIn(Object.keys(needed ?? {}));
@@ -163,7 +164,7 @@ describe('packages', () => {
 
   test('import each other only through their exports', () => {
     const inside = sources.flatMap((source) => {
-      const packageName = source.path.split('/').slice(0, 2).join('/');
+      const packageName = /^[^/]+(\/integrations)?(\/[^/]+)?/.exec(source.path)![0];
       const leaving = specifiersIn(source).filter((specifier) => {
         const target = posix.join(posix.dirname(source.path), specifier);
         return (

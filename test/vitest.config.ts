@@ -20,7 +20,7 @@ const { CAIRN_TESTS: selection = 'all' } = process.env;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-const packageTests = 'packages/*/test/**/*.test.ts';
+const packageTests = 'packages/{*,integrations/*}/test/**/*.test.ts';
 const systemTests = 'test/**/*.test.ts';
 const long = '**/*.long.test.ts';
 const isolated = [

@@ -41,14 +41,23 @@ export function requireTool(...path) {
   process.exit(1);
 }
 
-/** Exits with an error if a package was added after the dependencies were installed. */
+/** Maps the name of each package, without `@cairn/`, to its directory in the checkout. */
+export function packageFolders() {
+  const entries = ['packages', 'packages/integrations']
+    .filter((parent) => existsSync(join(checkout, parent)))
+    .flatMap((parent) =>
+      readdirSync(join(checkout, parent)).map((name) => [name, `${parent}/${name}`]),
+    );
+  return new Map(entries.filter(([, path]) => existsSync(join(checkout, path, 'package.json'))));
+}
+
+/** Exits with an error if a package was added or moved after the dependencies were installed. */
 function requireLinks() {
-  const isMissing = (name) =>
-    existsSync(join(checkout, 'packages', name, 'package.json')) &&
-    !existsSync(join(checkout, 'node_modules', '@cairn', name));
-  const missing = readdirSync(join(checkout, 'packages')).filter(isMissing);
-  if (missing.length === 0) return;
-  process.stderr.write(`packages/${missing[0]} is not installed yet. Run "npm ci" first.\n`);
+  const missing = [...packageFolders()].find(
+    ([name]) => !existsSync(join(checkout, 'node_modules', '@cairn', name, 'package.json')),
+  );
+  if (missing === undefined) return;
+  process.stderr.write(`${missing[1]} is not installed yet. Run "npm ci" first.\n`);
   process.exit(1);
 }
 

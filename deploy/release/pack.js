@@ -26,12 +26,13 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, isMain, npmCommand } from '../local/build.js';
+import { build, checkout, isMain, npmCommand, packageFolders } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
 import { packedPages } from './manual.js';
 
 const read = (path) => readFileSync(join(checkout, path), 'utf8');
-const manifestOf = (workspace) => JSON.parse(read(`packages/${workspace}/package.json`));
+const folders = packageFolders();
+const manifestOf = (workspace) => JSON.parse(read(`${folders.get(workspace)}/package.json`));
 const dependenciesOf = (workspace) => manifestOf(workspace).dependencies ?? {};
 const filesIn = (folder) =>
   readdirSync(join(checkout, folder), { recursive: true, withFileTypes: true })
@@ -53,7 +54,7 @@ export function workspacesOf(workspace, known = new Set()) {
  * from the sources, because `dist` may contain stale output.
  */
 export function libraryFiles(workspace) {
-  const sources = filesIn(`packages/${workspace}/src`);
+  const sources = filesIn(`${folders.get(workspace)}/src`);
   const built = sources.flatMap((path) => {
     const base = path.replace('/src/', '/dist/').replace(/\.ts$/, '');
     return [`${base}.js`, `${base}.js.map`, `${base}.d.ts`, `${base}.d.ts.map`];
@@ -65,8 +66,7 @@ export function libraryFiles(workspace) {
 export function withRelativeImports(path, text) {
   return text.replace(/(['"])@cairn\/(\w+)(\/[\w-]+)?\1/g, (_, quote, workspace, part = '') => {
     const file = posix.join(
-      'packages',
-      workspace,
+      folders.get(workspace),
       manifestOf(workspace).exports[`.${part}`].default,
     );
     const place = posix.relative(posix.dirname(path), file);

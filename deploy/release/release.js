@@ -15,7 +15,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout } from '../local/build.js';
+import { build, checkout, packageFolders } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
 import { unsupported } from './supported.js';
 
@@ -37,8 +37,7 @@ function change(path, edit) {
 
 /** All Cairn packages share one version, and depend on each other at exactly that version. */
 function setVersion(version) {
-  const packages = readdirSync(join(checkout, 'packages')).map((name) => `packages/${name}`);
-  for (const folder of ['.', ...packages, 'grafana', 'test']) {
+  for (const folder of ['.', ...packageFolders().values(), 'grafana', 'test']) {
     change(join(folder, 'package.json'), (text) =>
       text.replace(/("version"|"@cairn\/\w+"): "[^"]*"/g, `$1: "${version}"`),
     );

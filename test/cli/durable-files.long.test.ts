@@ -1,6 +1,6 @@
 /**
  * Traces every command that writes files, and checks that it syncs them before it reports success.
- * The Fabric adapter is traced in packages/fabric/test/command.long.test.ts, and evidence of a fork
+ * The Fabric adapter is traced in packages/integrations/fabric/test/command.long.test.ts, and evidence of a fork
  * in lying-orderer.long.test.ts.
  */
 import { execFile, execFileSync } from 'node:child_process';

@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { checkout } from '../docs/checkout.ts';
+import { checkout, packageFolders } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { build, ignoredBy, instructionsOf } from './support/dockerfile.ts';
 
@@ -32,11 +32,9 @@ describe('the Dockerfile', () => {
 
   test('copies the manifest of every package', () => {
     const copied = textsOf('COPY').flatMap(
-      (text) => /^(packages\/\w+)\/package\.json /.exec(text)?.[1] ?? [],
+      (text) => /^(packages\/[\w/]+)\/package\.json /.exec(text)?.[1] ?? [],
     );
-    const packages = readdirSync(join(checkout, 'packages')).map((name) => `packages/${name}`);
-    const isNeeded = (name: string): boolean => existsSync(join(checkout, name, 'package.json'));
-    expect(copied.toSorted()).toEqual(packages.filter(isNeeded).sort());
+    expect(copied.toSorted()).toEqual([...packageFolders.values()].sort());
   });
 
   test('gets only the files that it needs in its build context', () => {

@@ -1,6 +1,17 @@
 /** The repository root, whether this file runs from source or from the build. */
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const isBuilt = import.meta.url.includes('/dist/');
 
 export const checkout = fileURLToPath(new URL(isBuilt ? '../../..' : '../..', import.meta.url));
+
+/** Maps the name of each package, without `@cairn/`, to its directory in the checkout. */
+export const packageFolders: ReadonlyMap<string, string> = new Map(
+  ['packages', 'packages/integrations']
+    .flatMap((parent) =>
+      readdirSync(join(checkout, parent)).map((name) => [name, `${parent}/${name}`] as const),
+    )
+    .filter(([, folder]) => existsSync(join(checkout, folder, 'package.json'))),
+);

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { checkout } from './checkout.ts';
+import { checkout, packageFolders } from './checkout.ts';
 
 const textOf = (path: string): string => readFileSync(join(checkout, path), 'utf8');
 
@@ -22,8 +22,8 @@ test('docs/internals/code-tour.md describes every other package and orderer dire
     readdirSync(join(checkout, folder), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => `${folder}/${name}`);
-  const places = ['packages', 'packages/orderer/src'];
   const isNamed = (folder: string): boolean =>
     linked.some((path) => `${path}/`.startsWith(`${folder}/`));
-  expect(places.flatMap(foldersIn).filter((folder) => !isNamed(folder))).toEqual([]);
+  const folders = [...packageFolders.values(), ...foldersIn('packages/orderer/src')];
+  expect(folders.filter((folder) => !isNamed(folder))).toEqual([]);
 });

@@ -4,9 +4,10 @@
  * Each row takes its value from an exported constant, and its description from this file.
  * Generation fails if a constant is renamed or removed.
  */
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { checkout, isBuilt } from './checkout.ts';
+import { checkout, isBuilt, packageFolders } from './checkout.ts';
 import { code, generatedNote, table } from './markdown.ts';
 
 interface LimitSource {
@@ -248,7 +249,7 @@ function readable(name: string, value: number): string {
 
 async function rowsOf({ file: [packageName, name], limits }: LimitSource): Promise<string[][]> {
   const built = isBuilt ? ['dist', `${name}.js`] : ['src', `${name}.ts`];
-  const url = pathToFileURL(join(checkout, 'packages', packageName, ...built)).href;
+  const url = pathToFileURL(join(checkout, packageFolders.get(packageName)!, ...built)).href;
   const values: Readonly<Record<string, unknown>> = await import(/* @vite-ignore */ url);
   return limits.map(([constant, meaning]) => {
     const value = values[constant];

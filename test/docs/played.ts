@@ -175,16 +175,16 @@ export const elsewhere: readonly Elsewhere[] = [
   { where: 'test/cluster/ordered-import.long.test.ts', commands: [/ ordered-import\.long$/] },
   { where: 'test/cluster/bit-flips.long.test.ts', commands: [/^CAIRN_CAMPAIGN=full /] },
   {
-    where: 'packages/witness/test/witness.long.test.ts',
+    where: 'packages/integrations/witness/test/witness.long.test.ts',
     commands: [/^cairn witness |--witness/],
   },
   { where: 'test/cluster/gateway.test.ts', commands: [/\bcairn gateway/] },
   {
-    where: 'packages/fabric/test/command.long.test.ts',
+    where: 'packages/integrations/fabric/test/command.long.test.ts',
     commands: [/\bcairn fabric|trial\.yaml|front1/],
   },
   {
-    where: 'packages/postgres/test/page.long.test.ts',
+    where: 'packages/integrations/postgres/test/page.long.test.ts',
     commands: [/^cairn postgres |--postgres |^createdb /],
   },
   {

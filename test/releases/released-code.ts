@@ -79,7 +79,7 @@ function resolveImports(sources: string): Plugin {
       if (/^[./]/.test(specifier) || isBuiltin(specifier)) return null;
       const [, name = '', subpath] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier) ?? [];
       if (name.startsWith('@cairn/')) {
-        const folder = join(sources, 'packages', name.slice('@cairn/'.length));
+        const folder = join(sources, locked[`node_modules/${name}`].resolved);
         const { exports } = readJson(folder, 'package.json');
         return join(folder, exports[`.${subpath}`]['cairn-source']);
       }

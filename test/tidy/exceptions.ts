@@ -18,7 +18,7 @@ export const doubleCasts: Exceptions = {
 
 /** Sources that read files or standard input directly, and what they read. */
 export const otherReaders: Exceptions = {
-  'packages/archiver/src/archive-id.ts': 'a name that Cairn wrote',
+  'packages/integrations/archiver/src/archive-id.ts': 'a name that Cairn wrote',
   'packages/cli/src/commands/guard.ts': 'a pipe from the command that started it',
   'packages/cli/src/commands/logs.ts': 'a log, which may be cut off anywhere',
   'packages/cli/src/commands/submit.ts': 'a payload: its bytes are data',
@@ -27,11 +27,11 @@ export const otherReaders: Exceptions = {
   'packages/toolkit/src/files.ts': 'bytes for others, and files that Cairn writes',
   'packages/cluster/src/directory/processes.ts': 'what the kernel says of processes',
   'packages/cluster/src/lifecycle/start.ts': 'the log of a process',
-  'packages/importer/src/line-input.ts': 'bytes that `textParts` decodes',
+  'packages/integrations/importer/src/line-input.ts': 'bytes that `textParts` decodes',
   'packages/cli/src/verify/given-file.ts': 'bytes that `decodeText` decodes',
   'packages/cluster/src/directory/move-directory.ts': 'the binary files of a backup',
-  'packages/fabric/src/adapter/block-store.ts': 'a block count that the store wrote',
-  'packages/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
+  'packages/integrations/fabric/src/adapter/block-store.ts': 'a block count that the store wrote',
+  'packages/integrations/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
   'packages/daemon/src/run-orderer.ts': 'block 0, which is binary',
   'packages/platform/src/version.ts': 'the manifest of the package',
   'packages/store/src/address-space.ts': 'what the kernel says of this process',
@@ -91,6 +91,7 @@ export const foreignNames: Exceptions = {
   'ConsensusType.State': "a field of Fabric's channel configuration",
   defaultMode: 'a field of Kubernetes',
   fsGroup: 'a field of Kubernetes',
+  readyState: 'a field of EventSource',
   structuredClone: 'a function of JavaScript',
   timeoutMillis: 'an example of a misspelled option (docs/operations/upgrade.md)',
   timoutMs: 'an example of a misspelled option (docs/operations/upgrade.md)',

@@ -4,7 +4,9 @@
  * Any string that is a relative path to a source file counts as a reference, because child
  * processes are started by path.
  */
+
 import { posix } from 'node:path';
+import { packageFolders } from '../docs/checkout.ts';
 import { packageNames } from './layers.ts';
 import { allFiles, type SourceFile, sources, textOf, visit } from './sources.ts';
 
@@ -58,11 +60,12 @@ function resolveIn(from: string, reference: string): string | null {
 }
 
 function entriesOf(packageName: string): string[] {
-  const { exports = {} } = JSON.parse(textOf(`packages/${packageName}/package.json`)) as {
+  const folder = packageFolders.get(packageName)!;
+  const { exports = {} } = JSON.parse(textOf(`${folder}/package.json`)) as {
     exports?: Readonly<Record<string, { readonly 'cairn-source'?: string }>>;
   };
   return Object.values(exports).flatMap(({ 'cairn-source': source }) =>
-    source === undefined ? [] : [posix.join('packages', packageName, source)],
+    source === undefined ? [] : [posix.join(folder, source)],
   );
 }
 
@@ -71,8 +74,8 @@ function isStart(path: string, entries: ReadonlySet<string>): boolean {
   return (
     entries.has(path) ||
     /\.test\.ts$/.test(path) ||
-    /^packages\/[a-z]+\/(bin\/|bundle\.js$)/.test(path) ||
-    /^packages\/[a-z]+\/test\/bench\//.test(path) ||
+    /^packages\/(integrations\/)?[a-z]+\/(bin\/|bundle\.js$)/.test(path) ||
+    /^packages\/(integrations\/)?[a-z]+\/test\/bench\//.test(path) ||
     /^test\/([a-z]+\/)*main\.ts$/.test(path)
   );
 }
@@ -116,7 +119,9 @@ export function importCycles(): string[] {
 
 /** Maps each package source to the files that it imports from the same package. */
 function importsWithin(): ReadonlyMap<string, readonly string[]> {
-  const ofPackages = sources.filter(({ path }) => /^packages\/[a-z]+\/src\//.test(path));
+  const ofPackages = sources.filter(({ path }) =>
+    /^packages\/(integrations\/)?[a-z]+\/src\//.test(path),
+  );
   return new Map(
     ofPackages.map((source) => {
       const own = specifiersIn(source).filter((specifier) => specifier.startsWith('.'));

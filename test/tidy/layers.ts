@@ -1,9 +1,8 @@
 /** Reads the package layers from the diagram in the README, which is their only definition. */
-import { allFiles, textOf } from './sources.ts';
+import { packageFolders } from '../docs/checkout.ts';
+import { textOf } from './sources.ts';
 
-export const packageNames: readonly string[] = allFiles.flatMap(
-  (path) => /^packages\/([a-z]+)\/package\.json$/.exec(path)?.[1] ?? [],
-);
+export const packageNames: readonly string[] = [...packageFolders.keys()];
 
 const diagram = /```mermaid\n([\s\S]*?)```/.exec(textOf('README.md'))?.[1] ?? '';
 

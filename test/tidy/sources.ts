@@ -102,4 +102,5 @@ export function textAt(source: SourceFile, node: unknown): string {
 export const lineAt = ({ text }: SourceFile, offset: number): number =>
   text.slice(0, offset).split('\n').length;
 
-export const isPackageSource = (path: string): boolean => /^packages\/[a-z]+\/src\//.test(path);
+export const isPackageSource = (path: string): boolean =>
+  /^packages\/(integrations\/)?[a-z]+\/src\//.test(path);

@@ -6,18 +6,11 @@
  * All mutants are applied to one copy of the sources. Overlapping mutants go into additional
  * copies.
  */
+
 import { spawn } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkout } from '../../docs/checkout.ts';
+import { checkout, packageFolders } from '../../docs/checkout.ts';
 import { type Mutant, placeOf } from './mutant.ts';
 
 interface Patch {
@@ -62,9 +55,8 @@ function layersOf(mutants: readonly Mutant[]): Patch[][] {
 }
 
 function writeSources(copy: string, patches: readonly Patch[]): void {
-  const packages = readdirSync(join(checkout, 'packages'));
-  for (const name of packages) {
-    const source = join('packages', name, 'src');
+  for (const folder of packageFolders.values()) {
+    const source = join(folder, 'src');
     cpSync(join(checkout, source), join(copy, source), { recursive: true });
   }
   const files = [...new Set(patches.map(({ mutant }) => mutant.file))];
@@ -78,7 +70,10 @@ function writeSources(copy: string, patches: readonly Patch[]): void {
     );
     writeFileSync(join(copy, file), text);
   }
-  const paths = packages.map((name) => [`@cairn/${name}`, [`./packages/${name}/src/index.ts`]]);
+  const paths = Array.from(packageFolders, ([name, folder]) => [
+    `@cairn/${name}`,
+    [`./${folder}/src/index.ts`],
+  ]);
   const compilerOptions = {
     composite: false,
     declaration: false,

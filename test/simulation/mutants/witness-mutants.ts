@@ -6,7 +6,7 @@ export const witnessMutants: readonly Mutant[] = [
     name: 'answers before its file is synced',
     bug: 'certificates',
     does: 'a witness serves a signature that it would lose in a power failure',
-    file: 'packages/witness/src/witnessed-channel.ts',
+    file: 'packages/integrations/witness/src/witnessed-channel.ts',
     find: `writeFile(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };`,

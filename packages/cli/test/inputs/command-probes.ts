@@ -148,7 +148,7 @@ const administration = testedIn('test/cli/administration.long');
 const imports = testedIn('test/cli/submit-input.long');
 const ownTest = testedIn('packages/cli/test/inputs/effects.long');
 const upAndDown = testedIn('test/cli/up-and-down.long');
-const fabric = testedIn('packages/fabric/test/command.long');
+const fabric = testedIn('packages/integrations/fabric/test/command.long');
 const FUTURE = '2998-01-01';
 const savesChange = ['{scratch}/out.yaml', /Wrote the change/, '--no-dry-run'] as const;
 
@@ -304,7 +304,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'gateway --users-file': ownTest,
   'gateway --log-level': ownTest,
   'postgres <database>': ['{database}?sslmode=never', /sslmode=never/],
-  'postgres --channel': testedIn('packages/postgres/test/tables.long'),
+  'postgres --channel': testedIn('packages/integrations/postgres/test/tables.long'),
   'postgres --operations-host': 'localhost',
   'postgres --hosts': { unprobed: 'It needs a running database.' },
   'archive --to': '{scratch}/second-archive',
@@ -318,8 +318,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'witness --checkpoint': '{missing}',
   'witness --host': 'localhost',
   'witness --port': '{busy}',
-  'witness --interval-ms': testedIn('packages/witness/test/witness.long'),
-  'witness --from --timeout-ms': testedIn('packages/witness/test/witness.long'),
+  'witness --interval-ms': testedIn('packages/integrations/witness/test/witness.long'),
+  'witness --from --timeout-ms': testedIn('packages/integrations/witness/test/witness.long'),
   'fabric --msp-dir': '{scratch}/no-msp',
   'fabric --tls-dir': '{scratch}/no-tls',
   'fabric --author': '{scratch}/no-author',

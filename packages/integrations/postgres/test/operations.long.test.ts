@@ -1,0 +1,107 @@
+/** What `cairn postgres --operations-port` reports to Prometheus and probes during failures. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { GuardedProcess } from '../../../../test/support/guarded-process.ts';
+import { parseMetrics } from '../../../../test/support/metrics.ts';
+import { findPostgres } from '../../../../test/support/postgres-server.ts';
+import { until } from '../../../../test/support/until.ts';
+import { blocksBehind, type TablesStatus } from '../src/index.ts';
+import { Setting } from './support/setting.ts';
+
+describe.skipIf(findPostgres() === null)('the operations listener', () => {
+  let setting: Setting;
+  let command: GuardedProcess;
+  let url = '';
+
+  beforeAll(async () => {
+    setting = await Setting.start();
+    const words = ['--operations-port', '0', '--json'];
+    command = await setting.startCommand(setting.server.address(), 'operations.log', ...words);
+    const log = join(setting.cluster.directory, 'operations.log');
+    const address = /http:[^"]+(?=\/metrics)/;
+    await until('it listens', () => address.test(readFileSync(log, 'utf8')));
+    [url = ''] = address.exec(readFileSync(log, 'utf8')) ?? [];
+  });
+  afterAll(async () => {
+    command?.signal('SIGKILL');
+    await setting?.close();
+  });
+
+  const asked = async (path: string): Promise<readonly [number, string]> => {
+    const answer = await fetch(`${url}${path}`);
+    return [answer.status, await answer.text()];
+  };
+  const values = async (): Promise<Record<string, number>> => {
+    const samples = parseMetrics((await asked('/metrics'))[1]);
+    return Object.fromEntries(
+      ['working', 'lag_blocks', 'waiting_rows', 'refused_rows'].flatMap((name) => {
+        const value = samples.get(`cairn_postgres_${name}{channel="mychannel"}`);
+        return value === undefined ? [] : [[name, value]];
+      }),
+    );
+  };
+  const untilTold = (expected: Record<string, number>): Promise<unknown> =>
+    expect.poll(values, { timeout: 60_000 }).toEqual(expected);
+
+  test("reports the tables' progress, and is ready while they are being updated", async () => {
+    await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
+    expect(await asked('/readyz')).toEqual([
+      200,
+      '{"ready":true,"channels":[{"channel":"mychannel","problem":null}]}',
+    ]);
+    expect((await asked('/livez'))[0]).toBe(200);
+    expect((await asked('/other'))[0]).toBe(404);
+    expect((await fetch(`${url}/metrics`, { method: 'POST' })).status).toBe(405);
+  });
+
+  test('reports how many rows are waiting while the orderers are down', async () => {
+    const { cluster, server } = setting;
+    await cluster.kill('orderer1');
+    server.sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('waits', 'x'), ('too', 'y')`);
+    await untilTold({ working: 1, waiting_rows: 2, refused_rows: 0 });
+    expect((await asked('/readyz'))[0]).toBe(503);
+    await cluster.start('orderer1');
+    await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
+  });
+
+  test('reports a failure and its cause while the database is down', async () => {
+    await setting.server.kill();
+    await untilTold({ working: 0 });
+    const [status, text] = await asked('/readyz');
+    expect([status, text]).toEqual([
+      503,
+      expect.stringContaining('Cannot connect to the database'),
+    ]);
+    await setting.server.start();
+    await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
+  });
+
+  test('tables with blocks that the channel has lost are not reported as complete', async () => {
+    const client = await setting.cluster.sdk();
+    const { channel, channelId, height } = await client.info('mychannel');
+    const status = { channel, channelId, height: height + 1 } as TablesStatus;
+    expect(await blocksBehind(status, client)).toBeNull();
+  });
+
+  test('is not ready, and still stops promptly, while the database is frozen', async () => {
+    const query =
+      'SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND usename = user';
+    const pids = setting.server.sql(query).match(/\d+/g)!.map(Number);
+    const signalAll = (signal: NodeJS.Signals): void => {
+      for (const pid of pids) {
+        try {
+          process.kill(pid, signal);
+        } catch {
+          // The connection has ended since the query.
+        }
+      }
+    };
+    signalAll('SIGSTOP');
+    onTestFinished(() => signalAll('SIGCONT'));
+    const readiness = async () => (await asked('/readyz'))[1];
+    await expect.poll(readiness, { timeout: 60_000 }).toContain('does not respond');
+    command.signal('SIGTERM');
+    await command.ended;
+  });
+});
