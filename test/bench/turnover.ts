@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openLmdbDisk } from '@cairn/store';
 import { seededBelow } from '../support/bit-flips.ts';
+import { freePorts } from '../support/ports.ts';
 import { say } from './bench.ts';
 import { ScaleCluster } from './scale/cluster.ts';
 import { addChannel, format } from './scale/load.ts';
-import { freePorts } from './support/free-ports.ts';
 
 const CHANNEL = 'turnover';
 /** Pruning works in batches, and follows the archive with a delay. */

@@ -5,16 +5,17 @@
  * Nothing outlives the test process, however it exits. Tests control the cluster only through
  * external interfaces: signals, NATS, HTTP and files.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect as connectClient } from '@cairn/client';
 import { connect as connectNats, type NatsConnection, nkeyAuthenticator } from 'nats';
 import { cairn, cairnHere, cairnProgram, environmentWithoutSettings } from './command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from './guarded-directory.ts';
-import { type GuardedProcess, startGuarded } from './guarded-process.ts';
+import type { GuardedProcess } from './guarded-process.ts';
 import { type LatencyProxy, startLatencyProxy } from './latency-proxy.ts';
-import { parseMetrics, type Samples } from './metrics.ts';
+import type { Samples } from './metrics.ts';
 import { startNatsServer, type TestNatsServer } from './nats-server.ts';
+import { type OrdererPlace, OrdererProcess } from './orderer-process.ts';
 import { findFreePorts } from './ports.ts';
 import { until } from './until.ts';
 
@@ -29,17 +30,6 @@ export interface ClusterOptions {
   readonly apartMs?: number;
   /** Another release's `bin/cairn.js`, which creates the cluster and runs it until `upgrade`. */
   readonly program?: string;
-}
-
-export interface OrdererPlace {
-  readonly name: string;
-  /** The URLs of its two listeners. */
-  readonly http: string;
-  readonly operations: string;
-  /** The paths of its data directory, configuration and log. */
-  readonly data: string;
-  readonly config: string;
-  readonly log: string;
 }
 
 export interface LogLine {
@@ -127,8 +117,7 @@ export class TestCluster {
   /** The directory that holds the channel definitions. */
   readonly definitions: string;
   readonly #guarded: GuardedDirectory;
-  readonly #places: ReadonlyMap<string, OrdererPlace>;
-  readonly #processes = new Map<string, GuardedProcess>();
+  readonly #orderers = new Map<string, OrdererProcess>();
   readonly #closers: (() => Promise<unknown>)[] = [];
   /** The CLI that runs each orderer. */
   readonly #programs: Map<string, string>;
@@ -152,12 +141,10 @@ export class TestCluster {
     this.names = file.orderers.map(({ name }) => name);
     this.#programs = new Map(this.names.map((name) => [name, program]));
     mkdirSync(join(directory, 'logs'), { recursive: true });
-    this.#places = new Map(
-      file.orderers.map((place) => [
-        place.name,
-        { ...place, config: join(directory, 'orderers', `${place.name}.yaml`) },
-      ]),
-    );
+    for (const place of file.orderers) {
+      const config = join(directory, 'orderers', `${place.name}.yaml`);
+      this.#orderers.set(place.name, new OrdererProcess({ ...place, config }));
+    }
   }
 
   /** `settings` is appended to the nats-server configuration that `init` wrote. */
@@ -189,20 +176,24 @@ export class TestCluster {
     if (exitCode !== 0) throw new Error(`cairn channel create ended with ${exitCode}: ${stderr}`);
   }
 
+  #orderer(name: string): OrdererProcess {
+    const orderer = this.#orderers.get(name);
+    if (orderer === undefined) throw new Error(`There is no ${name} in this cluster.`);
+    return orderer;
+  }
+
   place(name: string): OrdererPlace {
-    const place = this.#places.get(name);
-    if (place === undefined) throw new Error(`There is no ${name} in this cluster.`);
-    return place;
+    return this.#orderer(name).place;
   }
 
   process(name: string): GuardedProcess {
-    const found = this.#processes.get(name);
-    if (found === undefined) throw new Error(`${name} was never started.`);
-    return found;
+    const { current } = this.#orderer(name);
+    if (current === null) throw new Error(`${name} was never started.`);
+    return current;
   }
 
   isRunning(name: string): boolean {
-    return this.#processes.get(name)?.isRunning() ?? false;
+    return this.#orderers.get(name)?.current?.isRunning() ?? false;
   }
 
   /** Runs the orderer with the current code from its next start. */
@@ -211,33 +202,19 @@ export class TestCluster {
   }
 
   /** Starts an orderer without waiting for it. */
-  async launch(name: string, environment: NodeJS.ProcessEnv = {}): Promise<GuardedProcess> {
-    const { config, log } = this.place(name);
-    const launched = await startGuarded({
-      command: process.execPath,
-      parameters: [this.#programs.get(name)!, 'orderer', '--config', config],
-      outputFile: log,
-      environment: {
-        ...environmentWithoutSettings(),
-        ...(this.#distance !== null && { CAIRN_NATS_SERVERS: this.#distance.url }),
-        ...environment,
-      },
+  launch(name: string, environment: NodeJS.ProcessEnv = {}): Promise<GuardedProcess> {
+    return this.#orderer(name).launch([this.#programs.get(name)!], {
+      ...environmentWithoutSettings(),
+      ...(this.#distance !== null && { CAIRN_NATS_SERVERS: this.#distance.url }),
+      ...environment,
     });
-    this.#processes.set(name, launched);
-    return launched;
   }
 
   /** Starts an orderer and waits for its listeners. It may not know the leader yet. */
   async start(name: string, environment: NodeJS.ProcessEnv = {}): Promise<void> {
-    const launched = await this.launch(name, environment);
-    await until(
-      `${name} answers`,
-      () => {
-        if (!launched.isRunning()) throw new Error(`${name} ended:\n${this.outputTail(name)}`);
-        return this.readiness(name);
-      },
-      readyTimeoutMs,
-    );
+    await this.launch(name, environment);
+    const isListening = async () => (await this.readiness(name)) !== null;
+    await this.#orderer(name).waitFor('it responded', isListening, 50, readyTimeoutMs);
   }
 
   /** Sends SIGTERM, and resolves to the exit code. */
@@ -248,8 +225,7 @@ export class TestCluster {
 
   /** Sends SIGKILL, and resolves when the process has exited. */
   async kill(name: string): Promise<void> {
-    this.process(name).signal('SIGKILL');
-    await this.process(name).ended;
+    await this.process(name).kill();
   }
 
   pause(name: string): void {
@@ -273,9 +249,7 @@ export class TestCluster {
   /** Returns null if there is no response. */
   async metrics(name: string): Promise<Samples | null> {
     try {
-      const signal = AbortSignal.timeout(2_000);
-      const response = await fetch(`${this.place(name).operations}/metrics`, { signal });
-      return parseMetrics(await response.text());
+      return await this.#orderer(name).metrics(AbortSignal.timeout(2_000));
     } catch {
       return null;
     }
@@ -299,9 +273,8 @@ export class TestCluster {
 
   /** Returns the JSON log lines of all the orderer's processes so far, in order. */
   log(name: string): LogLine[] {
-    const { log } = this.place(name);
-    const text = existsSync(log) ? readFileSync(log, 'utf8') : '';
-    return text.split('\n').flatMap((line) => {
+    const lines = this.#orderer(name).logLines();
+    return lines.flatMap((line) => {
       try {
         return line.startsWith('{') ? [JSON.parse(line) as LogLine] : [];
       } catch {
@@ -311,8 +284,7 @@ export class TestCluster {
   }
 
   outputTail(name: string): string {
-    const { log } = this.place(name);
-    return existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(-20).join('\n') : '';
+    return this.#orderer(name).logLines().slice(-20).join('\n');
   }
 
   /** Returns the orderer whose metrics show that it leads the highest term, or null. */
@@ -386,8 +358,7 @@ export class TestCluster {
   /** Stops all clients and processes, and removes the directory. */
   async close(): Promise<void> {
     await Promise.allSettled(this.#closers.splice(0).map((close) => close()));
-    for (const each of this.#processes.values()) each.signal('SIGKILL');
-    await Promise.all([...this.#processes.values()].map(({ ended }) => ended));
+    await Promise.all([...this.#orderers.values()].map((orderer) => orderer.kill()));
     await this.#distance?.close();
     await this.stopNats();
     await this.#guarded.remove();

@@ -34,17 +34,11 @@ const guardScript = `
  */
 export function makeGuardedDirectory(
   prefix: string,
-  { hasDetached = false }: { readonly hasDetached?: boolean } = {},
+  { hasDetached = false, parent = tmpdir() } = {},
 ): GuardedDirectory {
-  const path = mkdtempSync(join(tmpdir(), prefix));
-  const guard = spawn(
-    '/bin/sh',
-    ['-c', guardScript, 'guard', path, hasDetached ? 'detached' : ''],
-    {
-      stdio: ['pipe', 'ignore', 'ignore'],
-      detached: true,
-    },
-  );
+  const path = mkdtempSync(join(parent, prefix));
+  const words = ['-c', guardScript, 'guard', path, hasDetached ? 'detached' : ''];
+  const guard = spawn('/bin/sh', words, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   const ended = once(guard, 'exit');
   return {
     path,

@@ -1,13 +1,13 @@
 /**
- * A process that cannot outlive the test. A small shell script in its own session starts the
- * process, and kills it when the test process exits and closes the script's standard input.
+ * A process that cannot outlive the test or benchmark. A small shell script in its own session
+ * starts the process, and kills it when this process exits and closes the script's standard input.
  *
  * The script prints the process id, and exits with the process's exit code, or 128 plus the signal
  * number. Output goes to a file, so it never blocks and remains available afterward.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readFileSync } from 'node:fs';
 
 export interface GuardedCommand {
   readonly command: string;
@@ -23,6 +23,10 @@ export interface GuardedProcess {
   readonly ended: Promise<number>;
   isRunning(): boolean;
   signal(name: NodeJS.Signals): void;
+  /** Returns the output so far, without that of earlier processes in the same file. */
+  output(): string;
+  /** Sends SIGKILL, and resolves when the process has exited. */
+  kill(): Promise<void>;
 }
 
 /** The script sets no traps, which could swallow a signal sent before the program starts. */
@@ -45,6 +49,7 @@ const guardScript = `
 export async function startGuarded(command: GuardedCommand): Promise<GuardedProcess> {
   const { outputFile, environment = process.env } = command;
   const log = openSync(outputFile, 'a');
+  const start = fstatSync(log).size;
   const guard = spawn(
     '/bin/sh',
     ['-c', guardScript, 'guard', outputFile, command.command, ...command.parameters],
@@ -56,20 +61,21 @@ export async function startGuarded(command: GuardedCommand): Promise<GuardedProc
     guard.stdin?.end();
     return code as number;
   });
-  const pid = await firstNumber(guard);
+  const pid = Number(String((await once(guard.stdout!, 'data'))[0]));
+  const signal = (name: NodeJS.Signals) => {
+    if (guard.exitCode === null) sendSignal(pid, name);
+  };
   return {
     pid,
     ended,
+    signal,
     isRunning: () => guard.exitCode === null && guard.signalCode === null,
-    signal: (name) => {
-      if (guard.exitCode === null) sendSignal(pid, name);
+    output: () => (existsSync(outputFile) ? readFileSync(outputFile).toString('utf8', start) : ''),
+    async kill() {
+      signal('SIGKILL');
+      await ended;
     },
   };
-}
-
-async function firstNumber(guard: ChildProcess): Promise<number> {
-  const [chunk] = (await once(guard.stdout!, 'data')) as [Buffer];
-  return Number(chunk.toString('latin1').trim());
 }
 
 function sendSignal(pid: number, name: NodeJS.Signals): void {

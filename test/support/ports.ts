@@ -1,6 +1,6 @@
 /**
- * Finds ranges of free ports for test clusters. They are below the ephemeral range, so no outgoing
- * connection can take one before its owner binds it.
+ * Finds ranges of free ports for tests and benchmarks. They are below the ephemeral range, so no
+ * outgoing connection can take one before its owner binds it.
  */
 import { createServer } from 'node:net';
 
@@ -15,14 +15,24 @@ export interface ClusterPortBases {
   readonly operations: number;
 }
 
+/** The starts of the latest ranges, whose ports may not be bound yet. */
+const recent: number[] = [];
+
+/** Finds up to 32 consecutive ports. */
+export async function freePorts(count: number): Promise<number[]> {
+  for (;;) {
+    const first = LOWEST + PORTS_IN_RUN * Math.floor(Math.random() * RUNS);
+    if (recent.includes(first)) continue;
+    if (recent.push(first) > RUNS / 10) recent.shift();
+    const ports = Array.from({ length: count }, (_, offset) => first + offset);
+    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return ports;
+  }
+}
+
 /** Finds enough ports for 14 orderers. */
 export async function findFreePorts(): Promise<ClusterPortBases> {
-  for (;;) {
-    const nats = LOWEST + PORTS_IN_RUN * Math.floor(Math.random() * RUNS);
-    const ports = Array.from({ length: PORTS_IN_RUN }, (_, offset) => nats + offset);
-    const free = await Promise.all(ports.map(isFree));
-    if (free.every(Boolean)) return { nats, http: nats, operations: nats + PORTS_IN_RUN / 2 };
-  }
+  const nats = (await freePorts(PORTS_IN_RUN))[0]!;
+  return { nats, http: nats, operations: nats + PORTS_IN_RUN / 2 };
 }
 
 function isFree(port: number): Promise<boolean> {

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'nats';
 import { parseMetrics } from '../../support/metrics.ts';
+import { freePorts } from '../../support/ports.ts';
 import { say } from '../bench.ts';
 import { startEtcd } from '../light/etcd-cluster.ts';
 import { CHANNEL, type Cluster, thisCheckout } from '../peers/cairn-cluster.ts';
@@ -12,8 +13,6 @@ import { ScaleCluster } from '../scale/cluster.ts';
 import { addChannel, format, submitAll, timeSeconds } from '../scale/load.ts';
 import { sum, waitUntilQuiet } from '../scale/resources.ts';
 import type { NamedProcess } from '../support/cpu-time.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { hasEnded } from '../support/guarded-process.ts';
 import type { CallsOptions, Part, System } from './flags.ts';
 import { type LoadGenerator, startCallers } from './load.ts';
 import { prepareWrk } from './wrk.ts';
@@ -123,10 +122,10 @@ async function startGateway(cluster: ScaleCluster, usersFile: string) {
   const settings = ['--server', cluster.broker.url, '--users-file', usersFile];
   const process = await cluster.startCli('gateway', '--port', String(port), ...settings);
   const isSettled = async () =>
-    hasEnded(process.pid) || (await fetch(url, { method: 'HEAD' })).status > 0;
+    !process.isRunning() || (await fetch(url, { method: 'HEAD' })).status > 0;
   await cluster.orderers[0]!.waitFor('the gateway started', isSettled, 50);
-  if (hasEnded(process.pid)) throw new Error(`The gateway exited:\n${process.output()}`);
-  return { url, process };
+  if (!process.isRunning()) throw new Error(`The gateway exited:\n${process.output()}`);
+  return { url, process: { name: 'gateway', ...process } };
 }
 
 /** Returns the REST URL of the channel's leader, or of a follower. */

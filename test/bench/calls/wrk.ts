@@ -3,13 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { startGuarded } from '../../support/guarded-process.ts';
 import { payloadOf } from '../peers/payload.ts';
-import { hasEnded, startGuarded } from '../support/guarded-process.ts';
 import type { Part } from './flags.ts';
 import type { LoadGenerator, LoadReport } from './load.ts';
 
-const POLL_MS = 20;
 /** wrk omits slower responses from its latencies, so this exceeds the gateway's own timeout. */
 const TIMEOUT = '30s';
 
@@ -80,15 +78,14 @@ export function prepareWrk(plan: WrkPlan): LoadGenerator {
   const payload = Buffer.from(payloadOf(plan.sizeBytes)).toString('hex');
   return {
     async run({ callers, seconds }) {
-      const words = [
-        ...['wrk', '-t1', `-c${callers}`, `-d${seconds}s`, '--timeout', TIMEOUT, '-s', script],
+      const parameters = [
+        ...['-t1', `-c${callers}`, `-d${seconds}s`, '--timeout', TIMEOUT, '-s', script],
         ...(token === null ? [] : ['-H', `Authorization: Bearer ${token}`]),
         ...[channelUrl, '--', String(randomInt(2 ** 47)), part, String(blocks), payload],
       ];
-      const wrk = await startGuarded({ name: 'wrk', words, outputFile: join(folder, 'wrk.log') });
-      await sleep(seconds * 1_000);
-      while (!hasEnded(wrk.pid)) await sleep(POLL_MS);
-      await wrk.kill();
+      const outputFile = join(folder, 'wrk.log');
+      const wrk = await startGuarded({ command: 'wrk', parameters, outputFile });
+      await wrk.ended;
       return parseOutput(wrk.output());
     },
     stop() {},

@@ -7,9 +7,9 @@ import { parse, stringify } from 'yaml';
 import { startCluster } from '../../support/cluster.ts';
 import { cairnProgram, environmentWithoutSettings } from '../../support/command.ts';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
+import { freePorts } from '../../support/ports.ts';
 import { until } from '../../support/until.ts';
 import type { NamedProcess } from '../support/cpu-time.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { CHANNEL } from './wire.ts';
 
 export interface Service {

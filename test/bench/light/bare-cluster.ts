@@ -4,24 +4,23 @@
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { natsServerEnvironment } from '@cairn/cli';
 import { connect } from 'nats';
+import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
 import { startNatsServer } from '../../support/nats-server.ts';
+import { until } from '../../support/until.ts';
 import type { Cluster } from '../peers/cairn-cluster.ts';
-import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { SUBMISSION } from './bare-subjects.ts';
 
 const NAMES = ['leader', 'follower1', 'follower2'];
 const START_TIMEOUT_MS = 10_000;
-const POLL_MS = 50;
 const program = fileURLToPath(new URL('bare-member.js', import.meta.url));
 
 export async function startBare(folder: string): Promise<Cluster> {
   mkdirSync(folder, { recursive: true });
   const broker = await startNatsServer({ environment: natsServerEnvironment(process.env) });
-  const members: GuardedProcess[] = [];
+  const members: (GuardedProcess & { name: string })[] = [];
   const stop = async () => {
     await Promise.all(members.map((member) => member.kill()));
     await broker.stop();
@@ -29,8 +28,10 @@ export async function startBare(folder: string): Promise<Cluster> {
   try {
     for (const name of NAMES) {
       const role = name === 'leader' ? name : 'follower';
-      const words = [process.execPath, program, role, broker.url, join(folder, name)];
-      members.push(await startGuarded({ name, words, outputFile: join(folder, `${name}.output`) }));
+      const parameters = [program, role, broker.url, join(folder, name)];
+      const outputFile = join(folder, `${name}.output`);
+      const member = await startGuarded({ command: process.execPath, parameters, outputFile });
+      members.push({ name, ...member });
     }
     await untilAnswered(broker.url);
   } catch (error) {
@@ -42,18 +43,6 @@ export async function startBare(folder: string): Promise<Cluster> {
 
 async function untilAnswered(url: string): Promise<void> {
   const connection = await connect({ servers: url });
-  const deadlineMs = performance.now() + START_TIMEOUT_MS;
-  try {
-    for (;;) {
-      try {
-        await connection.request(SUBMISSION, 'first', { timeout: 1_000 });
-        return;
-      } catch (error) {
-        if (performance.now() > deadlineMs) throw error;
-        await sleep(POLL_MS);
-      }
-    }
-  } finally {
-    await connection.close();
-  }
+  const ask = () => connection.request(SUBMISSION, 'first', { timeout: 1_000 }).catch(() => null);
+  await until('the leader responds', ask, START_TIMEOUT_MS).finally(() => connection.close());
 }

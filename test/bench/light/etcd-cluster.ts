@@ -5,14 +5,13 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '../peers/cairn-cluster.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
+import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
+import { freePorts } from '../../support/ports.ts';
+import { until } from '../../support/until.ts';
+import { type Cluster, withRoles } from '../peers/cairn-cluster.ts';
 
 const NAMES = ['member1', 'member2', 'member3'];
 const START_TIMEOUT_MS = 30_000;
-const POLL_MS = 50;
 
 /** Returns null if etcd is not installed. */
 export function etcdVersion(): string | null {
@@ -26,49 +25,38 @@ export async function startEtcd(folder: string): Promise<Cluster> {
   const addresses = ports.map((port) => `http://127.0.0.1:${port}`);
   const clientUrls = addresses.slice(0, NAMES.length);
   const peerUrls = addresses.slice(NAMES.length);
-  const members: GuardedProcess[] = [];
+  const members: (GuardedProcess & { name: string })[] = [];
   const stop = async () => {
     await Promise.all(members.map((member) => member.kill()));
   };
   try {
     const cluster = NAMES.map((name, i) => `${name}=${peerUrls[i]}`).join(',');
     for (const [i, name] of NAMES.entries()) {
-      const words = [
-        ...['etcd', '--name', name, '--data-dir', join(folder, name), '--log-level', 'error'],
+      const parameters = [
+        ...['--name', name, '--data-dir', join(folder, name), '--log-level', 'error'],
         ...['--listen-client-urls', clientUrls[i]!, '--advertise-client-urls', clientUrls[i]!],
         ...['--listen-peer-urls', peerUrls[i]!, '--initial-advertise-peer-urls', peerUrls[i]!],
         ...['--initial-cluster', cluster],
       ];
-      members.push(await startGuarded({ name, words, outputFile: join(folder, `${name}.output`) }));
+      const outputFile = join(folder, `${name}.output`);
+      members.push({ name, ...(await startGuarded({ command: 'etcd', parameters, outputFile })) });
     }
-    const leader = await untilLed(clientUrls, members);
-    const processes = members.map(({ name, pid }, i) => ({
-      name: `${i === leader ? 'leader' : 'follower'} ${name}`,
-      pid,
-    }));
+    const leader = await until('etcd has a leader', () => leaderOf(clientUrls), START_TIMEOUT_MS);
+    const processes = withRoles(members, NAMES[leader]!);
     return { url: clientUrls[leader]!, processes, stop };
   } catch (error) {
     await stop();
-    throw error;
+    const outputs = members.map(({ name, output }) => `${name}: ${output()}`).join('\n');
+    throw new Error(`etcd did not start:\n${outputs}`, { cause: error });
   }
 }
 
-/** Returns the leader's position once all members agree on it. */
-async function untilLed(
-  urls: readonly string[],
-  members: readonly GuardedProcess[],
-): Promise<number> {
-  const deadlineMs = performance.now() + START_TIMEOUT_MS;
-  while (performance.now() < deadlineMs) {
-    const states = await Promise.all(urls.map(stateOf));
-    const leader = states.findIndex((state) => state !== null && state.own === state.leader);
-    if (leader >= 0 && states.every((state) => state?.leader === states[leader]?.own)) {
-      return leader;
-    }
-    await sleep(POLL_MS);
-  }
-  const outputs = members.map(({ name, output }) => `${name}: ${output()}`).join('\n');
-  throw new Error(`etcd has no leader after ${START_TIMEOUT_MS} ms.\n${outputs}`);
+/** Returns the leader's position if all members agree on it, or null. */
+async function leaderOf(urls: readonly string[]): Promise<number | null> {
+  const states = await Promise.all(urls.map(stateOf));
+  const leader = states.findIndex((state) => state !== null && state.own === state.leader);
+  const isAgreed = leader >= 0 && states.every((state) => state?.leader === states[leader]?.own);
+  return isAgreed ? leader : null;
 }
 
 interface MemberState {

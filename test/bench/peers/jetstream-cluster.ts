@@ -6,17 +6,16 @@
  * stream's leader, so that no message needs an extra hop.
  */
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type JetStreamManager, RetentionPolicy, StorageType } from 'nats';
 import { startNatsServer, type TestNatsServer } from '../../support/nats-server.ts';
-import { freePorts } from '../support/free-ports.ts';
-import type { Cluster } from './cairn-cluster.ts';
+import { freePorts } from '../../support/ports.ts';
+import { until } from '../../support/until.ts';
+import { type Cluster, withRoles } from './cairn-cluster.ts';
 
 export const SUBJECT = 'bench.transactions';
 export const STREAM = 'bench';
 const NAMES = ['server1', 'server2', 'server3'];
 const START_TIMEOUT_MS = 30_000;
-const POLL_MS = 100;
 
 export interface JetStreamOptions {
   readonly folder: string;
@@ -42,11 +41,8 @@ export async function startJetStream({
     const leader = await createStream(servers.map(({ url }) => url));
     const leading = servers[NAMES.indexOf(leader)];
     if (leading === undefined) throw new Error(`The stream is led by ${leader}, who is unknown.`);
-    const processes = servers.map(({ pid }, i) => ({
-      name: `${NAMES[i] === leader ? 'leader' : 'follower'} ${NAMES[i]}`,
-      pid,
-    }));
-    return { url: leading.url, processes, stop };
+    const members = servers.map(({ pid }, i) => ({ name: NAMES[i]!, pid }));
+    return { url: leading.url, processes: withRoles(members, leader), stop };
   } catch (error) {
     await stop();
     throw error;
@@ -76,16 +72,10 @@ async function createStream(servers: string[]): Promise<string> {
   const connection = await connect({ servers, noAsyncTraces: true });
   try {
     const manager = await connection.jetstreamManager({ checkAPI: false });
-    const deadlineMs = performance.now() + START_TIMEOUT_MS;
-    while (performance.now() < deadlineMs) {
-      const leader = await tryToCreate(manager);
-      if (leader !== null) return leader;
-      await sleep(POLL_MS);
-    }
+    return await until('the stream has a leader', () => tryToCreate(manager), START_TIMEOUT_MS);
   } finally {
     await connection.close();
   }
-  throw new Error(`JetStream has no stream with a leader after ${START_TIMEOUT_MS} ms.`);
 }
 
 /** Returns null while the cluster is still forming. */

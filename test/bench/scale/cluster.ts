@@ -6,88 +6,72 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { natsServerEnvironment } from '@cairn/cli';
 import type { Client } from '@cairn/client';
 import { encodeSeed } from '@cairn/ledger';
-import { parseMetrics, type Samples } from '../../support/metrics.ts';
+import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
+import { type LatencyProxy, startLatencyProxy } from '../../support/latency-proxy.ts';
+import type { Samples } from '../../support/metrics.ts';
 import { startNatsServer, type TestNatsServer } from '../../support/nats-server.ts';
-import { thisCheckout } from '../peers/cairn-cluster.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { type GuardedProcess, hasEnded, startGuarded } from '../support/guarded-process.ts';
+import { OrdererProcess } from '../../support/orderer-process.ts';
+import { freePorts } from '../../support/ports.ts';
 
 const STOP_TIMEOUT_MS = 30_000;
-const WAIT_TIMEOUT_MS = 3_600_000;
+export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
 
 const cliOf = (checkout: string): string => join(checkout, 'packages/cli/bin/cairn.js');
 
-export class Orderer {
-  readonly name: string;
-  readonly directory: string;
-  readonly http: string;
-  readonly #operations: string;
-  readonly #configFile: string;
-  #process: GuardedProcess | null = null;
+export class Orderer extends OrdererProcess {
+  readonly name = this.place.name;
+  readonly directory = this.place.data;
+  readonly http = this.place.http;
   #longestStallMs = 0;
 
-  constructor(name: string, { folder, broker, usersFile }: ScaleCluster, ports: readonly number[]) {
-    this.name = name;
-    this.directory = join(folder, name);
-    this.http = `http://127.0.0.1:${ports[0]}`;
-    this.#operations = `http://127.0.0.1:${ports[1]}`;
-    this.#configFile = `${this.directory}.yaml`;
-    const signingSeedFile = `${this.directory}.signing.nk`;
+  constructor(name: string, url: string, options: ClusterOptions, ports: readonly number[]) {
+    const data = join(options.folder, name);
+    const [http, operations] = [`http://127.0.0.1:${ports[0]}`, `http://127.0.0.1:${ports[1]}`];
+    super({ name, data, http, operations, config: `${data}.yaml`, log: `${data}.log` });
+    const signingSeedFile = `${data}.signing.nk`;
     const seed = encodeSeed(new Uint8Array(randomBytes(32)));
     writeFileSync(signingSeedFile, `${seed}\n`, { mode: 0o600 });
     const config = {
       name,
-      directory: this.directory,
-      nats: { servers: [broker.url] },
+      directory: data,
+      nats: { servers: [url] },
       keys: { signingSeedFile },
-      http: { port: ports[0], usersFile },
+      http: { port: ports[0], usersFile: options.usersFile },
       operations: { port: ports[1] },
     };
-    writeFileSync(this.#configFile, JSON.stringify(config));
+    writeFileSync(this.place.config, JSON.stringify(config));
   }
 
   get pid(): number {
-    if (this.#process === null) throw new Error(`${this.name} is not running.`);
-    return this.#process.pid;
+    if (!this.current?.isRunning()) throw new Error(`${this.name} is not running.`);
+    return this.current.pid;
   }
 
-  start(checkout: string): Promise<void> {
-    return this.#start(cliOf(checkout), 'orderer', '--config', this.#configFile);
+  async start(checkout: string, nodeOptions: readonly string[] = []): Promise<void> {
+    await this.launch([...nodeOptions, cliOf(checkout)]);
   }
 
   /** Starts the orderer, set up to prune archived blocks after `keepMs`. */
-  startPruning(archiveUrl: string, checkout = thisCheckout, keepMs = 1_000): Promise<void> {
+  async startPruning(archiveUrl: string, checkout = thisCheckout, keepMs = 1_000): Promise<void> {
     const script = fileURLToPath(new URL('./pruning-orderer.js', import.meta.url));
-    return this.#start(script, this.#configFile, archiveUrl, checkout, `${keepMs}`);
+    await this.launchNode([script, this.place.config, archiveUrl, checkout, `${keepMs}`]);
   }
 
-  async #start(...words: readonly string[]): Promise<void> {
-    this.#process = await startGuarded({
-      name: this.name,
-      words: [process.execPath, ...words],
-      outputFile: `${this.directory}.log`,
-    });
-  }
-
+  /** Sends SIGTERM, and SIGKILL if the orderer does not exit in time. */
   async stop(): Promise<void> {
-    await this.#process?.stop(STOP_TIMEOUT_MS);
-    this.#process = null;
+    const timer = setTimeout(() => void this.kill(), STOP_TIMEOUT_MS);
+    this.current?.signal('SIGTERM');
+    await this.current?.ended;
+    clearTimeout(timer);
   }
 
-  async kill(): Promise<void> {
-    await this.#process?.kill();
-    this.#process = null;
-  }
-
-  async metrics(): Promise<Samples> {
-    const response = await fetch(`${this.#operations}/metrics`);
-    const samples = parseMetrics(await response.text());
+  override async metrics(): Promise<Samples> {
+    const samples = await super.metrics();
     // Each scrape reports only the stalls since the previous scrape.
     const stallMs = (samples.get('nodejs_eventloop_lag_max_seconds') ?? 0) * 1_000;
     this.#longestStallMs = Math.max(this.#longestStallMs, stallMs);
@@ -101,27 +85,15 @@ export class Orderer {
 
   /** Returns the longest stall of the event loop since the previous call. */
   async takeLongestStallMs(): Promise<number> {
-    if (this.#process !== null) await this.metrics();
+    if (this.current?.isRunning()) await this.metrics();
     const stallMs = this.#longestStallMs;
     this.#longestStallMs = 0;
     return stallMs;
   }
 
-  /** Polls until `isDone` returns true. Throws with the end of the log if the orderer exits. */
-  async waitFor(goal: string, isDone: () => Promise<boolean>, pollMs: number): Promise<void> {
-    const deadlineMs = performance.now() + WAIT_TIMEOUT_MS;
-    while (!(await isDone().catch(() => false))) {
-      if (hasEnded(this.pid) || performance.now() > deadlineMs) {
-        const log = this.#process?.output().slice(-2_000);
-        throw new Error(`${this.name} exited or timed out before ${goal}. Its log ends:\n${log}`);
-      }
-      await sleep(pollMs);
-    }
-  }
-
   waitForProbe(path: '/livez' | '/readyz'): Promise<void> {
     const isPassing = async () => {
-      const response = await fetch(`${this.#operations}${path}`);
+      const response = await fetch(`${this.place.operations}${path}`);
       await response.arrayBuffer();
       return response.ok;
     };
@@ -129,56 +101,72 @@ export class Orderer {
   }
 }
 
+export interface ClusterOptions {
+  readonly folder: string;
+  /** The built checkout that runs the orderers. Defaults to this one. */
+  readonly checkout?: string;
+  /** The REST API users file of every orderer. */
+  readonly usersFile?: string;
+  /** Returns the Node.js options for an orderer's first start. */
+  readonly nodeOptions?: (name: string) => readonly string[];
+  /** The round-trip time between orderers, which covers four hops to or from the broker. */
+  readonly apartMs?: number;
+}
+
 export class ScaleCluster {
   readonly orderers: Orderer[] = [];
   readonly folder: string;
   readonly broker: TestNatsServer;
-  /** The REST API users file of every orderer, if any. */
-  readonly usersFile: string | undefined;
+  readonly #options: ClusterOptions;
+  #distance: LatencyProxy | null = null;
   #checkout: string;
   #created = 0;
 
-  private constructor(
-    folder: string,
-    broker: TestNatsServer,
-    checkout: string,
-    usersFile?: string,
-  ) {
-    this.folder = folder;
+  private constructor(options: ClusterOptions, broker: TestNatsServer) {
+    this.folder = options.folder;
     this.broker = broker;
-    this.usersFile = usersFile;
-    this.#checkout = checkout;
+    this.#options = options;
+    this.#checkout = options.checkout ?? thisCheckout;
   }
 
-  /** Runs `use` on a new cluster of three orderers without channels, and then kills the cluster. */
-  static async run(
-    {
-      folder,
-      checkout = thisCheckout,
-      usersFile,
-    }: { folder: string; checkout?: string; usersFile?: string },
-    use: (cluster: ScaleCluster) => Promise<void>,
-  ): Promise<void> {
-    mkdirSync(folder, { recursive: true });
+  /** Starts three orderers without channels. */
+  static async start(options: ClusterOptions): Promise<ScaleCluster> {
+    mkdirSync(options.folder, { recursive: true });
     const broker = await startNatsServer({ environment: natsServerEnvironment(process.env) });
-    const cluster = new ScaleCluster(folder, broker, checkout, usersFile);
+    const cluster = new ScaleCluster(options, broker);
     try {
+      const { apartMs = 0 } = options;
+      if (apartMs > 0) cluster.#distance = await startLatencyProxy(broker.url, apartMs / 4);
       await cluster.addOrderers(3);
-      await use(cluster);
-    } finally {
-      await Promise.all(cluster.orderers.map((orderer) => orderer.kill()));
-      await broker.stop();
+      return cluster;
+    } catch (error) {
+      await cluster.close();
+      throw error;
     }
+  }
+
+  /** Runs `use` on a new cluster, and then kills the cluster. */
+  static async run(options: ClusterOptions, use: (cluster: ScaleCluster) => Promise<void>) {
+    const cluster = await ScaleCluster.start(options);
+    await use(cluster).finally(() => cluster.close());
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.orderers.map((orderer) => orderer.kill()));
+    await this.#distance?.close();
+    await this.broker.stop();
   }
 
   async addOrderers(count: number): Promise<Orderer[]> {
     const ports = await freePorts(2 * count);
-    const added = Array.from({ length: count }, () => {
-      const name = `orderer${++this.#created}`;
-      return new Orderer(name, this, ports.splice(0, 2));
-    });
+    const { url } = this.#distance ?? this.broker;
+    const added = Array.from(
+      { length: count },
+      () => new Orderer(`orderer${++this.#created}`, url, this.#options, ports.splice(0, 2)),
+    );
     this.orderers.push(...added);
-    await Promise.all(added.map((orderer) => orderer.start(this.#checkout)));
+    const { nodeOptions } = this.#options;
+    await Promise.all(added.map((each) => each.start(this.#checkout, nodeOptions?.(each.name))));
     await Promise.all(added.map((orderer) => orderer.waitForProbe('/livez')));
     return added;
   }
@@ -227,8 +215,8 @@ export class ScaleCluster {
   /** Starts a command that runs until it is killed. */
   startCli(...words: readonly string[]): Promise<GuardedProcess> {
     return startGuarded({
-      name: words[0]!,
-      words: [process.execPath, cliOf(this.#checkout), ...words, '--dir', this.folder],
+      command: process.execPath,
+      parameters: [cliOf(this.#checkout), ...words, '--dir', this.folder],
       outputFile: join(this.folder, `${words[0]}.log`),
     });
   }

@@ -8,9 +8,9 @@
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { freePorts } from '../../support/ports.ts';
 import { say } from '../bench.ts';
 import { CHANNEL, thisCheckout } from '../peers/cairn-cluster.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { type Orderer, ScaleCluster } from './cluster.ts';
 import type { ScaleOptions } from './flags.ts';
 import { addChannel, format, submitAll, timeSeconds } from './load.ts';

@@ -1,44 +1,12 @@
 /**
- * A temporary directory for a benchmark. A small shell script removes it when the benchmark exits
- * for any reason.
- *
- * By default, it is next to the build output, because the system's temporary directory may be in
- * memory, which would invalidate disk measurements.
+ * A temporary directory for a benchmark. By default, it is next to the build output, because the
+ * system's temporary directory may be in memory, which would invalidate disk measurements.
  */
-import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { mkdirSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { type GuardedDirectory, makeGuardedDirectory } from '../../support/guarded-directory.ts';
 
-export interface Folder {
-  readonly path: string;
-  /** Removes the directory. Stop the processes that write to it first. */
-  remove(): Promise<void>;
-}
-
-/**
- * The script waits briefly before removing the directory. If the benchmark was killed, that gives
- * the guard scripts of its processes time to stop them.
- */
-const guardScript = `
-  trap '' INT TERM HUP
-  cat > /dev/null
-  sleep 0.5
-  rm -rf "$1"
-`;
-
-export function makeFolder(parent: string): Folder {
+export function makeFolder(parent: string): GuardedDirectory {
   mkdirSync(parent, { recursive: true });
-  const path = mkdtempSync(join(resolve(parent), 'cairn-bench-'));
-  const guard = spawn('/bin/sh', ['-c', guardScript, 'guard', path], {
-    stdio: ['pipe', 'ignore', 'ignore'],
-    detached: true,
-  });
-  const ended = new Promise<void>((resolve) => guard.once('exit', () => resolve()));
-  return {
-    path,
-    remove: () => {
-      guard.stdin?.end();
-      return ended;
-    },
-  };
+  return makeGuardedDirectory('cairn-bench-', { parent: resolve(parent) });
 }
