@@ -327,7 +327,11 @@ function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): voi
     genesis: new Uint8Array(genesisIn(readInput(genesis))),
   }));
   orderer.open(pins);
-  if (orderer.channels.length === 0) {
+  // Damage is logged where it is found, and does not mean that a volume is missing.
+  const hasDamage =
+    orderer.unopened.length + orderer.store.unreadable.length > 0 ||
+    dataSetAsideMs(config.directory) !== null;
+  if (orderer.channels.length === 0 && !hasDamage) {
     const text =
       'This data directory holds no channel. If this orderer is a member of a channel, it will replicate the channel from the other members. If a volume is missing, mount it. Only a new cluster needs "cairn channel create"';
     log.warn({ code: 'NOT_FOUNDED' }, text);

@@ -170,9 +170,13 @@ export class Orderer {
       traffic,
       telemetry,
       logOf,
-      keepAbandoned: (channel: string, number: number, block: Uint8Array) => {
-        telemetry.keepEvidence?.(channel, `abandoned-${number}`, block);
-        const text = `Block [${number}] of this orderer is not part of the channel's history. It was saved under evidence/ in the data directory.`;
+      keepAbandoned: (channel: string, number: number, block: Uint8Array, why = 'abandoned') => {
+        telemetry.keepEvidence?.(channel, `${why}-${number}`, block);
+        const finding =
+          why === 'abandoned'
+            ? `Block [${number}] of this orderer is not part of the channel's history`
+            : `The old copy of block [${number}] could not be verified, and is probably damaged`;
+        const text = `${finding}. It was saved under evidence/ in the data directory.`;
         logOf(channel).warn({}, text);
       },
       subjects: subjectsOf(prefix),

@@ -128,6 +128,17 @@ test('a member with a damaged state supplies the block that the others have lost
   expect(hashesOf(cluster, 'orderer1').slice(0, hashes.length)).toEqual(hashes);
 });
 
+test('a damaged copy of a committed block is saved, but not as an abandoned block', () => {
+  const cluster = running(3);
+  cluster.kill('orderer1');
+  for (const key of keysOf(cluster, 'orderer1', 'B').slice(0, 2))
+    flip(cluster, 'orderer1', key, -1);
+  cluster.node('orderer1').content.delete(keysOf(cluster, 'orderer1', 'N')[1]!);
+  cluster.start('orderer1');
+  expect(cluster.world.runUntil(() => keysOf(cluster, 'orderer1').length === 0, 60_000)).toBe(true);
+  expect(cluster.node('orderer1').evidence.map(({ reason }) => reason)).toEqual(['unverified-1']);
+});
+
 describe('blocks that a recovery abandons', () => {
   /** Stops all members, after orderer3 has missed five acknowledged blocks. */
   function withLaggingMember(): MemoryCluster {

@@ -11,8 +11,12 @@ import type { Disk, DiskOperation } from './disk.ts';
 import { numberedKey, REST_AT, TABLES, tableRange } from './keys.ts';
 import { FORMS, open } from './records.ts';
 
-/** Saves a block that is not part of the channel's history. It must be durable on return. */
-export type KeepBlock = (channel: string, number: number, bytes: Uint8Array) => void;
+/**
+ * Durably saves a block that is `abandoned` (proven to be outside the channel's history), or
+ * `unverified` (its key or stored hash is lost, so it may be a damaged copy of a committed block).
+ */
+export type KeepBlock = (channel: string, number: number, bytes: Uint8Array, why: Reason) => void;
+type Reason = 'abandoned' | 'unverified';
 
 /** These bound how long one step blocks the event loop. */
 const BATCH_BLOCKS = 256;
@@ -60,7 +64,13 @@ export class ReplacedCopy {
         break;
       }
       const isReplaced = !this.#hasDiverged && number > 0 && this.#isIn(copy, number, value);
-      if (!isReplaced) keep(copy.name, number, value);
+      if (!isReplaced)
+        keep(
+          copy.name,
+          number,
+          value,
+          this.#hasDiverged && number > 0 ? 'abandoned' : 'unverified',
+        );
       removals.push({ type: 'remove', key });
       // Saving a file takes a sync, so it ends the step.
       bytes += isReplaced ? value.length : BATCH_BYTES;
