@@ -4,8 +4,10 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { seededBelow } from '../../../test/support/bit-flips.ts';
+import type { DiskRecord } from '../src/disk.ts';
+import { FreeListPolicy, NARROW, WIDE } from '../src/free-list-policy.ts';
 import { type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { numberedKey, TABLES } from '../src/keys.ts';
 import { temporaryDirectory } from './support/children.ts';
@@ -65,6 +67,42 @@ test('the file of a pruned channel stops growing, and stays readable meanwhile',
   // A read-only disk checks every page and the free list.
   await (await openLmdbDisk({ ...options, readOnly: true })).close();
 }, 600_000);
+
+test('backups that overlap a change of the limits are complete snapshots', async () => {
+  const disk = await openLmdbDisk({ directory: join(directory, 'copied'), fatal });
+  const commit = (operations: readonly DiskOperation[]) =>
+    new Promise<void>((done) => disk.commit(operations, done));
+  const keyOf = (number: number) => numberedKey(0, TABLES.block, number);
+  const value = new Uint8Array(5_000).fill(7);
+  await commit([{ type: 'put', key: keyOf(0), value }]);
+  // The policy asks for other limits in every transaction, so each one tries to reopen LMDB.
+  const observe = vi.spyOn(FreeListPolicy.prototype, 'observe');
+  observe.mockImplementation(function (this: FreeListPolicy) {
+    this.limits = {
+      ...(this.limits.maxFreeSpaceToLoad === NARROW.maxFreeSpaceToLoad ? WIDE : NARROW),
+    };
+  });
+  onTestFinished(() => observe.mockRestore());
+  let [height, isWriting] = [1, true];
+  const writing = (async () => {
+    for (; isWriting; height += 1) await commit([{ type: 'put', key: keyOf(height), value }]);
+  })();
+  for (let at = 0; at < 12; at += 1) {
+    const [acknowledged, path] = [height, join(directory, `copy${at}`)];
+    await disk.copyTo(path);
+    const copy = await openLmdbDisk({ directory: path, fatal, readOnly: true });
+    const records = copy.range({ from: keyOf(0), to: keyOf(2 ** 32), limit: 2 ** 32 });
+    await copy.close();
+    expect(records.length).toBeGreaterThanOrEqual(acknowledged);
+    const isIntact = (record: DiskRecord, number: number) =>
+      Buffer.compare(record.key, keyOf(number)) === 0 && Buffer.compare(record.value, value) === 0;
+    expect(records.every(isIntact)).toBe(true);
+  }
+  isWriting = false;
+  await writing;
+  await disk.close();
+  expect(height).toBeGreaterThan(12);
+}, 60_000);
 
 test('a commit does not rewrite the whole free list after a removal', async ({ skip }) => {
   skip(!existsSync(IO_COUNTERS), 'only Linux counts the bytes that a process writes');
