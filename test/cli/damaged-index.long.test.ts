@@ -3,6 +3,7 @@
  * index is damaged.
  */
 import { readdirSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { openLmdbDisk } from '@cairn/store';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -90,10 +91,31 @@ test('the only voter keeps its blocks after damage to its Raft state and a recov
   await done('orderer', 'stop', 'orderer1', '--force');
 }, 90_000);
 
+test('the advice for an only voter with a damaged header leads to a recovery', async () => {
+  const file = await open(join(data, 'data.mdb'), 'r+');
+  await file.write(Buffer.alloc(4096), 0, 4096, 0);
+  await file.close();
+  const outputs = [
+    await here('orderer', 'start', 'orderer1'),
+    await here('status'),
+    await here('recover', '--all', '--yes'),
+  ].map(({ stdout, stderr }) => stdout + stderr);
+  for (const output of outputs.slice(0, 2))
+    expect(output.replace(/\s+/g, ' ')).toContain('Recover a channel with one voter');
+  expect(outputs[2]).toContain('cairn verify');
+  expect(outputs.join()).not.toMatch(/other (orderer|member)|lost its data/);
+  await done('verify', '-c', 'mychannel');
+  await done('orderer', 'stop', 'orderer1', '--force');
+}, 90_000);
+
 test('"orderer start" exits with an error if damaged data keeps a channel stopped', async () => {
   expect(await flipBits(data, 'B')).toBeGreaterThan(0);
   expect(await here('orderer', 'start', 'orderer1')).toMatchObject({
     exitCode: 4,
     stderr: expect.stringMatching(/orderer1 is running, but \w+ has stopped.*damaged/s),
   });
+  const log = await done('logs', 'orderer1');
+  expect(log.slice(log.indexOf('It was kept as'))).toMatch(
+    /^It was kept as(?!.*holds no channel)/s,
+  );
 }, 60_000);

@@ -64,6 +64,8 @@ interface Recovery {
   readonly chosen: RecoverReply;
   /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
   readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
+  /** Whether no other orderer is known to the channel or to the cluster. */
+  readonly isAlone: boolean;
 }
 
 /** Returns the orderers that have data for the channel, most complete log first. */
@@ -114,14 +116,19 @@ async function planRecovery(
     throw notFound(message);
   }
   const abandoned = await abandonedBy(chosen, survivors, connection);
-  if (force) return { channel, survivors, chosen, abandoned };
+  const names = await ordererNames(connection);
+  const isAlone =
+    names.length === 1 &&
+    channelStatus(await surveyChannel(connection, channel, names)).members.length === 1;
+  const recovery = { channel, survivors, chosen, abandoned, isAlone };
+  if (force) return recovery;
   if (chosen.lastTerm !== best.lastTerm || chosen.lastIndex !== best.lastIndex) {
     throw refused(
       `${best.orderer} has a longer log than ${chosen.orderer}, and the extra entries would be lost. Add --force to proceed anyway.`,
     );
   }
   const { stale } = await findChannelCopies(channel, connection, [chosen.orderer]);
-  if (stale.length === 0) return { channel, survivors, chosen, abandoned };
+  if (stale.length === 0) return recovery;
   throw refused(
     `${channel} was removed after the copy on ${chosen.orderer} was made. Delete that copy with "cairn channel remove -c ${channel}", or add --force to bring the channel back.`,
   );
@@ -239,7 +246,9 @@ async function confirmRecovery(
     )
     .join(' ');
   await confirm(session, {
-    loss: `${what} Blocks that exist only on other orderers, including any that did not respond, will be lost permanently from the channel, and those orderers must never be restarted with their old data.`,
+    loss: recoveries.every(({ isAlone }) => isAlone)
+      ? `${what} Compare the number of blocks with your latest receipt: any later blocks will be lost permanently.`
+      : `${what} Blocks that exist only on other orderers, including any that did not respond, will be lost permanently from the channel, and those orderers must never be restarted with their old data.`,
     word: all ? 'all' : recoveries[0]!.channel,
     yes,
   });
@@ -274,7 +283,9 @@ async function run(input: Input, session: Session): Promise<Result> {
     }
     if (failure !== null) throw failure;
     return {
-      text: '  Rename the data directories of the other members, and start them. They will catch up and then vote.',
+      text: recoveries.every(({ isAlone }) => isAlone)
+        ? '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.'
+        : '  Rename the data directories of the other members, and start them. They will catch up and then vote.',
     };
   });
 }

@@ -344,6 +344,10 @@ function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
     const message = `No running orderer can open ${channel}. Start its other members. If it has none, keep the data directory and see "Recover a channel with one voter" in docs/operations/recover.md.`;
     return [{ code: 'MAJORITY_LOST', message }];
   }
+  if (leader === null && voters === 1 && lost.length === 1) {
+    const message = `${lost[0]}, the only voter of ${channel}, cannot vote with its current data directory, so nothing is ordered. If the original directory is just not mounted, mount it and restart. Otherwise, follow "Recover a channel with one voter" in docs/operations/recover.md before you run "cairn recover -c ${channel}".`;
+    return [{ code: 'MAJORITY_LOST', message }];
+  }
   if (leader === null && voters - lost.length < quorum) {
     const what = `A majority of the voters of ${channel} has lost its data (${lost.join(', ')}): it can no longer elect a leader, and nothing is ordered.`;
     const remedy = `If their data directories are just not mounted, mount them and restart these orderers. Otherwise, run "cairn recover -c ${channel}" to continue with the data on the remaining orderers.`;

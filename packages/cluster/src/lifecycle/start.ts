@@ -327,7 +327,13 @@ export async function explainMissingLeader(
   }
   const short = channels.map(channelStatus).find(({ up, quorum }) => up < quorum);
   if (short === undefined) return null;
-  const { channel, up, voters, quorum } = short;
+  const { channel, up, voters, quorum, members } = short;
+  const isAlone =
+    voters === 1 && members.every(({ role, state }) => role !== 'voter' || state !== 'down');
+  if (isAlone) {
+    const standing = `; the only voter of ${channel} cannot vote: see "Recover a channel with one voter" in docs/operations/recover.md`;
+    return { standing, stale: [] };
+  }
   const standing = `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or start them all with "cairn up"`;
   return { standing, stale: [] };
 }
