@@ -238,7 +238,7 @@ export class Orderer {
 
   #createSharedComponents(): SharedComponents {
     const record = this.#record;
-    const { ports, turns, crypto } = record;
+    const { ports, turns, crypto, ordererName, version, subjects, traces } = record;
     const { bus, clock } = ports;
     return {
       signatures: new SignaturesOnce(ports.signatures ?? signaturesHere(crypto)),
@@ -253,7 +253,10 @@ export class Orderer {
         onTime: (lateMs, steps) => this.#tick(lateMs, steps),
       }),
       endpointServices: {
-        ...record,
+        ordererName,
+        version,
+        subjects,
+        traces,
         bus,
         clock,
         slices: new RequestSlices(clock),
@@ -355,7 +358,7 @@ export class Orderer {
       this.bootstrap.rebuild(place, () => logOf(place.name).warn({}, STATE_REBUILT));
     }
     this.#endpoints = serveOrderer({
-      ...this.#record,
+      orderer: this.#record,
       peers,
       backUp: this.#options.backUp,
       transfers: this.#leaderTransfers,

@@ -1,6 +1,7 @@
 import { encodeKey, toBase64, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
+import { toFetchResult } from '../src/fetch-result.ts';
 import { ChannelBootstrap } from '../src/joining/bootstrap.ts';
 import { INVITED_MAX } from '../src/joining/invited-channels.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
@@ -130,7 +131,7 @@ function invited(
     },
     dataLostMs: null,
     fetchBlock: ({ orderer, channel }, done) =>
-      done(fetchable.includes(orderer) ? genesis.get(channel)!.bytes : null),
+      done(toFetchResult(fetchable.includes(orderer) ? genesis.get(channel)!.bytes : null)),
     channel: (name) => (named.has(name) ? ({ membership: { isNamed: true } } as never) : undefined),
     problemOf: () => undefined,
     open: () => {},

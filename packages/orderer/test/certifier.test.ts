@@ -3,6 +3,7 @@ import { refusal } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { Certification } from '../src/certify/certification.ts';
 import { Certifier } from '../src/certify/certifier.ts';
+import { toFetchResult } from '../src/fetch-result.ts';
 
 /**
  * A channel that permanently lacks the proof of one voter change (a handover), as happens if voters
@@ -42,7 +43,7 @@ test('a voter-change proof that is missing on every member does not delay reques
     monotonicMs: () => 0,
     fetch: (_orderer, channel, request, done) => {
       asked.push(`${channel} ${request}`);
-      done(new Uint8Array());
+      done(toFetchResult(new Uint8Array()));
     },
     guard: (_channel, work) => work(),
   });
@@ -59,7 +60,7 @@ test('a node that is down does not delay the promotion of nodes in other channel
     monotonicMs: () => 0,
     fetch: (_orderer, channel, _request, done) => {
       asked.push(channel);
-      done(null);
+      done(toFetchResult(null));
     },
     guard: (_channel, work) => work(),
   });
@@ -90,7 +91,7 @@ describe('a missing proof of a voter change', () => {
       fetch: (orderer, _channel, _request, done) => {
         said.push(orderer);
         const answer = answers[orderer]!;
-        done(answer && utf8(JSON.stringify(answer)));
+        done(toFetchResult(answer && utf8(JSON.stringify(answer))));
       },
       guard: (_channel, work) => work(),
     });
@@ -128,7 +129,7 @@ describe('a missing proof of a voter change', () => {
         asked.push(`${orderer} ${request}`);
         // The orderer has now created this proof itself, and lacks the proof of a different change.
         if (asked.length === 2) missing[0] = 7;
-        done(utf8(JSON.stringify(none)));
+        done(toFetchResult(utf8(JSON.stringify(none))));
       },
       guard: (_channel, work) => work(),
     });

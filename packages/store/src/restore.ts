@@ -164,14 +164,18 @@ async function describeDamage(directory: string): Promise<string[]> {
  */
 async function checkIndexes(
   directory: string,
-  number: number,
+  directoryId: number,
   onProgress: (fraction: number) => void,
 ): Promise<string[]> {
   let failure = null as StoreError | null;
   const disk = await openLmdbDisk({ directory, fatal: (error) => (failure = error) });
   const damaged: string[] = [];
   try {
-    const store = Store.open(disk, { directory: () => number, randomBytes, filterCacheBytes: 0 });
+    const store = Store.open(disk, {
+      directory: () => directoryId,
+      randomBytes,
+      filterCacheBytes: 0,
+    });
     const places = store.channels();
     for (const [at, { name, channelId }] of places.entries()) {
       // The orderer reports a channel that cannot be opened, and still serves the others.
@@ -195,7 +199,7 @@ async function checkIndexes(
   return damaged;
 }
 
-async function renumber(directory: string, number: number): Promise<void> {
-  await changeData(directory, (disk) => renumberedStore(disk, number));
+async function renumber(directory: string, directoryId: number): Promise<void> {
+  await changeData(directory, (disk) => renumberedStore(disk, directoryId));
   syncPath(join(directory, DATA_FILE));
 }

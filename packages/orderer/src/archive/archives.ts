@@ -103,7 +103,7 @@ export class Archives {
   }
 
   /** Returns the worst-case memory use of a request for `bytesMax` bytes. */
-  static bytesFor(bytesMax: number): number {
+  static memoryBytesFor(bytesMax: number): number {
     return BLOCK_LENGTHS_BYTES + Math.max(bytesMax, BLOCK_BYTES_MAX);
   }
 

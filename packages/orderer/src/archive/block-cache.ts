@@ -35,7 +35,7 @@ export interface CacheEntry {
   leave(): void;
 }
 
-interface Waiting {
+interface PendingReservation {
   readonly bytes: number;
   readonly sinceMs: number;
   readonly begin: (isReserved: boolean) => void;
@@ -44,7 +44,7 @@ interface Waiting {
 export class BlockCache {
   readonly #clock: Clock;
   readonly #entries = new Set<CacheEntry>();
-  readonly #lanes = new Lanes<Waiting[]>(
+  readonly #lanes = new Lanes<PendingReservation[]>(
     () => [],
     (lane) => lane.length === 0,
   );

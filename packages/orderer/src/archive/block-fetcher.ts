@@ -14,7 +14,7 @@ import { toHex } from '@cairn/ledger';
 import type { Cancellable, NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
 import { UNNAMED_USER } from '@cairn/transport';
-import { refusedBecause } from '../errors.ts';
+import { askInTurn, type FetchCallback } from '../fetch-result.ts';
 import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../ports.ts';
 import { Archives, isLack } from './archives.ts';
 import type { BlockCache, CacheEntry } from './block-cache.ts';
@@ -35,10 +35,8 @@ export interface BlockFetcherOptions {
   isBlock(number: number, bytes: Uint8Array): boolean;
   /** Returns the names of the other members. */
   members(): readonly string[];
-  /**
-   * Requests a block's bytes from a member. `done` receives null if the member does not respond.
-   */
-  askMember(name: string, number: number, done: (bytes: Uint8Array | null) => void): void;
+  /** Requests a block's bytes from a member. */
+  askMember(name: string, number: number, done: FetchCallback): void;
   /** Runs a response handler, so that an error in it stops only this channel. */
   guard(work: () => void): void;
 }
@@ -123,7 +121,7 @@ export class BlockFetcher {
     if (known !== undefined) return;
     const bytesMax = this.#bytesFrom(number);
     this.#requests.set(number, request);
-    this.#options.cache.takeSoon(user, Archives.bytesFor(bytesMax), (isReserved) => {
+    this.#options.cache.takeSoon(user, Archives.memoryBytesFor(bytesMax), (isReserved) => {
       if (isReserved) this.#readArchives(request, bytesMax);
       else this.#end(request, false);
     });
@@ -158,7 +156,7 @@ export class BlockFetcher {
     const number = this.#nextAfter(piece);
     if (number >= store.kept || this.#requests.has(number) || this.#has(number)) return;
     const bytesMax = this.#bytesFrom(number);
-    if (cache.isAwaited || !cache.take(Archives.bytesFor(bytesMax))) return;
+    if (cache.isAwaited || !cache.take(Archives.memoryBytesFor(bytesMax))) return;
     piece.hasPrefetched = true;
     const request = { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
@@ -190,37 +188,39 @@ export class BlockFetcher {
     archives.read(wanted, (found) =>
       guard(() => {
         const piece = found.blocks && this.#keep(number, found.blocks, bytesMax);
-        cache.ended(Archives.bytesFor(bytesMax), piece);
+        cache.ended(Archives.memoryBytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
         request.hasAskedArchives = true;
         request.why = summarizeFailures(found.failures);
         const refused = request.waiting.filter(({ asksMembers }) => !asksMembers);
         request.waiting = request.waiting.filter(({ asksMembers }) => asksMembers);
         for (const { done } of refused) done(false, request.why);
-        this.#askMembers(request, this.#options.members());
+        const ask = this.#askMember.bind(this, request);
+        askInTurn(this.#options.members(), ask, () => this.#end(request, false));
       }),
     );
   }
 
-  #askMembers(request: Request, [member, ...others]: readonly string[]): void {
+  #askMember(request: Request, member: string, next: () => void): void {
     const { cache, askMember, isBlock, guard } = this.#options;
     const { number, waiting } = request;
-    const bytesMax = Archives.bytesFor(0);
-    if (member === undefined || waiting.length === 0) return this.#end(request, false);
+    const bytesMax = Archives.memoryBytesFor(0);
+    if (waiting.length === 0) return this.#end(request, false);
     if (!cache.take(bytesMax)) {
       request.why = { ...request.why, isLost: false };
       return this.#end(request, false);
     }
-    askMember(member, number, (bytes) =>
+    askMember(member, number, (result) =>
       guard(() => {
+        const { bytes } = result;
         const isVerified = bytes !== null && isBlock(number, bytes);
         // Copy the bytes, because the message may be a view of a larger buffer.
         const piece = isVerified ? this.#keep(number, [Uint8Array.from(bytes)], FIRST_BYTES) : null;
         cache.ended(bytesMax, piece);
         if (isVerified) return this.#end(request, true);
-        const isLost = bytes !== null && refusedBecause(bytes) === 'ARCHIVE_DAMAGED';
+        const isLost = result.kind === 'rejected' && result.cause === 'ARCHIVE_DAMAGED';
         request.why = { ...request.why, isLost: request.why.isLost && isLost };
-        this.#askMembers(request, others);
+        next();
       }),
     );
   }

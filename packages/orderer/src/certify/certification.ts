@@ -166,14 +166,15 @@ export class Certification {
   complete(isOver: (blocksRead: number) => boolean): void {
     try {
       this.tree.complete(isOver);
-      if (!this.tree.isComplete) this.#completeSoon();
+      if (!this.tree.isComplete) this.completeSoon();
     } catch (error) {
       // A damaged block must be repaired first.
       if (this.#channel.damage.note(error) === null) throw error;
     }
   }
 
-  #completeSoon(): void {
+  /** Queues one step of the backfill, which `BackgroundWork` paces. */
+  completeSoon(): void {
     if (this.#isCompleting) return;
     this.#isCompleting = true;
     const { host, clock } = this.#channel;

@@ -1,6 +1,6 @@
 /**
  * Drives certification for all channels of an orderer. It lets each channel sign in rotation,
- * backfills the Merkle trees for data written by earlier releases, and sends three kinds of
+ * resumes the backfill of Merkle trees after an interruption, and sends three kinds of
  * requests to other orderers, at most one of each kind at a time:
  *
  * - Contradictions: finds out why another voter signed a different tree (`contradictions.ts`).
@@ -15,7 +15,7 @@
  * handover has been tried.
  */
 import type { ChannelConfig } from '@cairn/ledger';
-import { refusedWith } from '../errors.ts';
+import type { FetchCallback } from '../fetch-result.ts';
 import type { Certification } from './certification.ts';
 
 interface CertifiedChannel {
@@ -29,15 +29,11 @@ export interface CertifierNeeds<Channel extends CertifiedChannel> {
   readonly ordererName: string;
   channels(): readonly Channel[];
   monotonicMs(): number;
-  /** Sends a `fetch` request to another orderer. `done` receives null if there is no reply. */
-  fetch(orderer: string, channel: string, request: string, done: Answer): void;
+  /** Sends a `fetch` request to another orderer. */
+  fetch(orderer: string, channel: string, request: string, done: FetchCallback): void;
   guard(channel: Channel, work: () => void): void;
 }
 
-type Answer = (bytes: Uint8Array | null) => void;
-
-/** The time that each 100 ms tick spends on backfilling Merkle trees. */
-const COMPLETING_MS = 5;
 /**
  * The pause between requests, and the delay before an unanswered request is retried. Both are in
  * 100 ms ticks.
@@ -72,13 +68,11 @@ export class Certifier<Channel extends CertifiedChannel> {
   tick(): void {
     const { channels, monotonicMs, guard } = this.#needs;
     const nowMs = monotonicMs();
-    const isOver = (): boolean => monotonicMs() - nowMs >= COMPLETING_MS;
     for (const channel of channels()) {
       const { certification } = channel;
       if (certification.isDue(nowMs)) guard(channel, () => certification.tick(nowMs));
       if (certification.contradictions.isDue(nowMs)) this.#investigate(channel);
-      if (certification.tree.isStored || isOver()) continue;
-      guard(channel, () => certification.complete(isOver));
+      if (!certification.tree.isStored) certification.completeSoon();
     }
     this.#askForHandovers();
   }
@@ -89,9 +83,9 @@ export class Certifier<Channel extends CertifiedChannel> {
     guard(channel, () =>
       channel.certification.contradictions.investigate((orderer, request, answer) => {
         this.#isInvestigating = true;
-        fetch(orderer, channel.name, request, (bytes) => {
+        fetch(orderer, channel.name, request, (result) => {
           this.#isInvestigating = false;
-          this.#guardOpen(channel, () => answer(bytes));
+          this.#guardOpen(channel, () => answer(result));
         });
       }),
     );
@@ -121,11 +115,11 @@ export class Certifier<Channel extends CertifiedChannel> {
     }
   }
 
-  #ask(channel: Channel, orderer: string, handover: number, done: Answer): void {
+  #ask(channel: Channel, orderer: string, handover: number, done: FetchCallback): void {
     this.#isAsking = true;
-    this.#needs.fetch(orderer, channel.name, `handover ${handover}`, (bytes) => {
+    this.#needs.fetch(orderer, channel.name, `handover ${handover}`, (result) => {
       this.#isAsking = false;
-      this.#guardOpen(channel, () => done(bytes));
+      this.#guardOpen(channel, () => done(result));
     });
   }
 
@@ -137,7 +131,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     const waiting = channel.config.nodes.filter((node) => handovers.isToBeAsked(node));
     const candidate = waiting[this.#candidates++ % Math.max(1, waiting.length)];
     if (candidate === undefined) return false;
-    this.#ask(channel, candidate.name, newest, (bytes) => {
+    this.#ask(channel, candidate.name, newest, ({ bytes }) => {
       if (bytes !== null && handovers.confirm(candidate.id, bytes)) this.#pauseTicks = 0;
     });
     return true;
@@ -166,12 +160,12 @@ export class Certifier<Channel extends CertifiedChannel> {
       search.handover = '';
       return;
     }
-    this.#ask(channel, other, number, (bytes) => {
+    this.#ask(channel, other, number, (result) => {
       search.asked += 1;
-      const code = bytes === null ? 'NO_ANSWER' : refusedWith(bytes);
       // Other errors, such as an overload, do not show whether the member has the handover.
-      search.isUnsure ||= code !== undefined && code !== 'BLOCK_NOT_FOUND';
-      if (bytes === null || !handovers.accept(number, bytes)) return;
+      search.isUnsure ||=
+        result.kind === 'rejected' ? result.code !== 'BLOCK_NOT_FOUND' : result.kind === 'silent';
+      if (result.kind !== 'found' || !handovers.accept(number, result.bytes)) return;
       search.handover = '';
       this.#pauseTicks = 0;
     });

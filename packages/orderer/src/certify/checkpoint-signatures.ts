@@ -31,6 +31,8 @@ import {
 import type { Head } from '../frames/index.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'crypto' | 'orderer' | 'host'>;
+
 /** A tree size and root, signed by a voter. */
 export type SignedHead = Omit<Head, 'channelId'>;
 
@@ -64,7 +66,7 @@ const KEPT_MAX = 64;
 const EARLY_MAX = 32;
 
 export class CheckpointSignatures {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #contradicted: Contradicted;
   /** Oldest first. */
   #collected: Collected[] = [];
@@ -74,7 +76,7 @@ export class CheckpointSignatures {
   /** The `sinceMs` of the first uncertified checkpoint that was evicted. */
   #droppedSinceMs: number | null = null;
 
-  constructor(channel: ChannelRecord, contradicted: Contradicted) {
+  constructor(channel: ChannelFields, contradicted: Contradicted) {
     this.#channel = channel;
     this.#contradicted = contradicted;
   }

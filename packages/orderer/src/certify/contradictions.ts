@@ -10,6 +10,7 @@
  *
  * Restoring an old copy of a data directory can also produce both kinds of evidence.
  */
+
 import {
   type Block,
   checkpointText,
@@ -33,6 +34,7 @@ import {
   verifierOf,
 } from '@cairn/ledger';
 import type { Conflict } from '../blocks/chain-log.ts';
+import type { FetchCallback, FetchResult } from '../fetch-result.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
@@ -44,12 +46,8 @@ interface Contradiction {
   readonly own: Collected;
 }
 
-/** Sends a `fetch` request to another orderer. `answer` receives null if there is no reply. */
-export type Ask = (
-  orderer: string,
-  request: string,
-  answer: (bytes: Uint8Array | null) => void,
-) => void;
+/** Sends a `fetch` request to another orderer. */
+export type Ask = (orderer: string, request: string, answer: FetchCallback) => void;
 
 /** Asks the voters what they have committed. Implemented by `ForkWatch`. */
 export interface ForkSuspicions {
@@ -57,7 +55,10 @@ export interface ForkSuspicions {
 }
 
 export interface ContradictionsNeeds {
-  readonly channel: ChannelRecord;
+  readonly channel: Pick<
+    ChannelRecord,
+    'crypto' | 'store' | 'nodes' | 'clock' | 'blocks' | 'host' | 'counters'
+  >;
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   readonly forks: ForkSuspicions;
@@ -79,7 +80,7 @@ export class Contradictions {
   #current: Contradiction | null = null;
   #attempts = 0;
   #nextAtMs = Number.NEGATIVE_INFINITY;
-  #ask: (request: string, answer: (bytes: Uint8Array | null) => void) => void = () => {};
+  #ask: (request: string, answer: FetchCallback) => void = () => {};
 
   constructor(needs: ContradictionsNeeds) {
     this.#needs = needs;
@@ -114,7 +115,7 @@ export class Contradictions {
    * preferred to the signed tree head that revealed the conflict. The checkpoint has the signatures
    * of all voters on that side, whereas the head has only one.
    */
-  #keepCheckpoints(bytes: Uint8Array | null): void {
+  #keepCheckpoints({ bytes }: FetchResult): void {
     const { channel, cosignatures } = this.#needs;
     const { crypto } = channel;
     const { own, head } = this.#current!;
@@ -161,7 +162,7 @@ export class Contradictions {
     const width = tileWidthAt(this.#current!.head.size, { level, index });
     const tile = { level, index, width };
     if (width === 0) return this.#searchRest(level, index * TILE_WIDTH);
-    this.#ask(tilePath(tile), (theirs) => {
+    this.#ask(tilePath(tile), ({ bytes: theirs }) => {
       if (theirs?.length !== width * HASH_BYTES) return this.#done(false);
       const ours = hashTile(tree.read, level, tile);
       const at = ours.findIndex((byte, position) => byte !== theirs[position]);
@@ -212,9 +213,9 @@ export class Contradictions {
     if (!equalBytes(stored!, own.hash)) return this.#end(false);
     this.#ask(`update ${this.#current!.head.size}`, (update) => {
       this.#keepCheckpoints(update);
-      this.#ask(`${number}`, (bytes) => {
+      this.#ask(`${number}`, ({ kind, bytes }) => {
         if (bytes !== null) this.#compare(own, bytes);
-        this.#done(bytes !== null);
+        this.#done(kind !== 'silent');
       });
     });
   }

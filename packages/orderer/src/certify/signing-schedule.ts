@@ -22,6 +22,11 @@ import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'channelId' | 'log' | 'clock' | 'raft' | 'orderer' | 'host' | 'time' | 'recoveries'
+>;
+
 export interface ScheduleNeeds {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
@@ -48,7 +53,7 @@ const ASK_LATER_MS = 1_000;
 const QUICK_REQUESTS = 10;
 
 export class SigningSchedule {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #needs: ScheduleNeeds;
   /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
@@ -64,7 +69,7 @@ export class SigningSchedule {
   #requests = 0;
   #isEnded = false;
 
-  constructor(channel: ChannelRecord, needs: ScheduleNeeds) {
+  constructor(channel: ChannelFields, needs: ScheduleNeeds) {
     this.#channel = channel;
     this.#needs = needs;
     this.#history = channel.recoveries.at(-1)?.hash ?? channel.channelId;

@@ -24,7 +24,6 @@ import {
   type Hash,
   type OrdererName,
   toHex,
-  txIdUuidV7,
 } from '@cairn/ledger';
 import {
   type Effects,
@@ -62,7 +61,7 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 import type { ChannelHost, ChannelLink } from '../state/orderer-services.ts';
 import type { PeerActivity } from '../state/peer-activity.ts';
-import { type ChannelProblem, type ChannelState, isDataLost } from '../state/problem.ts';
+import type { ChannelProblem, ChannelState } from '../state/problem.ts';
 import type { Quiescence } from '../state/quiescence.ts';
 import type { QuorumCheckCallback } from '../state/quorum-checks.ts';
 import type { ChannelTime } from '../state/time.ts';
@@ -78,7 +77,7 @@ import { Campaigns } from './campaigns.ts';
 import { ForkWatch, forkedAt } from './fork-watch.ts';
 import { JoiningNodes, type JoinRequest } from './join-requests.ts';
 import { Leadership } from './leadership.ts';
-import { Membership, UNNAMED } from './membership.ts';
+import { Membership } from './membership.ts';
 import { LINGER_TIMEOUT_MS_MIN, Proposer } from './proposer.ts';
 import { QuorumHealth } from './quorum-health.ts';
 import { Replica } from './replica.ts';
@@ -227,17 +226,6 @@ export class Channel {
     return this.#raft.id;
   }
 
-  /**
-   * Whether this member is waiting for the leader's invitation. Leaders never invite a removed
-   * orderer.
-   */
-  get awaitsInvitation(): boolean {
-    const { isNamed, isOutdated, isInMembers } = this.membership;
-    if (isOutdated || !isInMembers) return false;
-    if (this.#record.state === 'failed') return isDataLost(this.#record.problem?.code);
-    return !isNamed && this.leaderName === null;
-  }
-
   get isDrained(): boolean {
     return this.#host.spread.isDrained;
   }
@@ -248,16 +236,6 @@ export class Channel {
 
   get height(): number {
     return this.#record.log.height;
-  }
-
-  /**
-   * The height including committed blocks that are on other members' disks but not yet on this one.
-   * A previous leader may already have issued receipts for those blocks.
-   */
-  get committedHeight(): number {
-    const { log } = this.#record;
-    const newest = log.pointAt(this.#raft.commit) ?? log.newest;
-    return newest.state.number + 1;
   }
 
   get configAt(): ConfigAt {
@@ -271,10 +249,6 @@ export class Channel {
   /** Reads every committed record once to detect corruption. */
   scrub(from?: ScrubPosition): Generator<ScrubStep, void> {
     return this.#record.store.scrub(from);
-  }
-
-  newTransactionId(): string {
-    return txIdUuidV7(this.#clock.wallMs(), this.#record.random.bytes(10));
   }
 
   // Inputs.
@@ -404,7 +378,7 @@ export class Channel {
    */
   receiveRemoval(from: string, block: number): void {
     const isWaiting =
-      this.#record.state === 'failed' ? this.awaitsInvitation : this.leaderName === null;
+      this.#record.state === 'failed' ? this.membership.awaitsInvitation : this.leaderName === null;
     if (!isWaiting || !this.membership.receiveRemoval(from, block)) return;
     // This orderer will not learn the outcome of its pending submissions.
     this.submissions.endAll('NOT_LEADER');
@@ -646,7 +620,7 @@ export class Channel {
   }
 
   #handleRaftEvent(event: RaftEvent): void {
-    if (event.type === 'trace') this.#logTrace(event);
+    if (event.type === 'trace') this.membership.logTrace(event);
     this.#host.noticed(event);
     this.leader.observe(event, this.counters);
     if (event.type === 'leader' && event.to === this.nodeId) this.time.elected();
@@ -654,13 +628,6 @@ export class Channel {
       this.membership.leaderKnown();
       if (event.to === this.nodeId) this.#leadershipGained();
     } else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
-  }
-
-  #logTrace({ level, text }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
-    // Raft might have formatted this log message while the node still had the placeholder id, so
-    // replace that id.
-    const self = this.nodeId === UNNAMED ? 'this new node' : `${this.nodeId}`;
-    this.#host.logger[level]({ term: this.term }, text.replaceAll(`${UNNAMED}`, self));
   }
 
   #leadershipGained(): void {
@@ -674,22 +641,6 @@ export class Channel {
     this.#settings.end();
     this.submissions.lostLeadership(this.#record.state === 'stopping' ? 'STOPPING' : 'NOT_LEADER');
     this.#host.leadershipChanged(false);
-  }
-
-  /** Called on every tick while the disk is stalled, and once after it recovers. */
-  diskStalled(isStalled: boolean): void {
-    if (this.#record.state === 'failed') return;
-    this.campaigns.setStalled(isStalled);
-    if (!isStalled) return;
-    if (this.isLeader) this.leadership.transferToAny();
-    else this.submissions.endAll('NOT_LEADER');
-  }
-
-  /** Called every 100 ms while this orderer is drained, and once when draining ends. */
-  applyDrainState(): void {
-    if (this.#record.state === 'failed') return;
-    this.campaigns.setDrained(this.isDrained);
-    if (this.isDrained) this.leadership.transferWhileDrained();
   }
 
   // Shutdown.

@@ -27,6 +27,8 @@ import {
 import type { MemberId } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'channelId' | 'crypto' | 'log' | 'peers'>;
+
 /**
  * A request to add a data directory as a node. `replaced` is the node it replaces, or 0 for none.
  */
@@ -43,10 +45,10 @@ interface ApprovedNode {
 
 /** The leader's pending join requests, at most one per member. */
 export class JoiningNodes {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #byName = new Map<string, ApprovedNode>();
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
   }
 

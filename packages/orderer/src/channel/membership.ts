@@ -6,11 +6,31 @@
  * serves reads addressed to it by name, and rejects submissions as a follower does. It also answers
  * vote requests, because a candidate that has not learned of the removal might still need its vote.
  */
+
 import { type ChannelConfig, type ConfigAt, nodeOf } from '@cairn/ledger';
+import type { RaftEvent } from '@cairn/raft';
 import { type Index, type MemberId, NO_MEMBER, toIndex, toMemberId } from '@cairn/raft';
 import type { FrameSender } from '../blocks/chain-log.ts';
 import { StartError } from '../errors.ts';
 import { type ChannelRecord, type Identity, ownNodeIn } from '../state/channel-record.ts';
+
+import { isDataLost } from '../state/problem.ts';
+
+type ChannelFields = Pick<
+  ChannelRecord,
+  | 'log'
+  | 'nodes'
+  | 'configs'
+  | 'clock'
+  | 'raft'
+  | 'orderer'
+  | 'host'
+  | 'peers'
+  | 'visible'
+  | 'leader'
+  | 'state'
+  | 'problem'
+>;
 
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNNAMED = toMemberId(0xffff_ffff);
@@ -22,14 +42,32 @@ export const UNNAMED = toMemberId(0xffff_ffff);
 const CONFIRMED_AFTER_MS = 300;
 
 export class Membership {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   #idInFrames: number;
   #isConfirmed = false;
   #isOutdated = false;
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
     this.#idInFrames = ownNodeIn(channel.log.config, channel.orderer) ?? 0;
+  }
+
+  /**
+   * Whether this member is waiting for the leader's invitation. Leaders never invite a removed
+   * orderer.
+   */
+  get awaitsInvitation(): boolean {
+    const { isNamed, isOutdated, isInMembers } = this;
+    if (isOutdated || !isInMembers) return false;
+    if (this.#channel.state === 'failed') return isDataLost(this.#channel.problem?.code);
+    return !isNamed && this.#channel.leader.name === null;
+  }
+
+  /** Logs a message from Raft, which may have formatted it with this node's placeholder id. */
+  logTrace({ level, text }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
+    const { id, term } = this.#channel.raft;
+    const self = id === UNNAMED ? 'this new node' : `${id}`;
+    this.#channel.host.logger[level]({ term }, text.replaceAll(`${UNNAMED}`, self));
   }
 
   // This orderer.

@@ -36,6 +36,11 @@ import { countReason } from '../telemetry.ts';
 import type { JoiningNodes } from './join-requests.ts';
 import type { Replica } from './replica.ts';
 
+type ChannelFields = Pick<
+  ChannelRecord,
+  'channelId' | 'crypto' | 'log' | 'clock' | 'raft' | 'host' | 'time' | 'counters'
+>;
+
 export interface ProposerNeeds {
   readonly submissions: Submissions;
   readonly replica: Replica;
@@ -60,7 +65,7 @@ export const LINGER_TIMEOUT_MS_MIN = 1_000;
 type Accepted = Extract<ProposeResult, { ok: true }>;
 
 export class Proposer {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #needs: ProposerNeeds;
   #timer: Cancellable | null = null;
   /** No data block is cut while this timer runs. */
@@ -68,7 +73,7 @@ export class Proposer {
   /** The latest configuration known to need no further membership change. */
   #complete: ConfigAt | null = null;
 
-  constructor(channel: ChannelRecord, needs: ProposerNeeds) {
+  constructor(channel: ChannelFields, needs: ProposerNeeds) {
     this.#channel = channel;
     this.#needs = needs;
   }

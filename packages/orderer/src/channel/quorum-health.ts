@@ -2,11 +2,26 @@
 import { type MemberId, majorityOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-export class QuorumHealth {
-  readonly #channel: ChannelRecord;
+type ChannelFields = Pick<
+  ChannelRecord,
+  'log' | 'damage' | 'link' | 'raft' | 'host' | 'leader' | 'peers'
+>;
 
-  constructor(channel: ChannelRecord) {
+export class QuorumHealth {
+  readonly #channel: ChannelFields;
+
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
+  }
+
+  /**
+   * The height including committed blocks that are on other members' disks but not yet on this one.
+   * A previous leader may already have issued receipts for those blocks.
+   */
+  get committedHeight(): number {
+    const { log, raft } = this.#channel;
+    const newest = log.pointAt(raft.commit) ?? log.newest;
+    return newest.state.number + 1;
   }
 
   /** Whether the channel has a leader, or enough active voters to elect one. */

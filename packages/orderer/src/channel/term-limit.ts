@@ -15,17 +15,19 @@
 import { type Message, majorityOf, termsExplained, termsExplainedMax, votersOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'nodes' | 'raft' | 'time'>;
+
 /** Older versions accepted terms up to this value from any member. */
 const RAISED_MAX = 2 ** 52;
 
 export class TermLimit {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   /**
    * Names of the members whose latest message had a term that is implausible at any clock reading.
    */
   readonly #beyond = new Set<string>();
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
   }
 

@@ -26,6 +26,8 @@ import type { Entry } from '@cairn/raft';
 import type { AppendMessage } from '../blocks/chain-log.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'crypto' | 'log' | 'raft' | 'authors'>;
+
 /** The number of non-empty appends that a leader sends without an acknowledgment. */
 const WAITING_MAX = 64;
 /** Shorter appends are verified inline, which avoids the latency of a worker thread. */
@@ -42,7 +44,7 @@ interface SignedBlock {
 }
 
 export class UnverifiedAppends {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   /** Non-empty appends, oldest first. */
   readonly #waiting: AppendMessage[] = [];
   /** Waiting appends whose signatures have not been passed to the threads yet. */
@@ -60,7 +62,7 @@ export class UnverifiedAppends {
    */
   #config: ChannelConfig | null = null;
 
-  constructor(channel: ChannelRecord) {
+  constructor(channel: ChannelFields) {
     this.#channel = channel;
   }
 

@@ -82,10 +82,12 @@ export class LinearizableReads {
    */
   #answerHere(tell: OnAnswer): void {
     const { channel } = this.#context;
-    const { committedHeight, visible } = channel;
+    const { committedHeight } = channel.quorum;
     if (channel.height >= committedHeight) return tell(answerOf(channel));
-    const refusal = visible.whenVisible(committedHeight - 1, LEADER_TIMEOUT_MS, (isVisible) =>
-      tell(isVisible ? answerOf(channel) : null),
+    const refusal = channel.visible.whenVisible(
+      committedHeight - 1,
+      LEADER_TIMEOUT_MS,
+      (isVisible) => tell(isVisible ? answerOf(channel) : null),
     );
     if (refusal !== null) tell(null);
   }

@@ -19,6 +19,8 @@ import type { Channel } from '../channel/channel.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { stateOf } from './info.ts';
 
+type OrdererFields = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channels'>;
+
 interface Watched {
   untilMs: number;
   publishedAtMs: number;
@@ -37,11 +39,11 @@ interface Watched {
 const STEPS_MAX = 200;
 
 export class LiveStates {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #watched = new Map<string, Watched>();
   readonly #subscription: Subscription;
 
-  constructor(orderer: OrdererRecord) {
+  constructor(orderer: OrdererFields) {
     this.#orderer = orderer;
     const { ports, subjects } = orderer;
     const watch = subjects.watch('*');

@@ -35,14 +35,19 @@ import {
 } from '@cairn/transport';
 import { z } from 'zod';
 import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
-import { recover } from '../joining/recovery.ts';
+import { recover, type Survivor } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
 import { respondRefusal } from './replies.ts';
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
 
-interface AdminContext extends OrdererRecord {
+interface AdminContext {
+  readonly orderer: Pick<
+    OrdererRecord,
+    'ordererName' | 'version' | 'subjects' | 'ports' | 'bootstrap'
+  > &
+    Survivor;
   readonly peers: Peers;
   /** Copies the data directory. Undefined if backups are not supported. */
   readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
@@ -111,7 +116,7 @@ const usage = {
 };
 
 export function serveOrderer(admin: AdminContext): Subscription {
-  const { bootstrap, ports, subjects, ordererName: orderer, version } = admin;
+  const { bootstrap, ports, subjects, ordererName: orderer, version } = admin.orderer;
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
     name,
     subject: subjects.admin(orderer, name),
@@ -144,7 +149,7 @@ export function serveOrderer(admin: AdminContext): Subscription {
       endpoint('drain', drain(true)),
       endpoint('undrain', drain(false)),
       jsonEndpoint('recover', recoverSchema, (body, request) =>
-        recover(admin, body, answerTo(request)),
+        recover(admin.orderer, body, answerTo(request)),
       ),
       endpoint('backup', (request) => handleBackup(admin, request)),
       jsonEndpoint('transfer', transferSchema, (body, request) => {
@@ -180,7 +185,7 @@ const answerTo =
   };
 
 function handleBackup(
-  { ordererName: orderer, backUp, peers }: AdminContext,
+  { orderer: { ordererName: orderer }, backUp, peers }: AdminContext,
   request: ServiceRequest,
 ) {
   if (backUp === undefined) return refuse(request, 'BACKUP_FAILED');
@@ -196,7 +201,7 @@ function handleBackup(
 function handleInfo(admin: AdminContext, request: ServiceRequest): void {
   const [, channel = ''] = request.subject.split('.');
   if (!admin.registry.answerInfo(channel, request)) {
-    refuse(request, 'NOT_FOUNDED', noDataMessage(admin.ordererName, channel));
+    refuse(request, 'NOT_FOUNDED', noDataMessage(admin.orderer.ordererName, channel));
   }
 }
 

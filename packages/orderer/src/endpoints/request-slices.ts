@@ -27,14 +27,14 @@ const REFUSALS_MAX = 50;
 export const WAITING_REQUESTS_MAX = 20_000;
 export const WAITING_REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
-interface Waiting {
+interface QueuedRequest {
   /** Null for follow-up work on an accepted request, which is limited elsewhere. */
   readonly bytes: number | null;
   readonly work: () => void;
 }
 
 interface Lane {
-  waiting: Waiting[];
+  waiting: QueuedRequest[];
   head: number;
   /**
    * The time spent on this user. A new user starts with the `servedMs` of the most recently served
@@ -102,7 +102,7 @@ export class RequestSlices {
     else this.#enqueue(user, { bytes: null, work });
   }
 
-  #enqueue(user: string, waiting: Waiting): void {
+  #enqueue(user: string, waiting: QueuedRequest): void {
     const lane = (): Lane => ({ waiting: [], head: 0, servedMs: this.#servedMs, pausedUntil: 0 });
     getOrCreate(this.#lanes, user, lane).waiting.push(waiting);
   }

@@ -86,7 +86,7 @@ function encodeBare(channel: Channel, request: ServiceRequest): Uint8Array | Req
   if (authorship !== null && 'code' in authorship) return authorship;
   const idText = request.header(headerNames.transactionId) ?? '';
   const encoded = attempt(() => {
-    const id = parseTxId(idText === '' ? channel.newTransactionId() : idText);
+    const id = parseTxId(idText === '' ? channel.submissions.newTransactionId() : idText);
     return encodeBodyTransaction({ id, payload: request.payload, ...authorship });
   });
   return encoded instanceof LedgerError ? refusalOf(encoded) : encoded;

@@ -2,6 +2,7 @@
  * The channels in an orderer's data directory. Opens and closes them, and registers each open
  * channel with the orderer-wide components.
  */
+
 import { equalBytes, type Genesis } from '@cairn/ledger';
 import type { ChannelStore } from '@cairn/store';
 import type { ServiceRequest } from '@cairn/transport';
@@ -13,6 +14,7 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Clock } from '../ports.ts';
 import { problemOf } from '../state/problem.ts';
 import { HostedChannel, type SharedComponents } from './hosted-channel.ts';
+import { applyDrainState } from './leader-transfers.ts';
 
 /** Grace period for pending work when the orderer stops and before a channel is deleted. */
 export const OPEN_WORK_MS = 500;
@@ -84,7 +86,7 @@ export class ChannelRegistry {
     this.#channels = [...this.#channels, channel];
     peers.add(channel);
     ticker.add(channel, channel.config.raft.tickMs);
-    if (spread.isDrained) turns.guard(channel, () => channel.applyDrainState());
+    if (spread.isDrained) turns.guard(channel, () => applyDrainState(channel));
     pruner.add(channel, store);
     turns.guard(channel, () => channel.start());
   }

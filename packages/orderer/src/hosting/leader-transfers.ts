@@ -15,6 +15,11 @@ import type { Leadership } from '../channel/leadership.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Logger } from '../telemetry.ts';
 
+type OrdererFields = Pick<
+  OrdererRecord,
+  'spread' | 'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels'
+>;
+
 const PAUSE_MS = 2_000;
 const LED_MS_MIN = 5_000;
 /**
@@ -48,14 +53,14 @@ export class StallWatch {
 }
 
 export class LeaderTransfers {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
   #nextRebalanceAtMs = 0;
   #isStopping = false;
 
-  constructor(orderer: OrdererRecord) {
+  constructor(orderer: OrdererFields) {
     this.#orderer = orderer;
     this.#logger = orderer.logOf(null);
   }
@@ -68,7 +73,7 @@ export class LeaderTransfers {
   tick(): void {
     this.#watchDisk();
     if (this.#isStopping) return;
-    if (this.#orderer.spread.isDrained) this.#each((channel) => channel.applyDrainState());
+    if (this.#orderer.spread.isDrained) this.#each(applyDrainState);
     else this.#rebalance();
   }
 
@@ -82,7 +87,7 @@ export class LeaderTransfers {
         'The disk is not responding: this orderer will not lead until the disk recovers',
       );
     if (wasStalled && !isStalled) this.#logger.info({}, 'The disk is responding again');
-    if (isStalled || wasStalled) this.#each((channel) => channel.diskStalled(isStalled));
+    if (isStalled || wasStalled) this.#each((channel) => applyDiskStall(channel, isStalled));
   }
 
   /** Runs `work` for every channel. An error stops only the channel in which it occurs. */
@@ -132,7 +137,7 @@ export class LeaderTransfers {
       );
     }
     spread.isDrained = isDrained;
-    this.#each((channel) => channel.applyDrainState());
+    this.#each(applyDrainState);
     const led = this.#ledChannels();
     const stays = led.filter(
       ({ leadership }) => !leadership.isTransferring && !leadership.hasSuccessor,
@@ -166,4 +171,20 @@ export class LeaderTransfers {
     const isLeft = this.#orderer.channels().map((channel) => channel.prepareToStop());
     return isLeft.every(Boolean);
   }
+}
+
+/** Called on every tick while the disk is stalled, and once after it recovers. */
+function applyDiskStall(channel: Channel, isStalled: boolean): void {
+  if (channel.state === 'failed') return;
+  channel.campaigns.setStalled(isStalled);
+  if (!isStalled) return;
+  if (channel.isLeader) channel.leadership.transferToAny();
+  else channel.submissions.endAll('NOT_LEADER');
+}
+
+/** Called every 100 ms while this orderer is drained, and once when draining ends. */
+export function applyDrainState({ state, campaigns, leadership, isDrained }: Channel): void {
+  if (state === 'failed') return;
+  campaigns.setDrained(isDrained);
+  if (isDrained) leadership.transferWhileDrained();
 }

@@ -38,7 +38,7 @@ import type { ErrorCode, JoinReply } from '@cairn/transport';
 import { damageIn } from '../blocks/damage.ts';
 import type { Channel } from '../channel/channel.ts';
 import { otherKeyIn } from '../channel/membership.ts';
-import { refusedWith } from '../errors.ts';
+import type { FetchResult } from '../fetch-result.ts';
 import { type Identity, ownNodeIn } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { InvitedChannels, type InvitedNeeds } from './invited-channels.ts';
@@ -243,7 +243,7 @@ export class ChannelBootstrap {
         return this.renumber(name, channelId, null, () => finish());
       }
       this.#needs.fetchBlock({ orderer: leader, channel: name, number: EARLY_BLOCK }, (answer) => {
-        if (answer === null || !this.#canServeAllBlocks(answer)) return finish();
+        if (!this.#canServeAllBlocks(answer)) return finish();
         stop(name, () =>
           store.replaceChannel(channelId, () => {
             finish();
@@ -259,9 +259,10 @@ export class ChannelBootstrap {
    * every block. It can if it returned the block, or if the channel is too short to have the block
    * (BLOCK_NOT_FOUND). Other errors prove nothing.
    */
-  #canServeAllBlocks(answer: Uint8Array): boolean {
-    if (refusedWith(answer) === 'BLOCK_NOT_FOUND') return true;
-    const block = decodeBlock(this.#needs.crypto, answer);
+  #canServeAllBlocks(answer: FetchResult): boolean {
+    if (answer.kind !== 'found')
+      return answer.kind === 'rejected' && answer.code === 'BLOCK_NOT_FOUND';
+    const block = decodeBlock(this.#needs.crypto, answer.bytes);
     return !(block instanceof LedgerError) && block.header.number === EARLY_BLOCK;
   }
 

@@ -59,7 +59,7 @@ export class Invitations {
     if (this.#ticks % EVERY_TICKS !== 0) return;
     for (const channel of this.#orderer.channels()) {
       if (channel.isLeader) this.#inviteTo(channel);
-      else if (channel.awaitsInvitation) this.#askAll(channel);
+      else if (channel.membership.awaitsInvitation) this.#askAll(channel);
     }
   }
 

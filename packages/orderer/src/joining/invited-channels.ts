@@ -5,6 +5,7 @@
  * voter lists this orderer as a member. A credible sender needs no confirmation if the data
  * directory is new or has held the channel before.
  */
+
 import {
   type ChannelConfig,
   type Crypto,
@@ -15,11 +16,13 @@ import {
   type Genesis,
   type Hash,
   LedgerError,
+  type Member,
   toHex,
   votersOf,
 } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
+import { askInTurn, type FetchCallback } from '../fetch-result.ts';
 import type { Identity } from '../state/channel-record.ts';
 
 /**
@@ -36,12 +39,14 @@ export interface BlockSource {
   readonly number: number | 'config' | `tile/${string}`;
 }
 
+export type FetchBlock = (from: BlockSource, done: FetchCallback) => void;
+
 export interface InvitedNeeds {
   readonly store: Store;
   readonly crypto: Crypto;
   readonly identity: Identity;
   readonly channel: (name: string) => Channel | undefined;
-  readonly fetchBlock: (from: BlockSource, done: (bytes: Uint8Array | null) => void) => void;
+  readonly fetchBlock: FetchBlock;
 }
 
 interface Invitation {
@@ -99,7 +104,7 @@ export class InvitedChannels {
     done: (genesis: Genesis | null) => void,
   ): void {
     const { crypto, fetchBlock } = this.#needs;
-    fetchBlock(from, (bytes) => {
+    fetchBlock(from, ({ bytes }) => {
       const genesis = bytes === null ? null : decodeGenesis(crypto, bytes);
       const isExpected =
         genesis !== null &&
@@ -117,18 +122,12 @@ export class InvitedChannels {
       const others = (claimed === null ? [] : votersOf(claimed))
         .map(({ name }) => name as string)
         .filter((name) => name !== from.orderer && name !== ordererName);
-      const askNext = (): void => {
-        const orderer = others.shift();
-        if (orderer === undefined) return done(false);
-        this.#configFrom({ ...from, orderer }, channelId, (config) => {
-          const isMember = config?.members.some(
-            ({ name, key }) => name === ordererName && key === publicKey,
-          );
-          if (isMember === true) done(true);
-          else askNext();
-        });
-      };
-      askNext();
+      const isOwn = ({ name, key }: Member): boolean => name === ordererName && key === publicKey;
+      const ask = (orderer: string, next: () => void): void =>
+        this.#configFrom({ ...from, orderer }, channelId, (config) =>
+          config?.members.some(isOwn) ? done(true) : next(),
+        );
+      askInTurn(others, ask, () => done(false));
     });
   }
 
@@ -139,7 +138,7 @@ export class InvitedChannels {
     done: (config: ChannelConfig | null) => void,
   ): void {
     const { crypto, fetchBlock } = this.#needs;
-    fetchBlock({ ...from, number: 'config' }, (bytes) => {
+    fetchBlock({ ...from, number: 'config' }, ({ bytes }) => {
       const block = bytes === null ? null : decodeBlock(crypto, bytes);
       if (block === null || block instanceof LedgerError) return done(null);
       const { header, hash } = block;

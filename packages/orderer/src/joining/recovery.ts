@@ -46,7 +46,7 @@ import { sentenceOf } from '../submissions/reply-writer.ts';
 import { type ChannelBootstrap, noDataMessage, type StepRefusal } from './bootstrap.ts';
 
 /** The orderer that continues alone. */
-interface Survivor {
+export interface Survivor {
   readonly crypto: Crypto;
   readonly signer: Signer;
   readonly ordererName: string;

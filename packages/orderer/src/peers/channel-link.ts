@@ -25,7 +25,7 @@ export function catchUpBytesOf(channels: number): number {
 
 /** `channel` is a getter function, because the link must exist before the channel can be opened. */
 export function createLink(
-  orderer: OrdererRecord,
+  orderer: Pick<OrdererRecord, 'turns' | 'channels'>,
   peers: Peers,
   channel: () => Channel,
 ): ChannelLink {

@@ -11,18 +11,20 @@ import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 
+type OrdererFields = Pick<OrdererRecord, 'turns' | 'channels'>;
+
 const EVERY_TICKS = 10;
 const OFFER_EVERY_TICKS = 100;
 
 export class ClockExchange {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #table: PeerTable;
   readonly #heartbeats: HeartbeatSender;
   /** Orderers that were asked for their clock since the last round. */
   readonly #asked = new Set<Peer>();
   #ticks = 0;
 
-  constructor(orderer: OrdererRecord, table: PeerTable, heartbeats: HeartbeatSender) {
+  constructor(orderer: OrdererFields, table: PeerTable, heartbeats: HeartbeatSender) {
     this.#orderer = orderer;
     this.#table = table;
     this.#heartbeats = heartbeats;

@@ -19,15 +19,11 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import type { Channel } from '../channel/channel.ts';
-import type { BlockSource } from '../joining/invited-channels.ts';
+import type { FetchBlock } from '../joining/invited-channels.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { ORDERERS_MAX, type PeerTable } from './peer-table.ts';
 
-/**
- * Fetches a block's canonical bytes from another orderer. `done` receives null if the request
- * fails.
- */
-export type FetchBlock = (from: BlockSource, done: (bytes: Uint8Array | null) => void) => void;
+type OrdererFields = Pick<OrdererRecord, 'crypto' | 'store' | 'turns' | 'channels'>;
 
 /** Minimum interval between queries to the same orderer, in 100 ms ticks. */
 const PAUSE_TICKS = 10;
@@ -40,7 +36,7 @@ interface ChannelRef {
 }
 
 export class NewerConfigs {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #table: PeerTable;
   readonly #fetchBlock: FetchBlock;
   /** Ticks remaining until each orderer may be queried again. */
@@ -48,7 +44,7 @@ export class NewerConfigs {
   readonly #waiting = new Set<string>();
   #isAsking = false;
 
-  constructor(orderer: OrdererRecord, table: PeerTable, fetchBlock: FetchBlock) {
+  constructor(orderer: OrdererFields, table: PeerTable, fetchBlock: FetchBlock) {
     this.#orderer = orderer;
     this.#table = table;
     this.#fetchBlock = fetchBlock;
@@ -131,7 +127,7 @@ export class NewerConfigs {
     const { name: channel, channelId } = place;
     let pathBytes = 0;
     const fetch = (number: number | 'config', take: (block: WalkedBlock) => void): void =>
-      this.#fetchBlock({ orderer, channel, number }, (bytes) => {
+      this.#fetchBlock({ orderer, channel, number }, ({ bytes }) => {
         const block = bytes === null ? null : this.#read(bytes);
         if (block === null || (number !== 'config' && block.header.number !== number))
           return done();

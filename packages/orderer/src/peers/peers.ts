@@ -9,6 +9,7 @@
 import { utf8 } from '@cairn/ledger';
 import { contentTypes, headerNames } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
+import { type FetchCallback, toFetchResult } from '../fetch-result.ts';
 import { AcknowledgementSeal } from '../joining/acknowledgements.ts';
 import { Invitations } from '../joining/invitations.ts';
 import type { BlockSource } from '../joining/invited-channels.ts';
@@ -18,7 +19,7 @@ import { Repairs } from '../repair/repairs.ts';
 import { Scrub } from '../repair/scrub.ts';
 import { ClockExchange } from './clock-exchange.ts';
 import { Inbound } from './inbound.ts';
-import { type FetchBlock, NewerConfigs } from './newer-configs.ts';
+import { NewerConfigs } from './newer-configs.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Outbound } from './outbound.ts';
 import type { Peer } from './peer.ts';
@@ -45,7 +46,6 @@ export class Peers {
   constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
     const { crypto, signer } = orderer;
-    const fetchBlock: FetchBlock = (from, done) => this.fetchBlock(from, done);
     this.versions = new PeerVersions(orderer.release, orderer.ordererName);
     this.table = new PeerTable(orderer);
     const seal = new AcknowledgementSeal(crypto, signer);
@@ -67,7 +67,7 @@ export class Peers {
     const lostData = new LostData(orderer, seal, outbound);
     this.outbound = outbound;
     this.#invitations = new Invitations(orderer, outbound);
-    this.#newerConfigs = new NewerConfigs(orderer, this.table, fetchBlock);
+    this.#newerConfigs = new NewerConfigs(orderer, this.table, this.fetchBlock.bind(this));
     this.#probes = new Probes(orderer);
     this.#clockExchange = new ClockExchange(orderer, this.table, outbound.heartbeats);
     this.#inbound = new Inbound(orderer, {
@@ -128,30 +128,19 @@ export class Peers {
     this.#inbound.close();
   }
 
-  /**
-   * Fetches a block's canonical bytes from another orderer. `done` receives null if there is no
-   * reply.
-   */
-  fetchBlock(from: BlockSource, done: (bytes: Uint8Array | null) => void): void {
+  /** Fetches a block's canonical bytes from another orderer. */
+  fetchBlock(from: BlockSource, done: FetchCallback): void {
     this.fetch(from.orderer, from.channel, `${from.number}`, done);
   }
 
-  /**
-   * Sends a `fetch` request to another orderer. `done` receives the reply, or null if there is
-   * none.
-   */
-  fetch(
-    orderer: string,
-    channel: string,
-    request: string,
-    done: (bytes: Uint8Array | null) => void,
-  ): void {
+  /** Sends a `fetch` request to another orderer. */
+  fetch(orderer: string, channel: string, request: string, done: FetchCallback): void {
     const { ports, subjects } = this.#orderer;
     const headers = { [headerNames.accept]: contentTypes.bytes };
     const options = { timeoutMs: FETCH_TIMEOUT_MS, headers };
     const subject = subjects.fetchFrom(channel, orderer);
     ports.bus.request(subject, utf8(request), options, (outcome) =>
-      done(outcome.kind === 'reply' ? outcome.message.payload : null),
+      done(toFetchResult(outcome.kind === 'reply' ? outcome.message.payload : null)),
     );
     ports.bus.flush();
   }

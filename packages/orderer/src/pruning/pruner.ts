@@ -14,6 +14,8 @@ import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Archive, ArchiveSettings } from '../ports.ts';
 import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './channel-pruner.ts';
 
+type OrdererFields = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
+
 interface Backoff {
   readonly untilMs: number;
   readonly why: NetworkFailure;
@@ -23,7 +25,7 @@ const LOOK_EVERY_MS = 1_000;
 const BACKOFF_MS = 60_000;
 
 export class Pruner {
-  readonly #orderer: OrdererRecord;
+  readonly #orderer: OrdererFields;
   readonly #settings: ArchiveSettings | undefined;
   readonly #channels = new Map<Channel, ChannelPruner>();
   readonly #backoffs = new Map<string, Backoff>();
@@ -32,7 +34,7 @@ export class Pruner {
   #busy: Channel | null = null;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(orderer: OrdererRecord, settings: ArchiveSettings | undefined) {
+  constructor(orderer: OrdererFields, settings: ArchiveSettings | undefined) {
     this.#orderer = orderer;
     this.#settings = settings;
   }

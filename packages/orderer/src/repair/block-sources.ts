@@ -38,14 +38,15 @@ const localSource = ({ store }: RepairedChannel): BlockSource => ({
 
 const memberSource = ({ link }: RepairedChannel, name: string): BlockSource => ({
   name,
-  fetchTile: (path, done) => link.fetchBlock(name, path, done),
+  fetchTile: (path, done) => link.fetchBlock(name, path, ({ bytes }) => done(bytes)),
   fetch(numbers, done) {
     const copies = new Map<number, Uint8Array>();
-    let pending = numbers.length;
+    let [pending, isSilent] = [numbers.length, true];
     for (const number of numbers) {
-      link.fetchBlock(name, number, (bytes) => {
+      link.fetchBlock(name, number, ({ kind, bytes }) => {
+        isSilent &&= kind === 'silent';
         if (bytes !== null) copies.set(number, bytes);
-        if (--pending === 0) done(copies.size === 0 ? null : copies);
+        if (--pending === 0) done(isSilent ? null : copies);
       });
     }
   },

@@ -5,6 +5,7 @@ import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelWrite } from '@cairn/store';
 import type { Archives } from '../archive/archives.ts';
 import type { BlockCache } from '../archive/block-cache.ts';
+import type { FetchCallback } from '../fetch-result.ts';
 import type { CommitNotice, Head } from '../frames/index.ts';
 import type { Signatures } from '../ports.ts';
 import type { OtherReleases } from '../release.ts';
@@ -67,12 +68,8 @@ export interface ChannelLink {
   sendCommitNotice(to: MemberId, notice: CommitNotice): void;
   /** Sends this orderer's signed tree head. Heads for the same orderer share a frame. */
   sendHead(to: string, head: Head): void;
-  /** Requests a block or a tile of hashes. `done` receives null if the member does not respond. */
-  fetchBlock(
-    from: string,
-    number: number | `tile/${string}`,
-    done: (bytes: Uint8Array | null) => void,
-  ): void;
+  /** Requests a block or a tile of hashes. */
+  fetchBlock(from: string, number: number | `tile/${string}`, done: FetchCallback): void;
   /**
    * Returns the limit on committed bytes in flight to one member. The limit shrinks as the number
    * of channels grows, because they share connections.

@@ -28,6 +28,8 @@ import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts'
 import type { SubmitRequest } from './request.ts';
 import type { Known } from './waiters.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'crypto' | 'counters'>;
+
 /** About the time that a block takes to commit, after which the id's outcome is known. */
 const PENDING_RETRY_AFTER_MS = 10;
 const CONFLICTS_NAMED_MAX = 3;
@@ -35,11 +37,11 @@ const CONFLICTS_NAMED_MAX = 3;
 export type FindId = (bytes: Uint8Array, start: number, length: number) => Known | null;
 
 export class AtomicBatches {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #outcomes: Outcomes;
   readonly #find: FindId;
 
-  constructor(channel: ChannelRecord, outcomes: Outcomes, find: FindId) {
+  constructor(channel: ChannelFields, outcomes: Outcomes, find: FindId) {
     this.#channel = channel;
     this.#outcomes = outcomes;
     this.#find = find;

@@ -39,6 +39,8 @@ import { countReason } from '../telemetry.ts';
 import { type Refused, refusedAs } from './reply-writer.ts';
 import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'leader' | 'quorumChecks' | 'counters'>;
+
 function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): TrueOfId {
   return id === undefined || request.hasNewId ? 'always' : trueOfId(code);
 }
@@ -60,7 +62,7 @@ export interface TransactionRefusal {
 }
 
 export class Outcomes {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #unconfirmedMax: number;
   #unconfirmed = 0;
   /**
@@ -72,7 +74,7 @@ export class Outcomes {
    * `unconfirmedMax` bounds the rejections that wait for a quorum check, because a leader that has
    * lost its quorum never completes one.
    */
-  constructor(channel: ChannelRecord, unconfirmedMax: number) {
+  constructor(channel: ChannelFields, unconfirmedMax: number) {
     this.#channel = channel;
     this.#unconfirmedMax = unconfirmedMax;
   }

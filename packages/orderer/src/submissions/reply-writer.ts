@@ -21,7 +21,7 @@ export interface Refused {
 }
 
 /** A transaction's position in the chain, or the reason why it was rejected. */
-export type Verdict =
+export type SubmissionResult =
   | { readonly place: TransactionLocation; readonly duplicate: boolean }
   | { readonly refused: Refused };
 
@@ -33,7 +33,7 @@ export interface Part {
    * For committed transactions, this holds the position of the first transaction. The others follow
    * it in the block.
    */
-  readonly verdict: Verdict;
+  readonly verdict: SubmissionResult;
   /** Returns a transaction's id, or undefined if its bytes contain no valid id. */
   readonly idAt: (offset: number) => string | undefined;
 }
@@ -68,7 +68,12 @@ export function linesOf(
   return lines.join('\n');
 }
 
-function lineOf(named: string, verdict: Verdict, offset: number, isDated: boolean): string {
+function lineOf(
+  named: string,
+  verdict: SubmissionResult,
+  offset: number,
+  isDated: boolean,
+): string {
   if ('refused' in verdict) {
     const { status, error } = verdict.refused;
     return `{"status":${status},${named},"error":${error}}`;

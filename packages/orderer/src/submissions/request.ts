@@ -15,7 +15,7 @@ import { type RequiredIds, UNNAMED_USER } from '@cairn/transport';
 import type { LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import { assert } from '../errors.ts';
-import type { Part, Verdict } from './reply-writer.ts';
+import type { Part, SubmissionResult } from './reply-writer.ts';
 
 /** Consecutive transactions in block body encoding. */
 export interface SubmittedFrame {
@@ -267,7 +267,7 @@ export class SubmitRequest {
   }
 
   /** Answers one transaction. `id` is undefined if its bytes contain no valid id. */
-  end(position: number, id: string | undefined, verdict: Verdict): void {
+  end(position: number, id: string | undefined, verdict: SubmissionResult): void {
     if (this.#states[position] === ENDED) return;
     const count = this.countAnsweredWith(position);
     if (this.isOpen(position)) this.#openCount -= count;

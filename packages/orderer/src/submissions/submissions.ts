@@ -33,7 +33,9 @@
  *
  * An atomic batch passes through these states as a unit, and never waits (`atomic.ts`).
  */
+
 import type { Block, WriteRules } from '@cairn/ledger';
+import { txIdUuidV7 } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import { type SubmissionCode, VERIFY_BATCH_SIZE } from '@cairn/transport';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
@@ -120,6 +122,10 @@ export class Submissions {
       admitted: () => this.queue.count + this.#proposals.transactions,
       admit: (request) => this.admit(request),
     });
+  }
+
+  newTransactionId(): string {
+    return txIdUuidV7(this.#channel.clock.wallMs(), this.#channel.random.bytes(10));
   }
 
   get openRequests(): number {

@@ -17,6 +17,8 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
 
+type ChannelFields = Pick<ChannelRecord, 'log' | 'clock' | 'host' | 'authors'>;
+
 /**
  * Maximum wait for verification. This wait plus the time that ordering takes is about equal to the
  * clients' timeout. Rejecting sooner would add load, because clients resend the whole request.
@@ -39,7 +41,7 @@ export interface Admission {
 }
 
 export class UnverifiedRequests {
-  readonly #channel: ChannelRecord;
+  readonly #channel: ChannelFields;
   readonly #admission: Admission;
   readonly #waiting = new Lanes<Lane>(
     () => ({ requests: [], transactions: 0 }),
@@ -52,7 +54,7 @@ export class UnverifiedRequests {
   readonly #ids = new Map<string, number>();
   readonly #work = new WorkLimit();
 
-  constructor(channel: ChannelRecord, admission: Admission) {
+  constructor(channel: ChannelFields, admission: Admission) {
     this.#channel = channel;
     this.#admission = admission;
     this.#transactions = new Allowance(channel.host.limits.queue.transactionsMax);
