@@ -68,7 +68,7 @@ export class ChannelPin {
   }
 
   /** Records that a reply showed this block to exist. */
-  hasBlock(number: number): void {
+  noteBlock(number: number): void {
     if (number >= this.#height) this.#height = number + 1;
   }
 
@@ -77,8 +77,8 @@ export class ChannelPin {
     return this.#receiptHeight;
   }
 
-  hasReceipt(block: number): void {
-    this.hasBlock(block);
+  noteReceipt(block: number): void {
+    this.noteBlock(block);
     if (block >= this.#receiptHeight) this.#receiptHeight = block + 1;
   }
 

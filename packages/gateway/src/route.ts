@@ -1,7 +1,7 @@
 /** Types for REST API routes: their OpenAPI description and the arguments that handlers receive. */
 import type { Client, ClusterStatus } from '@cairn/client';
 import type { Caller } from '@cairn/http';
-import type { InfoReply, Shares, UserAccess } from '@cairn/transport';
+import type { HardQuota, InfoReply, UserAccess } from '@cairn/transport';
 import type { z } from 'zod';
 import type { Channels } from './channels.ts';
 import type { HttpUsers } from './http-users.ts';
@@ -46,7 +46,7 @@ export interface RouteContext {
   readonly liveStates: LiveStates;
   /** One function per open event stream, which closes that stream. */
   readonly streams: Set<() => void>;
-  readonly streamShares: Shares;
+  readonly streamShares: HardQuota;
   readonly users: HttpUsers;
   readonly log: Log;
 }

@@ -7,7 +7,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
-import { CairnError, type Refusal, Shares } from '@cairn/transport';
+import { CairnError, HardQuota, type Refusal } from '@cairn/transport';
 import { type Caller, type CallerLimits, callerName, PIPELINED_MAX, throttled } from './callers.ts';
 import { MemoryQuota } from './memory-quota.ts';
 
@@ -35,8 +35,8 @@ interface Connection {
 
 export class Connections {
   readonly #server: Server;
-  readonly #connections: Shares;
-  readonly #requests: Shares;
+  readonly #connections: HardQuota;
+  readonly #requests: HardQuota;
   readonly #memory: MemoryQuota;
   readonly #isStopping: () => boolean;
   readonly #open = new Map<Socket, Connection>();
@@ -44,8 +44,8 @@ export class Connections {
 
   constructor(server: Server, { callerLimits, idleTimeoutMs, isStopping }: ConnectionOptions) {
     this.#server = server;
-    this.#connections = new Shares(callerLimits.connections);
-    this.#requests = new Shares(callerLimits.requests);
+    this.#connections = new HardQuota(callerLimits.connections);
+    this.#requests = new HardQuota(callerLimits.requests);
     this.#memory = new MemoryQuota(callerLimits.memoryBytes);
     this.#isStopping = isStopping;
     server.on('connection', (socket: Socket) => this.#connected(socket));

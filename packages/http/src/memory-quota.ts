@@ -2,7 +2,7 @@
  * Shares memory between callers. Bytes that exist are taken or rejected immediately. An estimate for
  * a read is usually far too high, so it waits for its turn instead of failing the request.
  */
-import { Lanes, Shares } from '@cairn/transport';
+import { HardQuota, Lanes } from '@cairn/transport';
 
 export const QUOTA_WAIT_MS = 10_000;
 
@@ -13,7 +13,7 @@ interface Waiter {
 }
 
 export class MemoryQuota {
-  readonly #shares: Shares;
+  readonly #shares: HardQuota;
   /** Estimates leave this much free, so that admitted reads can still take their results' size. */
   readonly #headroomBytes: number;
   readonly #waiting = new Lanes<Set<Waiter>>(
@@ -22,7 +22,7 @@ export class MemoryQuota {
   );
 
   constructor(totalBytes: number) {
-    this.#shares = new Shares(totalBytes);
+    this.#shares = new HardQuota(totalBytes);
     this.#headroomBytes = Math.floor(totalBytes / 4);
   }
 

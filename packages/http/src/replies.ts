@@ -3,6 +3,7 @@ import {
   contentTypes,
   type ErrorCode,
   errorRow,
+  libraryAdvice,
   type Refusal,
   type RefusalDetails,
   refusal,
@@ -41,13 +42,10 @@ export const healthResponse = (problem: string | null): Response =>
 
 /** Advice from the client library, and its equivalent for HTTP callers. */
 const httpAdvice = [
+  [libraryAdvice.badId, 'Use a UUID, or the SHA-256 of your own id in hexadecimal.'],
   [
-    '`transactionIdOf` derives a valid id from any string.',
-    'Use a UUID, or the SHA-256 of your own id in hexadecimal.',
-  ],
-  [
-    'waiting in this client. Wait for receipts before submitting more, or use submitMany.',
-    'waiting in this gateway. Wait for Retry-After, and then submit again under the same id.',
+    libraryAdvice.overloaded,
+    'this gateway. Wait for Retry-After, and then submit again under the same id.',
   ],
   [
     errorRow('NOT_SIGNED').meaning,

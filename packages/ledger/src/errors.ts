@@ -69,10 +69,17 @@ export type LedgerErrorCode =
 export class LedgerError extends Error {
   override readonly name = 'LedgerError';
   readonly code: LedgerErrorCode;
+  /**
+   * For callers that know the user's file names and write their own message. With `BAD_STATE`, the
+   * text that follows the state's name. With `OLD_KEYS`, the command that renews the proof, without
+   * its file options.
+   */
+  declare readonly detail?: string;
 
-  constructor(code: LedgerErrorCode, message: string) {
+  constructor(code: LedgerErrorCode, message: string, detail?: string) {
     super(message);
     this.code = code;
+    if (detail !== undefined) this.detail = detail;
   }
 }
 
@@ -82,9 +89,14 @@ export const errorsOf =
   (rule: string): LedgerError =>
     new LedgerError(code, prefix + rule);
 
+/** Creates the error for an unusable trusted state. `detail` continues "the given state". */
+export const stateError = (detail: string): LedgerError =>
+  new LedgerError('BAD_STATE', `the given state ${detail}`, detail);
+
 /** Throws `result` with the caller's stack trace if it is an error, and returns it otherwise. */
 export function orThrow<T>(result: T | LedgerError): T {
-  if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
+  if (result instanceof LedgerError)
+    throw new LedgerError(result.code, result.message, result.detail);
   return result;
 }
 

@@ -72,7 +72,7 @@ interface Fault {
   readonly message: string;
 }
 
-export type Verdict = { readonly ok: true } | Fault;
+export type BlockValidity = { readonly ok: true } | Fault;
 
 /**
  * Everything that is needed to verify the next block. It is created only from a valid genesis block, from a
@@ -102,15 +102,15 @@ export interface BlockExpectations {
   readonly isAuthentic?: IsAuthentic | undefined;
 }
 
-const OK: Verdict = { ok: true };
+const OK: BlockValidity = { ok: true };
 
 /** Verifies the signature and then all other rules. The block must come from `decodeBlock`. */
-export function verifyBlock(block: Block, expectations: BlockExpectations): Verdict {
+export function verifyBlock(block: Block, expectations: BlockExpectations): BlockValidity {
   const signed = verifyProposer(block, expectations.verifierOf);
   return signed.ok ? verifyBlockRules(block, expectations) : signed;
 }
 
-export function verifyProposer(head: BlockHead, verifierOf: VerifierOf): Verdict {
+export function verifyProposer(head: BlockHead, verifierOf: VerifierOf): BlockValidity {
   const { proposer, kind } = head.header;
   const verifier = verifierOf(proposer, kind);
   if (verifier === undefined)
@@ -120,7 +120,7 @@ export function verifyProposer(head: BlockHead, verifierOf: VerifierOf): Verdict
 }
 
 /** Checks all rules except the signature, cheapest first. The signature must be verified first. */
-export function verifyBlockRules(block: Block, expectations: BlockExpectations): Verdict {
+export function verifyBlockRules(block: Block, expectations: BlockExpectations): BlockValidity {
   return (
     checkLink(block, expectations) ??
     brokenOrder(block.header, expectations.state, expectations.entryTerm) ??
@@ -158,7 +158,7 @@ export function brokenOrder(
 }
 
 /** A config block is subject only to the limits of the format, which decoding has checked. */
-function checkLimits(block: Block, config: ChannelConfig): Verdict | null {
+function checkLimits(block: Block, config: ChannelConfig): BlockValidity | null {
   const { batch } = config;
   const { kind, bodyBytes } = block.header;
   if (bodyBytes !== block.bytes.length - BODY_OFFSET) {
@@ -180,7 +180,7 @@ function checkLimits(block: Block, config: ChannelConfig): Verdict | null {
   return null;
 }
 
-function checkContent(block: Block, expected: BlockExpectations): Verdict | null {
+function checkContent(block: Block, expected: BlockExpectations): BlockValidity | null {
   if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) {
     return fault('ROOT', 'the transactions do not hash to transactionsRoot');
   }
@@ -188,7 +188,7 @@ function checkContent(block: Block, expected: BlockExpectations): Verdict | null
   return checkIds(block) ?? checkWriteRules(block, expected);
 }
 
-function checkIds({ body }: Block): Verdict | null {
+function checkIds({ body }: Block): BlockValidity | null {
   const twice = duplicateId(body);
   if (twice !== null) return fault('DUPLICATE_ID', `id ${twice} occurs in the block twice`);
   return hasReservedId(body)
@@ -200,7 +200,7 @@ function checkIds({ body }: Block): Verdict | null {
  * Runs last because verifying authors is expensive. A body that was altered in transit fails an
  * earlier check.
  */
-function checkWriteRules({ body }: Block, expected: BlockExpectations): Verdict | null {
+function checkWriteRules({ body }: Block, expected: BlockExpectations): BlockValidity | null {
   const { crypto, state } = expected;
   const isAuthentic =
     expected.isAuthentic ??
@@ -214,7 +214,7 @@ function checkWriteRules({ body }: Block, expected: BlockExpectations): Verdict 
   return null;
 }
 
-function checkConfigBlock(block: Block, expected: BlockExpectations): Verdict | null {
+function checkConfigBlock(block: Block, expected: BlockExpectations): BlockValidity | null {
   const { crypto, state } = expected;
   const { channelId, config: inForce } = state;
   const next = documentOf(block);
@@ -245,7 +245,7 @@ function checkConfigBlock(block: Block, expected: BlockExpectations): Verdict | 
 function checkRecoveryBlock(
   { config, approvals }: ConfigDocument,
   { crypto, state: { channelId, hash: previousHash, config: inForce } }: BlockExpectations,
-): Verdict | null {
+): BlockValidity | null {
   const error = checkRecovery(inForce.config, config);
   if (error !== null) return fault('CONFIG_CHANGE', error.message);
   const place = { channelId, previousHash, orderer: votersOf(config)[0]!.name };

@@ -3,6 +3,7 @@ import {
   asHash,
   type Block,
   type BlockFault,
+  type BlockValidity,
   blockHash,
   type ChainState,
   changeSettings,
@@ -15,7 +16,6 @@ import {
   parseBlockNumber,
   parseTxId,
   signingBytes,
-  type Verdict,
   verifyBlock,
   verifyBlockRules,
   verifyProposer,
@@ -38,7 +38,7 @@ import {
 const state = after(firstState(), nextBlock(firstState(), { header: { term: 3 } }));
 const faster = changeSettings(config, { batch: { ...config.batch, timeoutMs: 20 } });
 
-function validate(block: Block, from: ChainState = state, entryTerm?: number): Verdict {
+function validate(block: Block, from: ChainState = state, entryTerm?: number): BlockValidity {
   const expectations = expectationsOf(crypto, from);
   return verifyBlock(
     block,
@@ -46,7 +46,7 @@ function validate(block: Block, from: ChainState = state, entryTerm?: number): V
   );
 }
 
-function reasonOf(verdict: Verdict): BlockFault | 'ok' {
+function reasonOf(verdict: BlockValidity): BlockFault | 'ok' {
   return verdict.ok ? 'ok' : verdict.reason;
 }
 

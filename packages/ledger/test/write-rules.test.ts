@@ -1,6 +1,7 @@
 /** Tests how followers enforce the writer policy on a proposer's blocks. */
 import {
   type Authorship,
+  type BlockValidity,
   changeSettings,
   encodeBodyTransaction,
   encodeKey,
@@ -9,7 +10,6 @@ import {
   type Signer,
   signTransaction,
   utf8,
-  type Verdict,
   verifyBlock,
   ZERO_HASH,
 } from '@cairn/ledger';
@@ -40,7 +40,7 @@ function signedBy(signer: Signer, change: Partial<Authorship & typeof content> =
   return encodeBodyTransaction({ ...signed, ...change });
 }
 
-function validate(transaction: Uint8Array, state = closed): Verdict {
+function validate(transaction: Uint8Array, state = closed): BlockValidity {
   const block = nextBlock(state, {
     parts: [part('first'), transaction].slice(state === closed ? 1 : 0),
   });

@@ -16,10 +16,10 @@ import {
 } from '@cairn/ledger';
 import { type ChannelStore, drawDirectory, Store } from '@cairn/store';
 import {
-  Allowance,
   BEHIND_MAX,
   type DiskOutlook,
   type DrainReply,
+  SoftQuota,
   type Subjects,
   type Subscription,
   subjectsOf,
@@ -260,9 +260,9 @@ export class Orderer {
         bus,
         clock,
         slices: new RequestSlices(clock),
-        streams: new Allowance(this.#options.limits.deliverStreamsMax),
-        unacknowledged: new Allowance(Number.POSITIVE_INFINITY),
-        keyPages: new Allowance(OPEN_KEY_PAGES_MAX),
+        streams: new SoftQuota(this.#options.limits.deliverStreamsMax),
+        unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
+        keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
         diskOutlook: () => this.diskOutlook,
       },
     };

@@ -4,12 +4,12 @@
  *   class     | divides                | a single user gets | several users get
  *   --------- | ---------------------- | ------------------ | -----------------------------------
  *   Lanes     | turns                  | every turn         | turns in round-robin order
- *   Allowance | a limit on work        | all of it          | equal shares, even beyond the limit
- *   Shares    | connections and memory | half               | each at most as much as is left
+ *   SoftQuota | a limit on work        | all of it          | equal shares, even beyond the limit
+ *   HardQuota | connections and memory | half               | each at most as much as is left
  *
  * There are two kinds of limit because work may exceed its limit temporarily, but memory may not.
  *
- * The orderer has two variants of its own. Its queue applies the `Allowance` rule to count and
+ * The orderer has two variants of its own. Its queue applies the `SoftQuota` rule to count and
  * bytes together. `RequestSlices` serves the user that has consumed the least time, because
  * requests vary widely in cost.
  */
@@ -94,7 +94,7 @@ export class Lanes<Lane> {
  * total can therefore exceed the limit while a user holds more than its share, but with n users it
  * is at most 1 + 1/2 + ... + 1/n times the limit (2.9 times for ten users).
  */
-export class Allowance {
+export class SoftQuota {
   readonly #limit: number;
   readonly #held = new Map<string, number>();
   #total = 0;
@@ -142,7 +142,7 @@ export class Allowance {
  * half, and two holders get a third each. A new holder always finds at least as much free as the
  * largest holder has.
  */
-export class Shares {
+export class HardQuota {
   readonly #total: number;
   readonly #held = new Map<string, number>();
   #used = 0;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Allowance, Lanes, Shares } from '../src/fairness.ts';
+import { HardQuota, Lanes, SoftQuota } from '../src/fairness.ts';
 
-function takeAll(allowance: Allowance, user: string): number {
+function takeAll(allowance: SoftQuota, user: string): number {
   let taken = 0;
   while (allowance.take(user)) taken += 1;
   return taken;
@@ -10,13 +10,13 @@ function takeAll(allowance: Allowance, user: string): number {
 
 describe('a quota that users share', () => {
   test('is fully available to a single user', () => {
-    const allowance = new Allowance(100);
+    const allowance = new SoftQuota(100);
     expect(takeAll(allowance, 'alice')).toBe(100);
     expect(allowance.refusalFor('alice')).toBe('OVERLOADED');
   });
 
   test('gives a later user an equal share, regardless of how much the other users hold', () => {
-    const allowance = new Allowance(100);
+    const allowance = new SoftQuota(100);
     takeAll(allowance, 'alice');
     expect(takeAll(allowance, 'bob')).toBe(50);
     expect(takeAll(allowance, 'carol')).toBe(33);
@@ -30,7 +30,7 @@ describe('a quota that users share', () => {
     const step = fc.record({ user, amount: fc.integer({ min: 1, max: 30 }), back: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-        const allowance = new Allowance(60);
+        const allowance = new SoftQuota(60);
         const held = new Map<string, number>();
         for (const { user, amount, back } of steps) {
           const before = held.get(user) ?? 0;
@@ -59,7 +59,7 @@ describe('a limited resource', () => {
     });
     fc.assert(
       fc.property(fc.array(step), (steps) => {
-        const shares = new Shares(100);
+        const shares = new HardQuota(100);
         const taken = steps.filter(({ holder, amount }) => shares.take(holder, amount));
         expect(shares.used).toBe(taken.reduce((sum, { amount }) => sum + amount, 0));
         expect(shares.used).toBeLessThanOrEqual(100);
@@ -73,7 +73,7 @@ describe('a limited resource', () => {
   test('has capacity for a newcomer, however greedy the others are', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), (greedy) => {
-        const shares = new Shares(1_000);
+        const shares = new HardQuota(1_000);
         for (let round = 0; round < 1_000; round++) {
           for (let at = 0; at < greedy; at++) shares.take(`greedy ${at}`);
         }

@@ -33,19 +33,19 @@ export type CheckName =
   | 'channel'
   | 'clocks';
 
-type Verdict = readonly [state: FindingState, message: string, remedy?: string];
+type Diagnosis = readonly [state: FindingState, message: string, remedy?: string];
 
 export const finding = (
   check: CheckName,
   subject: string,
-  ...[state, message, remedy]: Verdict
+  ...[state, message, remedy]: Diagnosis
 ): Finding => ({ check, subject, state, message, remedy: remedy ?? null });
 
 /** Returns a finding for the first case whose condition is true. At least one must be true. */
 export function firstMatch(
   check: CheckName,
   subject: string,
-  ...cases: readonly (readonly [condition: boolean, ...verdict: Verdict])[]
+  ...cases: readonly (readonly [condition: boolean, ...verdict: Diagnosis])[]
 ): Finding {
   const [, ...verdict] = cases.find(([condition]) => condition)!;
   return finding(check, subject, ...verdict);

@@ -1,6 +1,6 @@
 /** `cairn verify --archive`: verifies an archive against the genesis block. */
 
-import { auditArchive, directorySource, httpSource, UNREADABLE } from '@cairn/archiver';
+import { auditArchive, directorySource, httpSource } from '@cairn/archiver';
 import { formatCount, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../command.ts';
 import { summarizeErrors, tick } from '../present.ts';
@@ -25,8 +25,7 @@ export async function verifyArchiveAt(
   if (faults.length > 0) {
     const shown = summarizeErrors(faults.map(({ file, message }) => `${file}: ${message}.`));
     const command = `cairn archive -c ${channel} --to DIRECTORY --once --check`;
-    const isClosed = faults.some(({ message }) => message.startsWith(UNREADABLE));
-    const advice = isClosed
+    const advice = faults.some(({ file }) => source.wasDenied?.(file))
       ? 'First check that the server and its user can read all of the files.'
       : `To repair the archive, run "${command}" on the machine that writes it.`;
     return { json: audit, failure: verificationFailed(`${shown} ${advice}`) };

@@ -8,7 +8,7 @@ import type { Result, Session } from '../command.ts';
 import { tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { failureOf } from './faults.ts';
-import { genesisFor, isStateError, readGenesis, stateIn, type TrustInput } from './given-file.ts';
+import { genesisFor, readGenesis, stateErrorIn, stateIn, type TrustInput } from './given-file.ts';
 import {
   auditMembers,
   type CertifiedBlock,
@@ -96,7 +96,7 @@ export async function verifyMembers(
   if (members.length === 0) genesisFor(input.genesis, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state: stateIn(input.state) });
   const light = await certified.light().catch((error: unknown) => {
-    if (isStateError(error)) throw error;
+    if (stateErrorIn(error)) throw error;
     return null;
   });
   const height = members[0]?.height ?? 0;

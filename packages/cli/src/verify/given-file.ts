@@ -126,14 +126,17 @@ export async function readReceipt(path: string): Promise<Receipt> {
 }
 
 /** The client library wraps the ledger's error, but the archiver throws it directly. */
-export const isStateError = (error: unknown): error is Error =>
-  error instanceof Error &&
-  [error, error.cause].some((each) => each instanceof LedgerError && each.code === 'BAD_STATE');
+export const stateErrorIn = (error: unknown): LedgerError | undefined =>
+  [error, Object(error).cause].find(
+    (each) => each instanceof LedgerError && each.code === 'BAD_STATE',
+  );
 
 /** Adds the file name to an error that was caused by the trusted state. */
 export function withStateFileName(error: unknown, path: string | undefined): unknown {
-  if (path === undefined || !isStateError(error)) return error;
-  return verificationFailed(error.message.replace(/^.*the given state/i, path));
+  const detail = stateErrorIn(error)?.detail;
+  return path === undefined || detail === undefined
+    ? error
+    : verificationFailed(`${path} ${detail}.`);
 }
 
 /**

@@ -51,11 +51,13 @@ function explained(
     // from the genesis block alone.
     case 'OTHER_HISTORY':
       return verificationFailed(
-        `${message} If "cairn recover" was used on the channel, ask an administrator for the latest output of "cairn channel info --state" and pass it with --state.`,
+        `${message} If the channel was recovered, ask an administrator for the latest output of "cairn channel info --state" and pass it with --state.`,
       );
     case 'OLD_KEYS': {
       const files = `--state ${shellWord(state ?? 'FILE')} --out ${shellWord(path)}`;
-      return verificationFailed(message.replace('--state FILE --out FILE', files));
+      return verificationFailed(
+        `The keys that signed this proof cannot be reached from your trusted state. If those keys were replaced, the proof may be forged. Request a new proof: \`${cause.detail} ${files}\`.`,
+      );
     }
     // --signatures can be too high for two reasons: the file has fewer signatures, or some signers
     // joined later and are counted only with a newer trusted state.
@@ -118,9 +120,11 @@ export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array) {
       : `its proof is for ${found.id}, transaction ${found.index} of block ${found.block}, not transaction ${index} of block ${block}`;
   } catch (error) {
     const { cause, message } = error as Error;
+    if (!(cause instanceof LedgerError)) return message.replace(/\.$/, '');
     // After a recovery, the signers can be verified only with a trusted state.
-    if (cause instanceof LedgerError && cause.code === 'OTHER_HISTORY') return OTHER_HISTORY;
-    return message.replace(/^The proof/, 'its proof').replace(/\.$/, '');
+    return cause.code === 'OTHER_HISTORY'
+      ? OTHER_HISTORY
+      : `its proof is not valid: ${cause.message}`;
   }
 }
 

@@ -3,9 +3,9 @@ import {
   CairnError,
   cairnError,
   clockIn,
-  diskIn,
   type InfoReply,
   isDrainedIn,
+  parseDiskOutlook,
   refusalIn,
   type Subjects,
 } from '@cairn/transport';
@@ -206,7 +206,7 @@ async function askInfo(ports: SurveyPorts, channel: string, subject: string): Pr
       info: infoIn(message, new ChannelPin(channel, null)),
       clockMs: clockIn(message),
       isDrained: isDrainedIn(message),
-      disk: diskIn(message),
+      disk: parseDiskOutlook(message),
     };
   } catch {
     return null;

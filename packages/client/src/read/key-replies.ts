@@ -60,7 +60,7 @@ export function createKeyReplyParser(crypto: Crypto, pin: ChannelPin, query: Key
       throw laggingError(pin, height, `does not have the newest versions of ${query.key}`);
     }
     const excerpts = entries.map((entry) => decodeEntry(crypto, pin, query.key, entry));
-    if (height !== null) pin.hasBlock(height - 1);
+    if (height !== null) pin.noteBlock(height - 1);
     return { entries: excerpts, truncated };
   };
 }

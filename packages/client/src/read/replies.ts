@@ -25,7 +25,7 @@ export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
   if (!infoReplyShape.accepts(fields))
     throw badReply('a field of the info reply is missing or malformed');
   const info = withDefaults<InfoReply>(infoReplyShape, fields);
-  pin.hasBlock(info.height - 1);
+  pin.noteBlock(info.height - 1);
   return info;
 }
 
@@ -56,7 +56,7 @@ export function laggingError(
  */
 export function noteUpdate(text: Uint8Array, pin: ChannelPin): void {
   const update = parseUpdate(utf8Decode(text) ?? '');
-  if (!(update instanceof LedgerError)) pin.hasBlock(update.checkpoint.size - 1);
+  if (!(update instanceof LedgerError)) pin.noteBlock(update.checkpoint.size - 1);
 }
 
 /** Returns the header in a block event, or null if it is invalid. Throws `CHANNEL_MISMATCH`. */
@@ -91,7 +91,7 @@ export function transactionReplyIn(
   if (state === 'unknown' && height < pin.height) {
     throw laggingError(pin, height, `does not have transaction ${id}`, id);
   }
-  pin.hasBlock(height - 1);
+  pin.noteBlock(height - 1);
   return reply;
 }
 

@@ -14,6 +14,7 @@ import {
   judgeEvidence,
   LedgerError,
   nobleCrypto,
+  normalizeNoteText,
   orThrow,
   parseCheckpoint,
   parseCheckpointText,
@@ -21,8 +22,8 @@ import {
   type Root,
   type Signatory,
   type SignedCheckpoint,
+  stateError,
   type Trust,
-  tidied,
   toBase64,
   toHex,
   trustAfter,
@@ -235,10 +236,7 @@ export function parseState(crypto: Crypto, genesis: Trust, text: string): Root {
     if (!(error instanceof LedgerError)) throw error;
     const { channel } = genesis.config;
     const source = `Get it again from an administrator: \`cairn channel info -c ${channel} --state\``;
-    throw new LedgerError(
-      'BAD_STATE',
-      `the given state cannot be used: ${error.message}. ${source}`,
-    );
+    throw stateError(`cannot be used: ${error.message}. ${source}`);
   }
 }
 
@@ -277,7 +275,7 @@ function fieldsOf(text: string): StateText {
 
 /** Parses a checkpoint that the caller trusts, with or without signatures. */
 export function parseTrustedCheckpoint(text: string): SignedCheckpoint {
-  const tidy = tidied(text.trim());
+  const tidy = normalizeNoteText(text.trim());
   if (tidy.includes('\n\n')) return orThrow(parseCheckpoint(tidy));
   const checkpoint: Checkpoint = orThrow(parseCheckpointText(tidy));
   return { ...checkpoint, text: tidy, signatures: [] };

@@ -150,7 +150,7 @@ function answerTo(pin: ChannelPin, id: string, value: unknown): Answer {
       return invalidReply(channel, `received a receipt for ${found} instead of ${id}`);
     }
     if (!pin.accepts(value.channelId)) return orderedInOtherLedger(pin, value);
-    pin.hasReceipt(value.block);
+    pin.noteReceipt(value.block);
     return { kind: 'receipt', receipt: value };
   }
   if (!isRefusal(value))

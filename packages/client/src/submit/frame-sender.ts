@@ -47,7 +47,7 @@ import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../read/asking.ts';
 import { noAnswer, Presence } from '../read/presence.ts';
 import { answersFor, forAll, isTooLarge, silence } from './answers.ts';
-import { type Leader, LeaderWatch, type Waiting } from './leader-watch.ts';
+import { type Leader, type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
   FIRST_ROUTE,
@@ -73,7 +73,7 @@ import {
   requestLimits,
   requestOf,
 } from './request.ts';
-import { type Answer, type Verdict, verdictOf } from './verdict.ts';
+import { type Answer, type AnswerAction, verdictOf } from './verdict.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 import { Window } from './window.ts';
 
@@ -101,7 +101,7 @@ interface Frame {
 }
 
 /** One request, containing the frame's submissions that were unsettled when it was sent. */
-interface Attempt extends Waiting {
+interface Attempt extends LeaderWait {
   readonly frame: Frame;
   readonly open: readonly Pending[];
   readonly timeoutMs: number;
@@ -115,7 +115,7 @@ interface Attempt extends Waiting {
   isOver: boolean;
 }
 
-interface Pause extends Waiting {
+interface Pause extends LeaderWait {
   readonly frame: Frame;
   readonly timer: Cancellable;
 }
@@ -378,7 +378,7 @@ export class FrameSender {
     else this.#attemptLater(frame, pause, retryAfterMs);
   }
 
-  #apply(pending: Pending, verdict: Verdict): void {
+  #apply(pending: Pending, verdict: AnswerAction): void {
     switch (verdict.kind) {
       case 'settled':
         this.#needs.settle(pending, verdict.outcome);

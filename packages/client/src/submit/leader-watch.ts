@@ -42,7 +42,7 @@ export interface Leader {
   readonly sinceMs: number | null;
 }
 
-export interface Waiting {
+export interface LeaderWait {
   readonly startMs: number;
   /** The leader that was known when the wait started, if any. */
   readonly leaderThen: string | null;
@@ -59,7 +59,7 @@ export class LeaderWatch {
   readonly #ports: { readonly bus: Bus; readonly clock: Clock };
   readonly #subject: string;
   readonly #pin: ChannelPin;
-  readonly #open = new Set<Waiting>();
+  readonly #open = new Set<LeaderWait>();
   #poll: { readonly atMs: number; readonly timer: Cancellable } | null = null;
   /** Grows until a leader replies, because many clients are waiting during a long outage. */
   #pollIntervalMs = POLL_INTERVAL_MS_MIN;
@@ -85,16 +85,16 @@ export class LeaderWatch {
     return this.#newest?.name ?? null;
   }
 
-  add(each: Waiting): void {
+  add(each: LeaderWait): void {
     this.#open.add(each);
     this.#pollWithin(Math.max(each.patienceMs, this.#pollIntervalMs));
   }
 
-  remove(each: Waiting): void {
+  remove(each: LeaderWait): void {
     if (this.#open.delete(each) && this.#open.size === 0) this.#stop();
   }
 
-  answered(each: Waiting): void {
+  answered(each: LeaderWait): void {
     this.#pollIntervalMs = POLL_INTERVAL_MS_MIN;
     this.#answered = { atMs: this.#ports.clock.monotonicMs(), startMs: each.startMs };
     this.remove(each);
@@ -137,7 +137,7 @@ export class LeaderWatch {
    * Returns when a request last made progress: when it was sent, or when an earlier request got its
    * reply. Replies to later requests do not count.
    */
-  #quietSinceMs({ startMs }: Waiting): number {
+  #quietSinceMs({ startMs }: LeaderWait): number {
     const isInOrder = this.#answered.startMs <= startMs;
     return isInOrder ? Math.max(startMs, this.#answered.atMs) : startMs;
   }

@@ -25,6 +25,7 @@ import {
   cairnError,
   type HeaderRecord,
   isErrorCode,
+  libraryAdvice,
   type Receipt,
   type Refusal,
   refusal,
@@ -195,8 +196,7 @@ export type OwnRefusal = keyof typeof messages;
 const messages = {
   CLIENT_CLOSED:
     'The client was closed before the transaction was sent. Submit it with a new client.',
-  OVERLOADED:
-    'Too many transactions are waiting in this client. Wait for receipts before submitting more, or use submitMany.',
+  OVERLOADED: `Too many transactions are waiting in ${libraryAdvice.overloaded}`,
   TRANSACTION_TOO_LARGE:
     'The transaction exceeds the max_payload of this NATS server. Submit its hash instead.',
   DEADLINE_PASSED:

@@ -81,16 +81,16 @@ export class ReceiptAudit {
     if (sample === null || this.#isProving || this.#clock.monotonicMs() < this.#dueMs) return;
     this.#isProving = true;
     this.#prove(sample).then(
-      (next) => this.#proved(next),
+      (next) => this.#scheduleNextProof(next),
       (error) => {
         // Other errors do not indicate that the receipt is false.
         if (error instanceof CairnError && isFinding(error)) this.#finding = error;
-        this.#proved(null);
+        this.#scheduleNextProof(null);
       },
     );
   }
 
-  #proved(next: Sample | null): void {
+  #scheduleNextProof(next: Sample | null): void {
     this.#isProving = false;
     this.#sample = next;
     this.#dueMs = this.#clock.monotonicMs() + PAUSE_MS;

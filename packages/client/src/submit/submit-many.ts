@@ -100,7 +100,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     return this.#hasBegun;
   }
 
-  #begins(): void {
+  #markBegun(): void {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     this.onBegin();
@@ -108,7 +108,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
 
   /** If the input fails, this rejects once, after yielding all earlier outcomes. */
   next(): Promise<Step> {
-    this.#begins();
+    this.#markBegun();
     const step =
       (this.#takers.length === 0 ? this.#step() : null) ??
       new Promise<Step>((resolve) => this.#takers.push(resolve));
@@ -225,7 +225,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   }
 
   #stop(): void {
-    this.#begins();
+    this.#markBegun();
     this.#failure = null;
     this.#begun = [];
     this.#head = 0;

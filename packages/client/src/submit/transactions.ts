@@ -19,7 +19,7 @@ import {
   utf8,
 } from '@cairn/ledger';
 import type { Clock, Random } from '@cairn/platform/clock';
-import { cairnError, type Refusal, refusal } from '@cairn/transport';
+import { cairnError, libraryAdvice, type Refusal, refusal } from '@cairn/transport';
 import { kindOf, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../released-options.ts';
 
@@ -43,7 +43,7 @@ export function transactionOf(
   const checkedId = id === undefined ? freshId() : checkClientTxId(id);
   if (checkedId instanceof LedgerError) {
     const code = checkedId.code === 'RESERVED_ID' ? 'RESERVED_ID' : 'BAD_ID';
-    const message = `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}. \`transactionIdOf\` derives a valid id from any string.`;
+    const message = `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}. ${libraryAdvice.badId}`;
     return refusal(code, { channel, id, message });
   }
   const transaction = {

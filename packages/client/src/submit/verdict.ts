@@ -33,7 +33,7 @@ export type Answer =
   /** No valid reply arrived. `refusal` describes what happened instead. */
   | { readonly kind: 'silence'; readonly refusal: Refusal };
 
-export type Verdict =
+export type AnswerAction =
   | { readonly kind: 'settled'; readonly outcome: Receipt | Refusal }
   | { readonly kind: 'unknown'; readonly refusal: Refusal }
   | {
@@ -43,7 +43,7 @@ export type Verdict =
       readonly isOfId: boolean;
     };
 
-export function verdictOf(answer: Answer, inDoubt: boolean): Verdict {
+export function verdictOf(answer: Answer, inDoubt: boolean): AnswerAction {
   if (answer.kind === 'receipt') return { kind: 'settled', outcome: answer.receipt };
   const { kind, refusal } = answer;
   if (kind === 'silence') return { kind: 'again', refusal, inDoubt: true, isOfId: false };

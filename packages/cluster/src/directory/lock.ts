@@ -38,7 +38,7 @@ export const withFileLock = <Result>(
 export const withProcessLock = <Result>(
   clusterDir: ClusterDirectory,
   work: () => Promise<Result>,
-  waiting: Omit<Waiting, 'what'> = { patienceMs: 0 },
+  waiting: Omit<LockWaitOptions, 'what'> = { patienceMs: 0 },
 ): Promise<Result> => {
   if (isWindows()) {
     const message = 'A local cluster needs Linux or macOS: on Windows, run it inside WSL.';
@@ -48,7 +48,7 @@ export const withProcessLock = <Result>(
   return withLock(clusterDir, clusterDir.runDirectory, { what, ...waiting }, work);
 };
 
-interface Waiting {
+interface LockWaitOptions {
   readonly what: string;
   readonly patienceMs: number;
   /** An alternative for the user, appended to the error message. */
@@ -58,7 +58,7 @@ interface Waiting {
 async function withLock<Result>(
   { directory: top }: ClusterDirectory,
   directory: string,
-  { what, patienceMs, otherwise = '' }: Waiting,
+  { what, patienceMs, otherwise = '' }: LockWaitOptions,
   work: () => Result | Promise<Result>,
 ): Promise<Result> {
   makeDirectory(directory);

@@ -124,7 +124,7 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
   const handover = asked === '' ? '' : ` ${source.nameOf(asked.replace(' ', '/'))} was read last.`;
   const help =
     found.code === 'OTHER_HISTORY' || found.code === 'TOO_FEW_SIGNATURES'
-      ? ` If the channel was recovered with "cairn recover", pass --state with the output of "cairn channel info -c ${root.trust.config.channel} --state".`
+      ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${root.trust.config.channel} --state".`
       : '';
   throw verificationFailed(`${name} failed verification: ${found.message}.${handover}${help}`);
 }

@@ -17,7 +17,7 @@ import {
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type ArchiveSource, readBlockFile } from './source.ts';
 
-export type Verdict =
+export type FileValidity =
   | { readonly kind: 'whole'; readonly hashes: readonly Uint8Array[] }
   | { readonly kind: 'missing' }
   | { readonly kind: 'damaged'; readonly message: string }
@@ -43,7 +43,7 @@ export class ChainVerifier {
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
     onBlock: (state: ChainState | null) => void = () => {},
-  ): Promise<Verdict> {
+  ): Promise<FileValidity> {
     const pieces = await source.open(blockFilePath(file));
     if (pieces === null) return { kind: 'missing' };
     const hashes: Uint8Array[] = [];

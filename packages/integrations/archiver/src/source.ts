@@ -30,10 +30,11 @@ export interface ArchiveSource {
   open(path: string): Promise<AsyncIterable<Uint8Array> | null>;
   /** Returns a clause that explains, as far as is known, why `open` returned null. */
   whyMissing(path: string): string;
+  /** Returns whether the server denied access to the file with this full name. */
+  wasDenied?(name: string): boolean;
 }
 
 export const MISSING = 'it is missing';
-export const UNREADABLE = 'it is missing or not readable';
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -64,9 +65,10 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
   const notAllowed = new Map<string, string>();
   return {
     nameOf,
+    wasDenied: (url) => notAllowed.has(url),
     whyMissing: (path) => {
-      const text = notAllowed.get(path);
-      return text === undefined ? MISSING : `${UNREADABLE}: ${text}`;
+      const text = notAllowed.get(nameOf(path));
+      return text === undefined ? MISSING : `${MISSING} or not readable: ${text}`;
     },
     open: async (path) => {
       const url = nameOf(path);
@@ -83,7 +85,7 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
       await body?.cancel();
       const found = classifyStatus(status, headers.get('location'));
       const { cause, text } = found;
-      if (cause === 'notAllowed') notAllowed.set(path, text);
+      if (cause === 'notAllowed') notAllowed.set(url, text);
       if (cause === 'missing' || cause === 'notAllowed') return null;
       throw badReply(url, found);
     },

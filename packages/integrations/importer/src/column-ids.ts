@@ -4,11 +4,13 @@
  * Two records with the same id would be merged into one transaction or rejected midway through the
  * import, so all ids are checked before the first record is sent.
  */
+
 import { type ChannelClient, transactionIdOf } from '@cairn/client';
 import { trimmed } from '@cairn/platform';
 import { formatCount, type Line, usageError } from '@cairn/toolkit';
 import { cellsOf, isJson, type Separator, separatorIn } from './cells.ts';
 import type { ImportIds } from './import-ids.ts';
+import { InputError } from './input-error.ts';
 import { parseTagged } from './json-records.ts';
 import { filterKnown, type LookupOptions } from './ledger-lookup.ts';
 import type { LineInput } from './line-input.ts';
@@ -68,8 +70,9 @@ function readerFor(column: string, { name, reader }: LineInput): Reader {
     headerRows === 0
       ? 'it has no header row'
       : `its columns are ${cells.map((cell) => `"${cell}"`).join(', ')}`;
-  throw usageError(
-    `${name} has no column "${column}"; ${known}. Nothing was submitted. Pass a column name or number to --id-column.`,
+  throw new InputError(
+    `${name} has no column "${column}"; ${known}`,
+    `Pass a column name or number to --id-column.`,
   );
 }
 

@@ -4,15 +4,17 @@
  * A file is read several times, so that nothing is submitted if any part is unreadable or invalid.
  * A pipe can be read only once and may never end.
  */
+
 import { randomBytes } from 'node:crypto';
 import { createReadStream, fstatSync, read } from 'node:fs';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
 import { openInput } from '@cairn/platform/files';
-import { CommandError, readError, usageError } from '@cairn/toolkit';
+import { CommandError, readError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { isJson, separatorIn } from './cells.ts';
+import { InputError } from './input-error.ts';
 import {
   AmbiguousInput,
   explainAmbiguity,
@@ -84,7 +86,7 @@ async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
     throw new CommandError(
       'FILE_UNREADABLE',
       error.exitCode,
-      `${error.message.replace('Nothing was submitted. ', '')} ${advice}`,
+      `${error instanceof InputError ? error.withoutGuarantee : error.message} ${advice}`,
     );
   }
 }
@@ -171,8 +173,9 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
     totals.see(last);
   }
   if (totals?.isTotal) {
-    throw usageError(
-      `${name} ends with a row of totals (line ${lineCount}), which is not a transaction. Nothing was submitted. Delete the row, or use --records lines to submit each line as is.`,
+    throw new InputError(
+      `${name} ends with a row of totals (line ${lineCount}), which is not a transaction`,
+      `Delete the row, or use --records lines to submit each line as is.`,
     );
   }
   // If a file was truncated within a line of plain text or within the last cell of a row, the

@@ -6,12 +6,14 @@
  * carries the options that resolve the ambiguity. `explainAmbiguity` tests those options by reading
  * the input exactly as a real import would.
  */
+
 import { trimmed } from '@cairn/platform';
 import { CommandError, formatCount, type Line, linesOf, usageError } from '@cairn/toolkit';
 import { cellsOf, isJson, separatorIn } from './cells.ts';
 import { MultilineDetector, recordsOf } from './csv-records.ts';
 import { excerptOf } from './excerpts.ts';
 import { countHeaderRows } from './header-rows.ts';
+import { InputError } from './input-error.ts';
 import { classifyJson, jsonRecordsOf } from './json-records.ts';
 import { TableShape } from './table-shape.ts';
 
@@ -241,15 +243,17 @@ export class RecordReader {
   /** After a crash, a file system can leave zeros in place of the lines that were last appended. */
   #rejectZeroFilled({ number, bytes }: Line): void {
     if (bytes[0] !== 0 || this.#format.records === 'lines') return;
-    throw usageError(
-      `${this.#source.name} may be damaged: line ${number} starts with a NUL byte. Nothing was submitted. Fix the line, or use --records lines to submit each line as is.`,
+    throw new InputError(
+      `${this.#source.name} may be damaged: line ${number} starts with a NUL byte`,
+      `Fix the line, or use --records lines to submit each line as is.`,
     );
   }
 
   #rejectFault({ number, bytes }: Line, fault: string | null): void {
     if (fault === null) return;
-    throw usageError(
-      `${this.#source.name} is not a consistent table: line ${number} ${fault}: <${excerptOf(bytes)}>. Nothing was submitted. If the file is still being written, wait until it is complete. Otherwise, fix the line, skip leading rows with --header-rows, or use --records lines to submit each line as is.`,
+    throw new InputError(
+      `${this.#source.name} is not a consistent table: line ${number} ${fault}: <${excerptOf(bytes)}>`,
+      `If the file is still being written, wait until it is complete. Otherwise, fix the line, skip leading rows with --header-rows, or use --records lines to submit each line as is.`,
     );
   }
 
@@ -285,8 +289,9 @@ export class RecordReader {
         ? 'mixes carriage returns and line feeds as line endings: save it with only one kind'
         : null;
     if (found === null) return;
-    throw usageError(
-      `${this.#source.name} ${found}. Nothing was submitted. To submit each line as is, add --records lines.`,
+    throw new InputError(
+      `${this.#source.name} ${found}`,
+      `To submit each line as is, add --records lines.`,
     );
   }
 
@@ -358,7 +363,5 @@ export async function explainAmbiguity(
   const others = { records: 'lines' as const, headerRows: suggestion.headerRows && skipped };
   const advice = `Add ${flagsOf(suggestion)} to submit ${isComplete ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as is.`;
   const example = first === '' ? '' : ` The first transaction would be: ${first}`;
-  return usageError(
-    `${source.name} ${[...found].join(', and ')}. Nothing was submitted. ${advice}${example}`,
-  );
+  return new InputError(`${source.name} ${[...found].join(', and ')}`, `${advice}${example}`);
 }

@@ -41,10 +41,10 @@ import {
   formatNote,
   formatNoteKey,
   hashesIn,
+  normalizeNoteText,
   parseNoteKey,
   type SignedNote,
   signatureTypes,
-  tidied,
 } from './note.ts';
 
 const badEvidence = errorsOf('BAD_EVIDENCE', 'the evidence does not prove a contradiction: ');
@@ -134,7 +134,7 @@ export const judgeEvidence = (
 
 function findContradiction(crypto: Crypto, text: string, names: KeyNames | null): Contradiction {
   mustHold(text.length <= CHARACTERS_MAX, `it has over ${CHARACTERS_MAX} characters`);
-  const [head = '', ...notes] = tidied(text.trim()).split('\n\n');
+  const [head = '', ...notes] = normalizeNoteText(text.trim()).split('\n\n');
   const [first, kind, ...rest] = head.trimEnd().split('\n');
   mustHold(first === FIRST_LINE, `it does not begin with the line ${FIRST_LINE}`);
   const keyLines = rest.filter((line) => line.startsWith('key '));

@@ -60,7 +60,7 @@ const LINE_PATTERN = new RegExp(`^\u2014 (${NAME}) ([A-Za-z0-9+/]+=*)$`, 'u');
 const OTHER_DASH_PATTERN = new RegExp(`^[^\\s\u2014]{1,6} ${NAME} [A-Za-z0-9+/]+=*$`, 'u');
 
 /** Restores a note or proof whose line endings or trailing whitespace were changed by an editor. */
-export function tidied(text: string): string {
+export function normalizeNoteText(text: string): string {
   const lines = text.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
   return `${lines.replace(/[ \t]+$/gm, '').replace(/^\n+|\n+$/g, '')}\n`;
 }

@@ -29,8 +29,8 @@ import {
   formatNote,
   hashesIn,
   type NoteSignature,
+  normalizeNoteText,
   signatureLine,
-  tidied,
 } from './note.ts';
 
 const FIRST_LINE = 'c2sp.org/tlog-proof@v1';
@@ -93,7 +93,7 @@ export const parseProof = (crypto: Crypto, text: string): ParsedProof | LedgerEr
 
 function readProof(crypto: Crypto, text: string): ParsedProof {
   if (text.length > CHARACTERS_MAX) throw badFile(`it has over ${CHARACTERS_MAX} characters`);
-  const tidy = tidied(text);
+  const tidy = normalizeNoteText(text);
   const end = tidy.indexOf('\n\n');
   const [first, extra = '', index = '', ...hashes] = tidy.slice(0, Math.max(end, 0)).split('\n');
   if (!text.includes(FIRST_LINE)) {

@@ -11,7 +11,7 @@ import { type Block, decodeBlock, rootOf, verifySignature } from '../block.ts';
 import { equalBytes, utf8 } from '../bytes.ts';
 import type { ChannelConfig, Node } from '../config.ts';
 import type { Crypto } from '../crypto.ts';
-import { errorsOf, LedgerError, orThrow } from '../errors.ts';
+import { errorsOf, LedgerError, orThrow, stateError } from '../errors.ts';
 import { configOf, decodeGenesis } from '../genesis.ts';
 import { votersOf } from '../membership.ts';
 import { verifyInclusion } from '../merkle.ts';
@@ -209,9 +209,8 @@ export function faultOfConfigBlock(crypto: Crypto, { block, config }: Trust): st
  * them.
  */
 export function unsignedStateConflict(trust: Trust, { size }: SignedCheckpoint): LedgerError {
-  return new LedgerError(
-    'BAD_STATE',
-    `the given state has a different tree of ${size} blocks from the one that the voters signed. The state is not signed by a majority of voters, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${trust.config.channel} --state\``,
+  return stateError(
+    `has a different tree of ${size} blocks from the one that the voters signed. The state is not signed by a majority of voters, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${trust.config.channel} --state\``,
   );
 }
 

@@ -202,10 +202,11 @@ function certify(
   if (state === undefined || isOfState || from(first) instanceof LedgerError) throw certified;
   // The id comes from an untrusted proof, so include it in the command only if it is shell-safe.
   const typed = /^\w[\w.:-]*$/.test(id) ? id : 'ID';
-  const renew = `cairn prove ${typed} -c ${genesis.config.channel} --state FILE --out FILE`;
+  const renew = `cairn prove ${typed} -c ${genesis.config.channel}`;
   throw new LedgerError(
     'OLD_KEYS',
-    `the keys that signed this proof cannot be reached from your trusted state. If those keys were replaced, the proof may be forged. Request a new proof: \`${renew}\``,
+    `the keys that signed this proof cannot be reached from your trusted state. If those keys were replaced, the proof may be forged. Request a new proof: \`${renew} --state FILE --out FILE\``,
+    renew,
   );
 }
 

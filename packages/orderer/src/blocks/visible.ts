@@ -6,7 +6,7 @@
  * returning "not found".
  */
 
-import { Allowance, UNNAMED_USER } from '@cairn/transport';
+import { SoftQuota, UNNAMED_USER } from '@cairn/transport';
 import { assert } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import type { ChainLog } from './chain-log.ts';
@@ -42,7 +42,7 @@ interface WaitingReader {
 
 export class Reads {
   #waiting: WaitingReader[] = [];
-  readonly #shares = new Allowance(WAITING_READS_MAX);
+  readonly #shares = new SoftQuota(WAITING_READS_MAX);
   readonly #followers = new Set<() => void>();
   readonly #context: WaitingContext;
   #height: number;

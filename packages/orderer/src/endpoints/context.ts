@@ -1,10 +1,10 @@
 /** The context shared by a channel's endpoints. */
 import {
-  type Allowance,
   type Bus,
   type DiskOutlook,
   type InfoReply,
   type ServiceRequest,
+  type SoftQuota,
   type Subjects,
   UNNAMED_USER,
   userIn,
@@ -25,11 +25,11 @@ export interface EndpointServices {
   readonly slices: RequestSlices;
   readonly traces: Traces;
   /** The limit on open streams across all channels, shared fairly between users. */
-  readonly streams: Allowance;
+  readonly streams: SoftQuota;
   /** Counts each user's unacknowledged messages across all streams. */
-  readonly unacknowledged: Allowance;
+  readonly unacknowledged: SoftQuota;
   /** The limit on unfinished pages of key versions across all channels. */
-  readonly keyPages: Allowance;
+  readonly keyPages: SoftQuota;
   readonly diskOutlook: () => DiskOutlook;
 }
 

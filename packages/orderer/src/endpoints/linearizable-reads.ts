@@ -12,12 +12,12 @@
  * `null` if there is no leader or no quorum confirms it.
  */
 import {
-  Allowance,
   type BusMessage,
   headerNames,
   isCount,
   jsonIn,
   type ServiceRequest,
+  SoftQuota,
   subjectsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
@@ -34,7 +34,7 @@ type OnAnswer = (answer: LeaderAnswer | null) => void;
 
 export class LinearizableReads {
   readonly #context: ChannelServices;
-  readonly #shares = new Allowance(LINEARIZABLE_READS_MAX);
+  readonly #shares = new SoftQuota(LINEARIZABLE_READS_MAX);
   #waiting: OnAnswer[] = [];
   /** The leader to which a request is in flight. */
   #asked: string | null = null;

@@ -11,7 +11,7 @@
  */
 
 import { getOrCreate } from '@cairn/platform';
-import { Allowance } from '@cairn/transport';
+import { SoftQuota } from '@cairn/transport';
 import type { Clock } from '../ports.ts';
 
 /** After each slice, all other pending work gets to run. A single request may overrun the slice. */
@@ -48,8 +48,8 @@ interface Lane {
 
 export class RequestSlices {
   readonly #clock: Clock;
-  readonly #count = new Allowance(WAITING_REQUESTS_MAX);
-  readonly #bytes = new Allowance(WAITING_REQUEST_BYTES_MAX);
+  readonly #count = new SoftQuota(WAITING_REQUESTS_MAX);
+  readonly #bytes = new SoftQuota(WAITING_REQUEST_BYTES_MAX);
   /** Waiting work by user. A lane is deleted when it becomes empty. */
   readonly #lanes = new Map<string, Lane>();
   #endsAtMs = 0;

@@ -116,7 +116,7 @@ export class Outcomes {
 
   #endUnknown(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason): void {
     const { message, retryAfterMs } = details;
-    const why = whatHappened({ message: message ?? errorRow(code).meaning });
+    const why = whatHappened({ code, message: message ?? errorRow(code).meaning });
     this.#end(transaction, 'OUTCOME_UNKNOWN', {
       message: `${why} An earlier request with this id may still be ordered. Retry with the same id.`,
       leader: code === 'NOT_LEADER' ? this.#channel.leader.name : undefined,

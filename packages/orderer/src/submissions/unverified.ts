@@ -12,7 +12,7 @@
  * caller.
  */
 import { authorAt, mayWrite, type SignedMessage } from '@cairn/ledger';
-import { Allowance, Lanes } from '@cairn/transport';
+import { Lanes, SoftQuota } from '@cairn/transport';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
@@ -48,7 +48,7 @@ export class UnverifiedRequests {
     (lane) => lane.requests.length === 0,
   );
   #transactionsVerifying = 0;
-  readonly #transactions: Allowance;
+  readonly #transactions: SoftQuota;
   readonly #requests = new Set<SubmitRequest>();
   /** Counts the pending transactions for each id. */
   readonly #ids = new Map<string, number>();
@@ -57,7 +57,7 @@ export class UnverifiedRequests {
   constructor(channel: ChannelFields, admission: Admission) {
     this.#channel = channel;
     this.#admission = admission;
-    this.#transactions = new Allowance(channel.host.limits.queue.transactionsMax);
+    this.#transactions = new SoftQuota(channel.host.limits.queue.transactionsMax);
   }
 
   /** Adds a request. Returns a rejection code if too many are pending. */

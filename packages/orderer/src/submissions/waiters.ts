@@ -9,7 +9,7 @@
 import { type Block, type Crypto, idAt, idsOf, utf8 } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Index, Term } from '@cairn/raft';
-import { Allowance } from '@cairn/transport';
+import { SoftQuota } from '@cairn/transport';
 import { leafMarkIn } from '../blocks/leaf-mark.ts';
 import { type LookupResult, locationIn } from '../blocks/transaction-lookup.ts';
 import type { Outcomes } from './outcomes.ts';
@@ -34,12 +34,12 @@ export class Waiters {
   /** Waiters by id. Completed waiters remain until the next sweep. */
   readonly #byId = new Map<string, Waiter[]>();
   /** Counts the waiters that were open at the last sweep, plus all that were added since. */
-  #shares: Allowance;
+  #shares: SoftQuota;
 
   constructor(countMax: number, needs: WaitersNeeds) {
     this.#countMax = countMax;
     this.#needs = needs;
-    this.#shares = new Allowance(countMax);
+    this.#shares = new SoftQuota(countMax);
   }
 
   /** Reserves a waiter slot for the user. Returns false if none is available. */
@@ -132,7 +132,7 @@ export class Waiters {
 
   /** Drops completed waiters. */
   sweep(): void {
-    this.#shares = new Allowance(this.#countMax);
+    this.#shares = new SoftQuota(this.#countMax);
     for (const [id, waiters] of this.#byId) {
       const open = waiters.filter(isOpen);
       if (open.length === 0) this.#byId.delete(id);

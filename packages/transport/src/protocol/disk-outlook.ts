@@ -30,7 +30,7 @@ export function diskHeaders({ roomBytes, bytesPerDay }: DiskOutlook): Record<str
 }
 
 /** Returns null if the orderer does not report its disk usage. */
-export function diskIn(reply: BusMessage): DiskOutlook | null {
+export function parseDiskOutlook(reply: BusMessage): DiskOutlook | null {
   const roomBytes = countIn(reply.header(headerNames.diskRoomBytes));
   if (roomBytes === null) return null;
   return { roomBytes, bytesPerDay: countIn(reply.header(headerNames.diskBytesPerDay)) };

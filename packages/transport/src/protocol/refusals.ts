@@ -75,8 +75,19 @@ export function unknownBecauseOf({ error }: Refusal, channel: string, id: string
 }
 
 /** Returns a rejection's message without its guarantee that the transaction is in no block. */
-export const whatHappened = ({ message }: Pick<RefusalError, 'message'>): string =>
-  message.replace(/: (?:it|the transaction) will never be in (?:one|a block)\..*$/s, '.');
+export function whatHappened({ code, message }: Pick<RefusalError, 'code' | 'message'>): string {
+  if (code === 'DEADLINE_PASSED') return 'The timeout expired.';
+  return code === 'CLIENT_CLOSED' ? 'The client was closed.' : message;
+}
+
+/**
+ * The endings of messages that suit only the library's callers. The gateway replaces them, also
+ * where an `OUTCOME_UNKNOWN` message quotes them.
+ */
+export const libraryAdvice = {
+  badId: '`transactionIdOf` derives a valid id from any string.',
+  overloaded: 'this client. Wait for receipts before submitting more, or use submitMany.',
+} as const;
 
 /** Returns the table's advice with a leading space, or '' if the message is a custom one. */
 export function adviceFor({ code, message }: Pick<RefusalError, 'code' | 'message'>): string {
