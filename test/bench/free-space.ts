@@ -6,6 +6,7 @@
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Disk, DiskOperation } from '@cairn/store';
+import { fatal } from '../support/fatal.ts';
 import { type Bench, say } from './bench.ts';
 import { dataFolder, readFlags, UsageError } from './options.ts';
 import { thisCheckout } from './peers/cairn-cluster.ts';
@@ -61,9 +62,6 @@ async function withWorkload(
 ): Promise<void> {
   const entry = pathToFileURL(join(checkout, 'packages/store/dist/index.js'));
   const { openLmdbDisk }: typeof import('@cairn/store') = await import(entry.href);
-  const fatal = (error: Error): never => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, fatal });
   await use(new Workload(disk));
   await disk.close();

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openLmdbDisk } from '@cairn/store';
 import { seededBelow } from '../support/bit-flips.ts';
+import { fatal } from '../support/fatal.ts';
 import { freePorts } from '../support/ports.ts';
 import { say } from './bench.ts';
 import { ScaleCluster } from './scale/cluster.ts';
@@ -70,9 +71,6 @@ export function measureOrderer(folder: string, checkout: string, options: Turnov
       for (const archiver of archivers) await archiver.kill();
     }
     await orderer.stop();
-    const fatal = (error: Error): never => {
-      throw error;
-    };
     const disk = await openLmdbDisk({ directory: orderer.directory, fatal, readOnly: true });
     reportTurnovers(fileBytes, disk.diskBytes() - disk.reusableBytes());
     await disk.close();

@@ -35,6 +35,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'v
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
+import { listenDuringTest } from '../support/listen.ts';
 import { answersOf, firstVoters, ModelChannel } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { serveScriptedChannel } from '../support/scripted-channel.ts';
@@ -469,9 +470,7 @@ test('any web server can serve the archive, even to generic tile clients', async
       response.writeHead(404).end();
     }
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => void server.close());
-  const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const address = `http://127.0.0.1:${await listenDuringTest(server)}`;
   const { root, found } = await rootFromTiles(`${address}/${channel.channelId}`);
   expect(found).toBe(root);
   expect(await verify(address)).toMatchObject({

@@ -2,14 +2,13 @@
  * Tests which directory of channel definitions a local cluster uses, regardless of the working
  * directory.
  */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { cairn } from '../support/command.ts';
+import { temporaryFolder } from '../support/folder.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'cairn-channel-files-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = temporaryFolder(afterAll);
 
 function define(directory: string, channel: string): void {
   mkdirSync(join(directory, 'channels'), { recursive: true });

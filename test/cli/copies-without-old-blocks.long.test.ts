@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairn } from '../support/command.ts';
+import { fatal } from '../support/fatal.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
 
@@ -24,9 +25,6 @@ async function submit(count: number, prefix: string): Promise<void> {
 
 /** Prunes blocks, as an orderer does once they are archived. */
 async function cut(path: string): Promise<void> {
-  const fatal = (error: Error): never => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory: path, fatal });
   const store = Store.open(disk, { directory: null });
   const small = store.channels().find(({ name }) => name === 'small')!;

@@ -232,8 +232,7 @@ test('the commands find a NATS server that was restarted by hand', async () => {
     outputFile: join(dir, 'by-hand.log'),
   });
   ends.push(async () => {
-    server.signal('SIGKILL');
-    await server.ended;
+    await server.kill();
   });
   await untilInSync();
   await done('stop', 'orderer3');

@@ -9,6 +9,7 @@ import { type Client, connect } from '@cairn/client';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
+import { fatal } from '../support/fatal.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { findPostgres, startPostgres } from '../support/postgres-server.ts';
 import { until } from '../support/until.ts';
@@ -62,9 +63,6 @@ async function endServing(): Promise<void> {
 /** Prunes a stopped orderer's first 256 blocks, and configures it to read from the archive. */
 async function cut(name: string): Promise<void> {
   await done('stop', name);
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory: data(name), mapBytes: 2 ** 32, fatal });
   const store = Store.open(disk, { directory: null });
   const place = store.channels().find((each) => each.name === 'mychannel');

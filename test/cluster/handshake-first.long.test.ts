@@ -1,13 +1,12 @@
-/** Runs an orderer and the CLI against a server that sends its greeting only after the handshake. */
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type AddressInfo, connect } from 'node:net';
+import { connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../support/authority.ts';
 import { makeCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
+import { listenDuringTest } from '../support/listen.ts';
 
 test('one environment variable lets the orderer, the CLI and doctor connect to a handshake_first server', async () => {
   const cluster = await makeCluster({ orderers: 1 });
@@ -25,9 +24,7 @@ test('one environment variable lets the orderer, the CLI and doctor connect to a
       pipeline(server, client, () => {});
     });
   });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void proxy.close());
-  const url = `tls://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const url = `tls://127.0.0.1:${await listenDuringTest(proxy)}`;
   const environment = {
     CAIRN_NATS_SERVERS: url,
     CAIRN_NATS_TLS_CA_FILE: caFile,

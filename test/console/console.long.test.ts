@@ -2,11 +2,11 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
+import { listenDuringTest } from '../support/listen.ts';
 import { violationsIn } from './accessibility.ts';
 import { startRelay } from './relay.ts';
 
@@ -370,9 +370,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       });
       incoming.pipe(forward.on('error', () => outgoing.destroy()));
     });
-    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-    onTestFinished(() => void proxy.close().closeAllConnections());
-    const below = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ledger`;
+    const below = `http://127.0.0.1:${await listenDuringTest(proxy)}/ledger`;
     const { page, complaints } = await open('/');
     await page.goto(`${below}/channels/mychannel/blocks/1`);
     await page.getByText('Verified by this browser').waitFor();

@@ -247,8 +247,7 @@ describe('three clustered servers with the configuration that compose uses', () 
       credentials: { nkeySeed: cluster.seed('client') },
       user: 'client',
     });
-    servers.get('nats1')!.signal('SIGKILL');
-    await servers.get('nats1')!.ended;
+    await servers.get('nats1')!.kill();
     const { nats } = await connectAt(1, 'client');
     const ordered = await until('something is ordered', async () => {
       const answer = await ask(nats, 'cairn.mychannel.submit', 'still here').catch(() => null);

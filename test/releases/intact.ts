@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { decodeBlock, orThrow, toHex, transactionAt } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { fatal } from '../support/fatal.ts';
 import type { ReleaseData } from './support.ts';
 
 export type Noted = Pick<ReleaseData, 'channels' | 'blocks' | 'receipts'>;
@@ -11,9 +12,6 @@ const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes)
 
 /** Throws unless every receipt, id and block is present. Returns the number of receipts. */
 export async function requireIntact(noted: Noted, directory: string): Promise<number> {
-  const fatal = (error: Error): never => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 36, readOnly: true, fatal });
   try {
     requireNoted(noted, Store.open(disk, { directory: null }));

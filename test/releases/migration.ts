@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { openDataDirectory, Store } from '@cairn/store';
+import { fatal } from '../support/fatal.ts';
 import { type Noted, requireIntact } from './intact.ts';
 
 const child = fileURLToPath(new URL('migrate-child.js', import.meta.url));
@@ -55,9 +56,6 @@ async function migrateAndKill(directory: string, afterMs: number): Promise<void>
 /** Opens the directory as the next start would. Returns whether it had to migrate. */
 export async function migrateHere(directory: string): Promise<boolean> {
   let isMigrated = false;
-  const fatal = (error: Error): never => {
-    throw error;
-  };
   const disk = await openDataDirectory(
     { directory, mapBytes: 2 ** 36, fatal },
     {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { openLmdbDisk, returnToFirstRelease, Store } from '@cairn/store';
 import { afterAll, describe, expect, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';
+import { fatal } from '../support/fatal.ts';
 import { requireIntact } from './intact.ts';
 import { killMigrations, migrateHere } from './migration.ts';
 import { releases, unpack } from './support.ts';
@@ -52,9 +53,6 @@ test('the next start finishes or repeats a killed migration', async () => {
 
 /** Returns every record, in key order. */
 async function recordsIn(directory: string): Promise<string[]> {
-  const fatal = (error: Error): never => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 34, readOnly: true, fatal });
   const all = { from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1_000_000 };
   const records = disk.range(all).map(({ key, value }) => `${hex(key)} ${hex(value)}`);
@@ -111,9 +109,6 @@ test('a migrated data directory keeps its identity as a Raft voter only if it ne
       ['orderer3', 99],
     ] as const) {
       await migrateHere(data.data(name));
-      const fatal = (error: Error): never => {
-        throw error;
-      };
       const options = { directory: data.data(name), mapBytes: 2 ** 34, readOnly: true, fatal };
       const disk = await openLmdbDisk(options);
       const channels = Store.open(disk, { directory: null }).channels();

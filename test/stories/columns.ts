@@ -4,6 +4,8 @@
  * Events on different nodes in the same millisecond appear side by side. They are concurrent,
  * because every message takes a millisecond. Times are in seconds, rounded to hundredths.
  */
+import { piecesOf } from '../simulation/trace/diagram.ts';
+
 const WIDTH = 125;
 /** The width of the time column, including its padding. */
 const TIME = 10;
@@ -73,19 +75,6 @@ function row(time: string, cells: readonly string[], width: number): string {
 }
 
 const timeCell = (time: string): string => time.padStart(TIME - GAP.length) + GAP;
-
-/** Wraps text at word boundaries, and indents the continuation lines. */
-function piecesOf(text: string, width: number): string[] {
-  const pieces: string[] = [];
-  let piece = '';
-  for (const word of text.split(' ')) {
-    if (piece.trim() !== '' && piece.length + 1 + word.length > width) {
-      pieces.push(piece);
-      piece = `  ${word}`;
-    } else piece = piece === '' ? word : `${piece} ${word}`;
-  }
-  return [...pieces, piece];
-}
 
 /** Formats rows as a table with aligned columns. */
 export function tableOf(rows: readonly (readonly string[])[]): string[] {

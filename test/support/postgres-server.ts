@@ -97,8 +97,7 @@ export class PostgresServer {
 
   /** Kills the server with SIGKILL, which loses any unwritten WAL. Its children exit too. */
   async kill(): Promise<void> {
-    this.#server?.signal('SIGKILL');
-    await this.#server?.ended;
+    await this.#server?.kill();
     // A new server starts only after all children have released the shared memory.
     await until(
       'its children have ended',
@@ -144,8 +143,7 @@ export class PostgresServer {
   }
 
   async killBouncer(): Promise<void> {
-    this.#bouncer?.signal('SIGKILL');
-    await this.#bouncer?.ended;
+    await this.#bouncer?.kill();
   }
 
   /**

@@ -5,7 +5,6 @@
  */
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { httpSource, readSmallFile } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
@@ -13,8 +12,9 @@ import { proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { describeFailure } from '@cairn/toolkit';
 import { boundedGet, proveWithWitness } from '@cairn/witness';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
+import { listenDuringTest } from '../../../test/support/listen.ts';
 import { ModelChannel } from '../../../test/support/model-channel.ts';
 import { cairn } from '../../../test/support/session.ts';
 
@@ -31,9 +31,7 @@ async function serverOf(status: number, body: string, missingBytes = 0): Promise
     if (missingBytes === 0) response.end(body);
     else response.write(body, () => response.destroy());
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => void server.close().closeAllConnections());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${await listenDuringTest(server)}`;
 }
 
 const channel = new ModelChannel();

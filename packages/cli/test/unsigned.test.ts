@@ -1,15 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { clusterDirectoryAt } from '@cairn/cluster';
 import { describeFailure } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { afterAll, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { withAuthorHint } from '../src/unsigned.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'cairn-unsigned-'));
+const directory = temporaryFolder(afterAll);
 const clusterDir = clusterDirectoryAt(directory);
-afterAll(() => rmSync(directory, { recursive: true }));
 const seed = clusterDir.signingSeed('shop');
 mkdirSync(dirname(seed), { recursive: true });
 writeFileSync(seed, '');

@@ -12,12 +12,7 @@ import {
   serveOthers,
   stage,
 } from './support/scripted-orderer.ts';
-
-async function settled<T>({ time }: Stage, promise: Promise<T>): Promise<T | CairnError> {
-  const guarded = promise.catch((error: unknown) => error as CairnError);
-  await time.pass(30_000);
-  return guarded;
-}
+import { settled } from './support/scripted-tree.ts';
 
 function codeThrown(action: () => unknown): string | null {
   try {

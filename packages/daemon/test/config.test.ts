@@ -1,8 +1,8 @@
-import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, chownSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readSeedFile, SettingsError } from '@cairn/settings';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { loadOrdererConfig } from '../src/config.ts';
 import { keepMsOf, ordererSettings, variableName } from '../src/config-schema.ts';
 
@@ -17,10 +17,9 @@ keys: { signingSeedFile: signing.nk }
 let folder = '';
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'cairn-config-'));
+  folder = temporaryFolder();
   writeFileSync(join(folder, 'signing.nk'), `${SEED}\n`, { mode: 0o600 });
 });
-afterEach(() => rmSync(folder, { recursive: true }));
 
 function write(text: string): string {
   const path = join(folder, 'orderer1.yaml');

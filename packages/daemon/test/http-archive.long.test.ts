@@ -12,6 +12,7 @@ import { makeAuthority } from '../../../test/support/authority.ts';
 import { makeGuardedDirectory } from '../../../test/support/guarded-directory.ts';
 import { startGuarded } from '../../../test/support/guarded-process.ts';
 import { startLatencyProxy } from '../../../test/support/latency-proxy.ts';
+import { listenOnLoopback } from '../../../test/support/listen.ts';
 import { until } from '../../../test/support/until.ts';
 import { HttpArchive } from '../src/http-archive.ts';
 
@@ -229,8 +230,7 @@ describe('a server', () => {
     const { certFile, keyFile } = authority.certify('archive', 'IP:127.0.0.1');
     const options = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
     const secure = createSecureServer(options, (request, response) => answer(request, response));
-    await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve));
-    const { port } = secure.address() as AddressInfo;
+    const port = await listenOnLoopback(secure);
     // The handshake and the response together take longer than the idle timeout.
     const distance = await startLatencyProxy(`https://127.0.0.1:${port}`, 300);
     onTestFinished(async () => {

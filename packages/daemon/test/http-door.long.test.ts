@@ -5,8 +5,9 @@ import { schemas } from '@cairn/gateway';
 import { decodeBlock, orThrow, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { until } from '../../../test/support/until.ts';
 import { answerOf, type Json } from './support/json-answer.ts';
-import { RunningCluster, until } from './support/running-cluster.ts';
+import { RunningCluster } from './support/running-cluster.ts';
 import { readEvents } from './support/server-sent-events.ts';
 
 const {
@@ -403,7 +404,7 @@ describe('without a leader', () => {
     const stopping = cluster.stopOrderer(leader);
     await Promise.all(
       Array.from({ length: 20 }, (_, at) =>
-        until(async () => {
+        until('the submission succeeds', async () => {
           const answer = await submit(`during ${at}`, { 'Idempotency-Key': `during-${at}` }, url);
           if (answer.status === 503) expect(answer.json.error.retryable).toBe(true);
           else expect(answer.status).toBe(200);
@@ -413,7 +414,7 @@ describe('without a leader', () => {
     );
     await stopping;
     await cluster.stopOrderer(others[1]!);
-    await until(async () => {
+    await until('NO_LEADER is reported', async () => {
       const answer = await submit('none', { 'Cairn-Timeout-Ms': '300' }, url);
       return answer.status === 503 && answer.json.error.code === 'NO_LEADER';
     });

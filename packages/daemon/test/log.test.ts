@@ -1,7 +1,6 @@
 import {
   closeSync,
   existsSync,
-  mkdtempSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -11,18 +10,17 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
+import { until } from '../../../test/support/until.ts';
 import { createLog } from '../src/log.ts';
 import { openLogFile } from '../src/log-file.ts';
-import { until } from './support/running-cluster.ts';
 
 let folder = '';
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'cairn-log-'));
+  folder = temporaryFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true }));
 
 describe('a log', () => {
   const file = () => join(folder, 'deep', 'orderer1.log');
@@ -40,7 +38,7 @@ describe('a log', () => {
     for (let line = 0; line < 1000; line++)
       log.channelLog('mychannel').info({ term: 7 }, `${line}`);
     log.flush();
-    await until(async () => lines().length === 1001);
+    await until('the lines are written', () => lines().length === 1001);
     // A write in progress may finish after the flush, so its lines may come last.
     expect(lines()).toContainEqual(
       expect.objectContaining({ node: 'orderer1', msg: 'of the process' }),
@@ -61,7 +59,7 @@ describe('a log', () => {
     for (const count of [1, 2, 3]) {
       log.write('{}\n');
       log.flush();
-      await until(async () => linesIn(redirected).length === count);
+      await until('the lines are written', () => linesIn(redirected).length === count);
     }
     closeSync(descriptor);
     expect(readdirSync(folder).sort()).toEqual(['job.log', 'stdout']);
@@ -96,7 +94,7 @@ describe('a log', () => {
     log.level = 'error';
     channel.info({}, 'too quiet again');
     log.flush();
-    await until(async () => lines().length === 1);
+    await until('the lines are written', () => lines().length === 1);
     expect(lines()[0]).toMatchObject({ msg: 'heard' });
   });
 
@@ -110,7 +108,7 @@ describe('a log', () => {
     log.reopen();
     write(1000);
     const old = () => linesIn(`${file()}.old`);
-    await until(async () => old().length + lines().length === 2001);
+    await until('the lines are written', () => old().length + lines().length === 2001);
     expect(old().map(({ msg }) => Number(msg))).toEqual(Array.from({ length: 1000 }, (_, i) => i));
     expect(lines()[0]).toMatchObject({ msg: 'Log file reopened' });
   });
@@ -134,7 +132,7 @@ describe('a log', () => {
       if (line % 100 === 0) await new Promise((resolve) => setTimeout(resolve, 1));
     }
     const kept = () => [...linesIn(`${file()}.1`), ...lines()].map(({ msg }) => Number(msg));
-    await until(async () => kept().at(-1) === 2999);
+    await until('the last line is written', () => kept().at(-1) === 2999);
     const numbers = kept();
     expect(numbers).toEqual(numbers.map((_, i) => numbers[0]! + i));
     expect(numbers.length).toBeGreaterThan(500);

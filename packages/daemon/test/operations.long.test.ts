@@ -2,10 +2,13 @@ import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
+import { listenOnLoopback } from '../../../test/support/listen.ts';
 import { parsePrometheus } from '../../../test/support/prometheus-text.ts';
+import { until } from '../../../test/support/until.ts';
 import { runOrderer } from '../src/run-orderer.ts';
 import { answerOf } from './support/json-answer.ts';
-import { RunningCluster, until } from './support/running-cluster.ts';
+import { RunningCluster } from './support/running-cluster.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
 let cluster: RunningCluster;
@@ -72,7 +75,7 @@ describe('the operations listener', () => {
     await submit(atInfo);
     expect(await put('{"level":"debug"}')).toMatchObject({ status: 200, json: { level: 'debug' } });
     await submit(atDebug);
-    await until(async () => log().includes(atDebug));
+    await until('the debug line is written', () => log().includes(atDebug));
     expect(log()).not.toContain(atInfo);
     expect((await put('{"level":"info"}')).status).toBe(200);
     for (const body of ['{"level":"loud"}', '{}', 'debug', '[', 'x'.repeat(5000)]) {
@@ -113,16 +116,12 @@ test("both of an orderer's listeners reject an unlisted host name", async () => 
 describe('a port that is in use', () => {
   test('fails the start with a message that names the port, and leaves nothing open', async () => {
     const holder = createServer();
-    await new Promise<void>((resolve) => holder.listen(0, '127.0.0.1', resolve));
-    const { port } = holder.address() as { port: number };
+    const port = await listenOnLoopback(holder);
     try {
       for (const listener of ['http', 'operations'] as const) {
         await cluster.stopOrderer('orderer3');
         const config = cluster.configOf('orderer3');
         const busy = { ...config, [listener]: { host: '127.0.0.1', port } };
-        const fatal = (error: Error) => {
-          throw error;
-        };
         const error = await runOrderer(busy, { fatal }).catch((reason: unknown) => reason);
         expect(error).toMatchObject({ code: 'PORT_IN_USE', exitCode: 4 });
         expect((error as Error).message).toContain(`Port ${port}`);
@@ -139,22 +138,31 @@ describe('a port that is in use', () => {
 describe('when members are down', () => {
   test('readyz returns 503 and names the channel, and the metrics stay correct', async () => {
     await cluster.stopOrderer('orderer2');
-    await until(async () => (await sumOf('cairn_raft_is_leader')) === 1);
-    await until(async () => (await sumOf('cairn_raft_active_nodes')) === 2);
+    await until('a leader is elected', async () => (await sumOf('cairn_raft_is_leader')) === 1);
+    await until(
+      'two members are active',
+      async () => (await sumOf('cairn_raft_active_nodes')) === 2,
+    );
     await cluster.stopOrderer('orderer3');
-    await until(async () => (await fetch(at('/readyz'))).status === 503);
+    await until(
+      'the orderer is not ready',
+      async () => (await fetch(at('/readyz'))).status === 503,
+    );
     const { json } = await answerOf(at('/readyz'));
     expect(json).toMatchObject({ ready: false, channels: [{ channel: 'mychannel' }] });
     expect(json.channels[0].problem).toContain('no leader');
     expect(await sumOf('cairn_raft_is_leader')).toBe(0);
     expect(await sumOf('cairn_raft_cluster_size')).toBe(3);
     await cluster.startOrderer('orderer2');
-    await until(async () => (await sumOf('cairn_raft_is_leader')) === 1);
+    await until('a leader is elected', async () => (await sumOf('cairn_raft_is_leader')) === 1);
   });
 
   test('readyz is 503 without NATS, and the REST API reports the same', async () => {
     await cluster.nats.stop();
-    await until(async () => (await fetch(at('/readyz'))).status === 503);
+    await until(
+      'the orderer is not ready',
+      async () => (await fetch(at('/readyz'))).status === 503,
+    );
     expect((await answerOf(at('/readyz'))).json.channels[0].problem).toContain('NATS');
     expect(await sumOf('cairn_transport_connected')).toBe(0);
     const url = `${cluster.door('orderer1')}/v1/channels/mychannel`;

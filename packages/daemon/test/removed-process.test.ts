@@ -20,19 +20,17 @@ import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { parsePrometheus } from '../../../test/support/prometheus-text.ts';
+import { until } from '../../../test/support/until.ts';
 import type { OrdererConfig } from '../src/config.ts';
 import { answerOf } from './support/json-answer.ts';
-import { RunningCluster, seedOf, until } from './support/running-cluster.ts';
+import { RunningCluster, seedOf } from './support/running-cluster.ts';
 import { readEvents } from './support/server-sent-events.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
 const REMOVED = 'orderer3';
 const TERM = 2 as Term;
-
-const fatal = (error: Error): never => {
-  throw error;
-};
 
 function configBlock(previous: Block, channelId: Hash, config: ChannelConfig): Block {
   const number = parseBlockNumber(previous.header.number + 1);
@@ -102,7 +100,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     await cluster.stopOrderer('orderer1');
     const url = `${cluster.door(REMOVED)}/v1/channels/audit/transactions`;
     const submit = () => answerOf(url, { method: 'POST', body: 'two of three' });
-    await until(async () => (await submit()).status === 200);
+    await until('a submission succeeds', async () => (await submit()).status === 200);
     await cluster.startOrderer('orderer1');
     await cluster.ready();
   });

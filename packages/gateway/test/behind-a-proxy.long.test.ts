@@ -3,8 +3,8 @@
  * with health checks.
  */
 import { createServer, request as httpRequest, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { listenOnLoopback } from '../../../test/support/listen.ts';
 import { ask } from '../../../test/support/raw-http.ts';
 import {
   answerOn,
@@ -43,8 +43,7 @@ async function proxyWith(
     incoming.pipe(forward);
   });
   proxies.push(proxy);
-  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${await listenOnLoopback(proxy)}`;
 }
 
 const withoutPath = (target: string) => target.replace(/^\/ledger/, '') || '/';

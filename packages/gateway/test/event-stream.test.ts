@@ -2,6 +2,7 @@ import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
 import type { Bus, BusMessage } from '@cairn/transport';
 import { afterEach, describe, expect, test } from 'vitest';
+import { until } from '../../../test/support/until.ts';
 import { eventText } from '../src/event-stream.ts';
 import { LiveStates } from '../src/live-states.ts';
 import {
@@ -11,7 +12,6 @@ import {
   serveGateway,
   subjects,
 } from './support/served-gateway.ts';
-import { until } from './support/until.ts';
 
 async function openStream(url: string) {
   const controller = new AbortController();
@@ -72,7 +72,7 @@ describe('event streams over HTTP', () => {
     expect(second.status).toBe(429);
     expect(await second.json()).toMatchObject({ error: { code: 'THROTTLED' } });
     first.close();
-    await until(async () => {
+    await until('a new stream is accepted', async () => {
       const again = await openStream(url);
       again.close();
       return again.response.status === 200;

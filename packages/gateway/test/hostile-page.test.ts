@@ -2,13 +2,14 @@
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
-import { type AddressInfo, connect, createServer, type Server } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { AllowedHosts, type ServerEnvironment, startServer } from '@cairn/http';
 import { Hono } from 'hono';
 import { expect, test } from 'vitest';
+import { listenOnLoopback } from '../../../test/support/listen.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = existsSync(program);
@@ -32,8 +33,7 @@ const pageOf = (target: string, reports: string): string => `<script>(async () =
 })()</script>`;
 
 async function listen(server: Server): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return (server.address() as AddressInfo).port;
+  return listenOnLoopback(server);
 }
 
 /**

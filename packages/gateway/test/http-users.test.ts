@@ -1,21 +1,12 @@
 import { createHash } from 'node:crypto';
-import {
-  closeSync,
-  mkdtempSync,
-  openSync,
-  renameSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, openSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { HttpUsers } from '../src/http-users.ts';
 import { answerOn, infoOf, serveGateway, subjects } from './support/served-gateway.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'cairn-http-users-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = temporaryFolder(afterAll);
 
 const tokenSha256 = createHash('sha256').update('secret').digest('hex');
 const web = { name: 'web', tokenSha256, maySubmit: true, channels: null };

@@ -4,21 +4,36 @@ import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { bodyParts, SubmissionQueue } from '../src/submissions/queue.ts';
 import { SubmitRequest } from '../src/submissions/request.ts';
-import { blockOf, Desk, encoded, frameOf, idsIn, type Submitted } from './support/desk.ts';
 import { MemoryCluster } from './support/memory-cluster.ts';
 import { settle, simulatedClient } from './support/simulated-client.ts';
+import {
+  blockOf,
+  encoded,
+  frameOf,
+  idsIn,
+  SubmissionFixture,
+  type Submitted,
+} from './support/submission-fixture.ts';
 
 /** Each item is `ID`, or `ID<REQUIRED` if it requires another id. All payloads are `x`. */
-function submitAtomic(desk: Desk, items: readonly string[], deadlineAtMs = 1_000): Submitted {
+function submitAtomic(
+  fixture: SubmissionFixture,
+  items: readonly string[],
+  deadlineAtMs = 1_000,
+): Submitted {
   const parts = items.map((item) => item.split('<'));
   const frame = frameOf(parts.map(([id]) => encoded(id!, 'x')));
   const requiredIds = parts.map(([, required]) => required ?? null);
-  return desk.submitFrame({ ...frame, requiredIds }, deadlineAtMs);
+  return fixture.submitFrame({ ...frame, requiredIds }, deadlineAtMs);
 }
 
-function commitBlock(desk: Desk, number: number, payloads: Record<string, string>): void {
+function commitBlock(
+  fixture: SubmissionFixture,
+  number: number,
+  payloads: Record<string, string>,
+): void {
   const parts = Object.entries(payloads).map(([id, payload]) => encoded(id, payload));
-  for (const id of Object.keys(payloads)) desk.foundCommitted(id, blockOf(parts, number));
+  for (const id of Object.keys(payloads)) fixture.foundCommitted(id, blockOf(parts, number));
 }
 
 /** Also checks that all items got the same rejection. */
@@ -27,40 +42,40 @@ function errorOf({ lines }: Submitted): unknown {
   return Reflect.get(Object(lines![0]), 'error');
 }
 
-const queued = ({ submissions: { queue } }: Desk) => idsIn(queue.take(queue.count));
+const queued = ({ submissions: { queue } }: SubmissionFixture) => idsIn(queue.take(queue.count));
 const pending = { code: 'OUTCOME_UNKNOWN', cause: 'ID_PENDING', retryable: true };
 
 describe('the admission of an atomic batch', () => {
   test('a new batch commits consecutively, and a retry gets the original receipts', () => {
-    const desk = new Desk();
-    desk.submit([['before', 'x']]);
-    const batch = submitAtomic(desk, ['a', 'b']);
-    const block = desk.propose(5, 2);
-    desk.commit(5, 2, block);
+    const fixture = new SubmissionFixture();
+    fixture.submit([['before', 'x']]);
+    const batch = submitAtomic(fixture, ['a', 'b']);
+    const block = fixture.propose(5, 2);
+    fixture.commit(5, 2, block);
     const receipts = [1, 2].map((index) => ({ status: 200, block: 5, index }));
     expect(batch.lines).toMatchObject(receipts.map((each) => ({ ...each, duplicate: false })));
-    for (const id of ['a', 'b']) desk.foundCommitted(id, block);
-    desk.isFrozen = true;
-    const retry = submitAtomic(desk, ['a', 'b<gone']);
+    for (const id of ['a', 'b']) fixture.foundCommitted(id, block);
+    fixture.isFrozen = true;
+    const retry = submitAtomic(fixture, ['a', 'b<gone']);
     expect(retry.lines).toMatchObject(receipts.map((each) => ({ ...each, duplicate: true })));
-    expect(desk.submissions.openRequests).toBe(0);
+    expect(fixture.submissions.openRequests).toBe(0);
   });
 
   test.each([
     [['a', 'b', 'a'], { code: 'MALFORMED_BATCH', item: 2 }],
     [['a', 'config-1'], { code: 'RESERVED_ID', item: 1 }],
   ])('%j is malformed', (items, error) => {
-    const desk = new Desk();
-    expect(errorOf(submitAtomic(desk, items))).toMatchObject(error);
-    expect(queued(desk)).toEqual([]);
+    const fixture = new SubmissionFixture();
+    expect(errorOf(submitAtomic(fixture, items))).toMatchObject(error);
+    expect(queued(fixture)).toEqual([]);
   });
 
   test('a conflict lists each committed id, and needs no quorum check', () => {
-    const desk = new Desk();
-    desk.isConfirmed = false;
-    commitBlock(desk, 3, { other: 'x', a: 'x', c: 'different' });
-    desk.foundInTail('b', 9, 1);
-    expect(errorOf(submitAtomic(desk, ['a', 'b', 'c', 'd']))).toMatchObject({
+    const fixture = new SubmissionFixture();
+    fixture.isConfirmed = false;
+    commitBlock(fixture, 3, { other: 'x', a: 'x', c: 'different' });
+    fixture.foundInTail('b', 9, 1);
+    expect(errorOf(submitAtomic(fixture, ['a', 'b', 'c', 'd']))).toMatchObject({
       code: 'BATCH_CONFLICT',
       retryable: false,
       conflicts: [
@@ -68,7 +83,7 @@ describe('the admission of an atomic batch', () => {
         { item: 2, id: 'c', block: 3, index: 2, sameBytes: false },
       ],
     });
-    expect(queued(desk)).toEqual([]);
+    expect(queued(fixture)).toEqual([]);
   });
 
   test.each<[string, Record<string, string>[]]>([
@@ -80,64 +95,68 @@ describe('the admission of an atomic batch', () => {
   ])(
     'items that were already committed %s cause a conflict instead of counting as a retry',
     (_, blocks) => {
-      const desk = new Desk();
-      for (const [number, payloads] of blocks.entries()) commitBlock(desk, number + 1, payloads);
-      expect(errorOf(submitAtomic(desk, ['a', 'b']))).toMatchObject({ code: 'BATCH_CONFLICT' });
+      const fixture = new SubmissionFixture();
+      for (const [number, payloads] of blocks.entries()) commitBlock(fixture, number + 1, payloads);
+      expect(errorOf(submitAtomic(fixture, ['a', 'b']))).toMatchObject({ code: 'BATCH_CONFLICT' });
     },
   );
 
   test('an unreadable id makes the outcome unknown, even if another id is committed', () => {
-    const desk = new Desk();
-    commitBlock(desk, 3, { a: 'x' });
-    desk.found.set('b', { kind: 'unreadable' });
+    const fixture = new SubmissionFixture();
+    commitBlock(fixture, 3, { a: 'x' });
+    fixture.found.set('b', { kind: 'unreadable' });
     const unknown = { code: 'OUTCOME_UNKNOWN', cause: 'DATA_DAMAGED' };
-    expect(errorOf(submitAtomic(desk, ['a', 'b']))).toMatchObject(unknown);
-    expect(errorOf(submitAtomic(desk, ['c<b']))).toMatchObject(unknown);
+    expect(errorOf(submitAtomic(fixture, ['a', 'b']))).toMatchObject(unknown);
+    expect(errorOf(submitAtomic(fixture, ['c<b']))).toMatchObject(unknown);
   });
 
   test('a batch is rejected instead of waiting if one of its ids is queued or not yet committed', () => {
-    const desk = new Desk();
-    desk.submit([['single', 'x']]);
-    submitAtomic(desk, ['batched']);
-    desk.foundInTail('inherited', 9, 1);
+    const fixture = new SubmissionFixture();
+    fixture.submit([['single', 'x']]);
+    submitAtomic(fixture, ['batched']);
+    fixture.foundInTail('inherited', 9, 1);
     for (const id of ['single', 'batched', 'inherited']) {
-      expect(errorOf(submitAtomic(desk, ['a', id])), id).toMatchObject(pending);
-      expect(errorOf(submitAtomic(desk, [`a<${id}`])), id).toMatchObject(pending);
+      expect(errorOf(submitAtomic(fixture, ['a', id])), id).toMatchObject(pending);
+      expect(errorOf(submitAtomic(fixture, [`a<${id}`])), id).toMatchObject(pending);
     }
-    expect(queued(desk)).toEqual(['single', 'batched']);
+    expect(queued(fixture)).toEqual(['single', 'batched']);
   });
 
   test('a required id must be committed or come earlier in the batch', () => {
-    const desk = new Desk();
-    commitBlock(desk, 3, { 'k@1': 'x' });
-    const early = submitAtomic(desk, ['a', 'k@3<k@2', 'k@2<k@1']);
+    const fixture = new SubmissionFixture();
+    commitBlock(fixture, 3, { 'k@1': 'x' });
+    const early = submitAtomic(fixture, ['a', 'k@3<k@2', 'k@2<k@1']);
     expect(errorOf(early)).toMatchObject({ code: 'VERSION_CONFLICT', item: 1 });
-    submitAtomic(desk, ['a', 'k@2<k@1', 'k@3<k@2']);
-    expect(queued(desk)).toEqual(['a', 'k@2', 'k@3']);
+    submitAtomic(fixture, ['a', 'k@2<k@1', 'k@3<k@2']);
+    expect(queued(fixture)).toEqual(['a', 'k@2', 'k@3']);
   });
 
-  const obstacles: [string, object, (desk: Desk) => unknown][] = [
-    ['VERSION_CONFLICT', { item: 1 }, (desk) => desk.found.clear()],
-    ['FROZEN', {}, (desk) => Object.assign(desk, { isFrozen: true })],
-    ['DISK_FULL', {}, (desk) => Object.assign(desk, { isOutOfSpace: true })],
-    ['TRANSACTION_TOO_LARGE', { item: 1 }, (desk) => Object.assign(desk, { bytesMax: 6 })],
-    ['BATCH_EXCEEDS_BLOCK', {}, (desk) => Object.assign(desk, { maxTransactions: 1 })],
-    ['BATCH_EXCEEDS_BLOCK', {}, (desk) => Object.assign(desk, { bytesMax: 12, preferredBytes: 1 })],
-    ['OVERLOADED', {}, (desk) => desk.submit([['other', 'x']])],
+  const obstacles: [string, object, (fixture: SubmissionFixture) => unknown][] = [
+    ['VERSION_CONFLICT', { item: 1 }, (fixture) => fixture.found.clear()],
+    ['FROZEN', {}, (fixture) => Object.assign(fixture, { isFrozen: true })],
+    ['DISK_FULL', {}, (fixture) => Object.assign(fixture, { isOutOfSpace: true })],
+    ['TRANSACTION_TOO_LARGE', { item: 1 }, (fixture) => Object.assign(fixture, { bytesMax: 6 })],
+    ['BATCH_EXCEEDS_BLOCK', {}, (fixture) => Object.assign(fixture, { maxTransactions: 1 })],
+    [
+      'BATCH_EXCEEDS_BLOCK',
+      {},
+      (fixture) => Object.assign(fixture, { bytesMax: 12, preferredBytes: 1 }),
+    ],
+    ['OVERLOADED', {}, (fixture) => fixture.submit([['other', 'x']])],
   ];
 
   test.each(obstacles)('%s is final only after a quorum check', (code, fields, prepare) => {
     for (const isLeader of [true, false]) {
-      const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
-      commitBlock(desk, 3, { 'k@1': 'x' });
-      prepare(desk);
-      desk.isConfirmed = false;
-      const batch = submitAtomic(desk, ['a', 'k@2<k@1']);
+      const fixture = new SubmissionFixture({ transactionsMax: 2, bytesMax: 1024 });
+      commitBlock(fixture, 3, { 'k@1': 'x' });
+      prepare(fixture);
+      fixture.isConfirmed = false;
+      const batch = submitAtomic(fixture, ['a', 'k@2<k@1']);
       expect(batch.lines).toBeNull();
-      expect(queued(desk).filter((id) => id !== 'other')).toEqual([]);
-      desk.isConfirmed = true;
-      if (isLeader) desk.quorumChecks.advance();
-      else desk.quorumChecks.failAll();
+      expect(queued(fixture).filter((id) => id !== 'other')).toEqual([]);
+      fixture.isConfirmed = true;
+      if (isLeader) fixture.quorumChecks.advance();
+      else fixture.quorumChecks.failAll();
       const error = isLeader ? { code, ...fields } : { code: 'OUTCOME_UNKNOWN', cause: code };
       expect(errorOf(batch)).toMatchObject(error);
     }
@@ -145,37 +164,37 @@ describe('the admission of an atomic batch', () => {
 });
 
 describe('a queued atomic batch', () => {
-  function cut(desk: Desk, nowMs: number): string[] {
-    const runs = desk.submissions.dropInvalid(desk.submissions.queue.take(100), nowMs);
-    desk.quorumChecks.advance();
+  function cut(fixture: SubmissionFixture, nowMs: number): string[] {
+    const runs = fixture.submissions.dropInvalid(fixture.submissions.queue.take(100), nowMs);
+    fixture.quorumChecks.advance();
     return idsIn(runs);
   }
 
   test.each(['a sweep', 'a cut'])(
     'expires as a whole at %s, even if a separate submission of one of its ids has a later deadline',
     (moment) => {
-      const desk = new Desk();
-      const batch = submitAtomic(desk, ['debit', 'credit'], 100);
-      const single = desk.submit([['debit', 'x']], 5_000);
+      const fixture = new SubmissionFixture();
+      const batch = submitAtomic(fixture, ['debit', 'credit'], 100);
+      const single = fixture.submit([['debit', 'x']], 5_000);
       expect(errorOf(single)).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: true });
       expect(errorOf(single), 'older clients cannot read new causes').not.toHaveProperty('cause');
-      if (moment === 'a sweep') desk.submissions.sweep(200);
-      expect(cut(desk, 200)).toEqual([]);
+      if (moment === 'a sweep') fixture.submissions.sweep(200);
+      expect(cut(fixture, 200)).toEqual([]);
       expect(errorOf(batch)).toMatchObject({ code: 'DEADLINE_PASSED' });
     },
   );
 
   test('is not kept alive by an earlier submission of one of its ids whose block was overwritten', () => {
-    const desk = new Desk();
-    const single = desk.submit([['debit', 'x']], 5_000);
-    desk.propose(5, 2);
-    desk.submissions.lostLeadership('NOT_LEADER');
-    desk.found.clear();
-    submitAtomic(desk, ['debit', 'credit'], 100);
-    desk.commit(5, 3, null);
+    const fixture = new SubmissionFixture();
+    const single = fixture.submit([['debit', 'x']], 5_000);
+    fixture.propose(5, 2);
+    fixture.submissions.lostLeadership('NOT_LEADER');
+    fixture.found.clear();
+    submitAtomic(fixture, ['debit', 'credit'], 100);
+    fixture.commit(5, 3, null);
     expect(errorOf(single)).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
-    desk.submissions.sweep(200);
-    expect(queued(desk)).toEqual([]);
+    fixture.submissions.sweep(200);
+    expect(queued(fixture)).toEqual([]);
   });
 
   test.each([
@@ -183,19 +202,19 @@ describe('a queued atomic batch', () => {
     [{ maxTransactions: 1 }, { code: 'BATCH_EXCEEDS_BLOCK' }],
     [{ bytesMax: 12, preferredBytes: 1 }, { code: 'BATCH_EXCEEDS_BLOCK' }],
   ])('is rejected whole if the limits are lowered to %j', (limits, error) => {
-    const desk = new Desk();
-    const batch = submitAtomic(desk, ['a', 'longer']);
-    Object.assign(desk, limits);
-    expect(cut(desk, 0)).toEqual([]);
+    const fixture = new SubmissionFixture();
+    const batch = submitAtomic(fixture, ['a', 'longer']);
+    Object.assign(fixture, limits);
+    expect(cut(fixture, 0)).toEqual([]);
     expect(errorOf(batch)).toMatchObject(error);
   });
 
   test('has an unknown outcome as soon as its leader is deposed', () => {
-    const desk = new Desk();
-    const proposed = submitAtomic(desk, ['a', 'b']);
-    desk.propose(5, 2);
-    const waiting = submitAtomic(desk, ['c', 'd']);
-    desk.submissions.lostLeadership('NOT_LEADER');
+    const fixture = new SubmissionFixture();
+    const proposed = submitAtomic(fixture, ['a', 'b']);
+    fixture.propose(5, 2);
+    const waiting = submitAtomic(fixture, ['c', 'd']);
+    fixture.submissions.lostLeadership('NOT_LEADER');
     expect(errorOf(proposed)).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
     expect(errorOf(proposed)).not.toHaveProperty('cause');
     expect(errorOf(waiting)).toMatchObject({ code: 'OUTCOME_UNKNOWN', cause: 'NOT_LEADER' });
@@ -243,7 +262,7 @@ describe('cutting blocks', () => {
   });
 
   test('a block with part of a batch fails an assertion', () => {
-    const { request } = submitAtomic(new Desk(), ['a', 'b']);
+    const { request } = submitAtomic(new SubmissionFixture(), ['a', 'b']);
     expect(() => bodyParts([{ request, from: 0, to: 1 }])).toThrow('all of an atomic batch');
   });
 });

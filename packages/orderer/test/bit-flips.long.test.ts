@@ -1,12 +1,7 @@
-/**
- * A seeded campaign that flips each bit of each kind of record, key and page header in a real data
- * file, and then random bits. It runs a sample unless CAIRN_CAMPAIGN=full is set.
- */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { type Region, randomBit, regionsOf } from '../../../test/support/bit-flips.ts';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import {
   addLegacyRecords,
   createDataFile,
@@ -24,8 +19,7 @@ const TIMEOUT_MS = isFull ? 7_200_000 : 300_000;
 /** A checksum treats all bytes of a value alike, so long values are flipped only at both ends. */
 const VALUE_EDGE_BYTES = 24;
 const batch = { maxTransactions: 1 };
-const root = mkdtempSync(join(tmpdir(), 'cairn-bit-flips-'));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = temporaryFolder(afterAll);
 
 const report = (line: string): void => void process.stdout.write(`${line}\n`);
 

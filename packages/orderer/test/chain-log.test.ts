@@ -25,7 +25,7 @@ import { nodeCrypto } from '@cairn/platform';
 import type { Entry, EntryKind, Index, MemberId, Term } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
 import { type AppendMessage, ChainLog } from '../src/blocks/chain-log.ts';
-import { encoded } from './support/desk.ts';
+import { encoded } from './support/submission-fixture.ts';
 
 const signers = [1, 2, 3].map((seed) => nodeCrypto.createSigner(new Uint8Array(32).fill(seed)));
 const stranger = nodeCrypto.createSigner(new Uint8Array(32).fill(9));

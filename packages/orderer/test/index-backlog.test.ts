@@ -4,7 +4,7 @@ import type { IndexBatch } from '@cairn/store';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { IndexBacklog } from '../src/blocks/index-backlog.ts';
-import { blockOf, encoded } from './support/desk.ts';
+import { blockOf, encoded } from './support/submission-fixture.ts';
 
 const limits = { batchTransactions: 10, batchBytes: 4_000, batchDelayMs: 1_000 };
 

@@ -1,10 +1,10 @@
 /** Tests settings changes that the library signs for an administrator, against real orderers. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed, settingsOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { MemoryCluster } from './support/memory-cluster.ts';
 import { settle, simulatedClient } from './support/simulated-client.ts';
 
@@ -25,8 +25,7 @@ async function freezeAs(administrator: string | typeof first) {
 }
 
 test("a change is signed with the administrator's key, from a file or from memory", async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'cairn-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const file = join(folder, 'admin.signing.nk');
   writeFileSync(file, `${encodeSeed(seeds[0]!)}\n`, { mode: 0o600 });
   expect(await freezeAs(file)).toMatchObject({ status: 200, block: 1 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Run } from '../src/submissions/queue.ts';
 import { bodyParts, partsOf, SubmissionQueue } from '../src/submissions/queue.ts';
 import { SubmitRequest } from '../src/submissions/request.ts';
-import { encoded, frameOf, idsIn } from './support/desk.ts';
+import { encoded, frameOf, idsIn } from './support/submission-fixture.ts';
 
 const roomy = { transactionsMax: 1_000, bytesMax: 1_000_000 };
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { DeskModel, type Sent, type Step } from './support/desk-model.ts';
+import { type Sent, type Step, SubmissionModel } from './support/submission-model.ts';
 
 const ids = ['a', 'b', 'c', 'd', 'e', 'f', 'config-1'];
 const payloads = ['x', 'y', 'z'.repeat(40), 'w'.repeat(150)];
@@ -62,7 +62,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 test('each waiter gets exactly one answer, which is always correct', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), (steps) => {
-      const model = new DeskModel();
+      const model = new SubmissionModel();
       for (const each of steps) model.run(each);
       model.stop();
     }),

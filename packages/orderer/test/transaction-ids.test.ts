@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TransactionIds } from '../src/blocks/transaction-ids.ts';
-import { blockOf, encoded } from './support/desk.ts';
+import { blockOf, encoded } from './support/submission-fixture.ts';
 
 function block(number: number, ids: readonly string[]) {
   return blockOf(

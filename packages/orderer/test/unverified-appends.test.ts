@@ -14,7 +14,7 @@ import { AuthorSignatures } from '../src/blocks/author-signatures.ts';
 import type { AppendMessage, ChainLog } from '../src/blocks/chain-log.ts';
 import { UnverifiedAppends } from '../src/channel/unverified-appends.ts';
 import type { ChannelRecord } from '../src/state/channel-record.ts';
-import { blockOf } from './support/desk.ts';
+import { blockOf } from './support/submission-fixture.ts';
 
 const writer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const policies = { writers: { keys: [encodeKey(writer.publicKey)] } };

@@ -14,7 +14,7 @@ import type { ChannelRecord } from '../src/state/channel-record.ts';
 import type { Part } from '../src/submissions/reply-writer.ts';
 import { SubmitRequest } from '../src/submissions/request.ts';
 import { UnverifiedRequests } from '../src/submissions/unverified.ts';
-import { encoded, frameOf } from './support/desk.ts';
+import { encoded, frameOf } from './support/submission-fixture.ts';
 
 const writer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
 const writers = { keys: [encodeKey(writer.publicKey)] };

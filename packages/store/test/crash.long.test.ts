@@ -4,6 +4,7 @@
  */
 
 import { afterAll, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk } from '../src/index.ts';
 import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
 import { firstWrong, openStore } from './support/fixture.ts';
@@ -42,9 +43,6 @@ test('thirty kills lose no acknowledged write and leave no torn write', async ()
 
 /** Checks all blocks from `from` on, and returns the newest number. */
 async function checkedNewest(directory: string, from: number): Promise<number> {
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 34, fatal });
   try {
     const channel = await openStore(disk);

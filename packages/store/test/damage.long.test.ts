@@ -5,6 +5,7 @@
 
 import { copyFileSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk, Store, StoreError } from '../src/index.ts';
 import { bundleChild, temporaryDirectory } from './support/children.ts';
 import { type Job, type Outcome, runJobs } from './support/damage.ts';
@@ -16,10 +17,6 @@ const directory = temporaryDirectory(afterAll);
 const original = `${directory}/original.mdb`;
 let reader = '';
 let liveBytes = 0;
-
-const fatal = (error: Error): void => {
-  throw error;
-};
 
 beforeAll(async () => {
   reader = await bundleChild('reader', directory);

@@ -10,14 +10,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { afterAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { checkDataFile } from '../src/data-file.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
 
 const directory = temporaryDirectory(afterAll);
-const fatal = (error: Error): void => {
-  throw error;
-};
 const open = (name: string): Promise<Disk> =>
   openLmdbDisk({ directory: `${directory}/${name}`, mapBytes: 2 ** 34, fatal });
 const committed = (disk: Disk, operations: readonly DiskOperation[]): Promise<void> =>

@@ -11,14 +11,12 @@ import {
 } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk, verifyStore } from '../src/index.ts';
 import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
 import { nextWrite, openStore } from './support/fixture.ts';
 
 const directory = temporaryDirectory(afterAll);
-const fatal = (error: Error): void => {
-  throw error;
-};
 const open = (data: string, readOnly = false) =>
   openLmdbDisk({ directory: data, mapBytes: 2 ** 32, fatal, readOnly });
 

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 
@@ -29,9 +30,6 @@ async function withMemory(use: (disk: Disk) => Promise<void>): Promise<void> {
 
 async function withLmdb(use: (disk: Disk) => Promise<void>): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'cairn-disk-'));
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 32, fatal });
   try {
     await use(disk);

@@ -6,6 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk } from '../src/index.ts';
 import { bundleChild, type ChildEnd, startChild, temporaryDirectory } from './support/children.ts';
 import { firstWrong, openStore } from './support/fixture.ts';
@@ -78,9 +79,6 @@ describe.skipIf(!canTrace)('a failing disk', () => {
 
 async function expectAcknowledged(data: string, { output }: ChildEnd): Promise<void> {
   const acknowledged = [...output.matchAll(/^done (\d+)$/gm)].length;
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory: data, mapBytes: 2 ** 34, fatal });
   const channel = await openStore(disk);
   const { newestNumber } = channel.load();

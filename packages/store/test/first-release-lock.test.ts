@@ -4,15 +4,13 @@ import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { openDataDirectory, openLmdbDisk } from '../src/index.ts';
 import { storeKey } from '../src/keys.ts';
 import { bytes, fields, put, u32 } from '../src/records.ts';
 import { temporaryDirectory } from './support/children.ts';
 
 const directory = temporaryDirectory(afterAll);
-const fatal = (error: Error): never => {
-  throw error;
-};
 const isLinux = process.platform === 'linux';
 
 test.runIf(isLinux)(

@@ -10,6 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { afterAll, describe, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { removalsIn } from '../src/clearing.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { numberedKey, TABLES } from '../src/keys.ts';
@@ -20,9 +21,6 @@ import { temporaryDirectory } from './support/children.ts';
 const root = temporaryDirectory(afterAll);
 const MEBIBYTE = 1024 ** 2;
 const TEBIBYTE = 1024 ** 4;
-const fatal = (error: Error): void => {
-  throw error;
-};
 const open = (name: string, options: Partial<LmdbDiskOptions> = {}) =>
   openLmdbDisk({ directory: `${root}/${name}`, fatal, ...options });
 const commit = (disk: Disk, operations: readonly DiskOperation[]): Promise<void> =>

@@ -9,16 +9,13 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
 
 const directory = temporaryDirectory(afterAll);
 const isSuperuser = process.getuid?.() === 0;
 const NOBODY = 65_534;
-
-const fatal = (error: Error): void => {
-  throw error;
-};
 
 test.skipIf(!isSuperuser)(
   'an orderer can still start after root has inspected its data',

@@ -7,6 +7,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-flips.ts';
+import { fatal } from '../../../test/support/fatal.ts';
 import type { DataSetAside } from '../src/damaged-data.ts';
 import { dataSetAsideMs, openDataDirectory, openLmdbDisk } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
@@ -15,9 +16,6 @@ import { blockBytes, firstWrong, nextWrite, openStore } from './support/fixture.
 const BLOCKS = 25;
 const RENUMBERED = { isSalvaged: true, isRenumbered: true };
 const root = temporaryDirectory(afterAll);
-const fatal = (error: Error): never => {
-  throw error;
-};
 
 async function createLedger(name: string) {
   const directory = join(root, name);

@@ -5,6 +5,7 @@
 
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
+import { fatal } from '../../../test/support/fatal.ts';
 import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type ChannelStore, openLmdbDisk, Store } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
@@ -121,9 +122,6 @@ test('the store agrees with the model on LMDB, when it is reopened after every s
 });
 
 async function inStore(directory: string, use: (store: Store) => Promise<void>): Promise<void> {
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 32, fatal });
   try {
     await use(Store.open(disk, options));

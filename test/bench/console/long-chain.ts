@@ -22,6 +22,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { toIndex } from '@cairn/raft';
 import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
 import type { TestCluster } from '../../support/cluster.ts';
+import { fatal } from '../../support/fatal.ts';
 
 const MAP_BYTES = 1024 ** 4;
 const TRANSACTIONS_PER_WRITE = 5_000;
@@ -43,9 +44,6 @@ export async function writeLongChain(
   const signer = nodeCrypto.createSigner(
     orThrow(decodeSeed(readFileSync(seedFile, 'utf8').trim())),
   );
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const { data: directory } = cluster.place(orderer);
   const disk = await openLmdbDisk({ directory, mapBytes: MAP_BYTES, fatal });
   try {

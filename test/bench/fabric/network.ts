@@ -35,8 +35,7 @@ function organization(ID: string, MSPDir: string) {
 }
 
 async function end(processes: readonly GuardedProcess[]): Promise<void> {
-  for (const each of processes) each.signal('SIGKILL');
-  await Promise.all(processes.map(({ ended }) => ended));
+  await Promise.all(processes.map((each) => each.kill()));
 }
 
 export class Network {

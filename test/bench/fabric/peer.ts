@@ -111,8 +111,7 @@ export async function startPeer(network: Network, service: Service): Promise<Pee
     pid: node.pid,
     address: `localhost:${ports[0]}`,
     async close() {
-      node.signal('SIGKILL');
-      await node.ended;
+      await node.kill();
       chaincode.forceShutdown();
     },
   };

@@ -11,6 +11,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelClient, isReceipt } from '@cairn/client';
 import { openLmdbDisk } from '@cairn/store';
+import { fatal } from '../../support/fatal.ts';
 import { say } from '../bench.ts';
 import { CHANNEL, thisCheckout } from '../peers/cairn-cluster.ts';
 import { type Orderer, ScaleCluster } from './cluster.ts';
@@ -137,9 +138,6 @@ export async function flipIndexBit(
   tables = INDEX_TABLES,
   recordsMax = 100_000,
 ): Promise<void> {
-  const fatal = (error: Error): never => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, fatal });
   const range = { from: Uint8Array.of(CHANNEL_RECORDS), to: Uint8Array.of(CHANNEL_RECORDS + 1) };
   const [first] = disk.range({ ...range, limit: 1 });

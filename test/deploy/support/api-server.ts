@@ -70,8 +70,7 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
     started.push(await startGuarded({ command, parameters, outputFile, environment: env }));
   };
   const stop = async (): Promise<void> => {
-    for (const each of started) each.signal('SIGKILL');
-    await Promise.all(started.map(({ ended }) => ended));
+    await Promise.all(started.map((each) => each.kill()));
   };
 
   await start('etcd', {

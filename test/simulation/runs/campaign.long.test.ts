@@ -1,17 +1,16 @@
 /** Runs a campaign as a separate process, interrupts it, and resumes it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
+import { temporaryFolder } from '../../support/folder.ts';
 import { InOrder } from './in-order.ts';
 import type { Totals } from './summary.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'cairn-many-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = temporaryFolder(afterAll);
 
 const SEEDS = 8;
 

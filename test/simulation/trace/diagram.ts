@@ -46,7 +46,7 @@ export class Diagram {
       this.#write(`${String(atMs).padStart(TIME)} ${text}`);
       return;
     }
-    for (const [at, piece] of piecesOf(text).entries()) {
+    for (const [at, piece] of piecesOf(text, COLUMN).entries()) {
       const cells = this.#nodes.map((_, each) => (each === column ? piece : ''));
       this.#line(at === 0 ? String(atMs) : '', cells);
     }
@@ -54,11 +54,11 @@ export class Diagram {
 }
 
 /** Wraps text to the column width. */
-function piecesOf(text: string): string[] {
+export function piecesOf(text: string, width: number): string[] {
   const pieces: string[] = [];
   let piece = '';
   for (const word of text.split(' ')) {
-    if (piece !== '' && piece.length + 1 + word.length > COLUMN) {
+    if (piece.trim() !== '' && piece.length + 1 + word.length > width) {
       pieces.push(piece);
       piece = `  ${word}`;
     } else piece = piece === '' ? word : `${piece} ${word}`;

@@ -2,9 +2,10 @@
  * Seeded random numbers, with an independent named stream for each actor.
  *
  * Each stream is seeded with a hash of the run's seed and its name, so an extra draw by one actor
- * does not affect the others. The generator is sfc32, which is small, fast and portable.
+ * does not affect the others.
  */
 import type { Random } from '@cairn/orderer';
+import { sfc32 } from '../../support/sfc32.ts';
 
 export interface Rng extends Random {
   /** Returns a real number in [0, 1). */
@@ -28,19 +29,7 @@ function hashedWith(seed: number, name: string): number {
 }
 
 export function createRng(seed: number, name: string): Rng {
-  let a = seed | 0;
-  let b = hashedWith(seed, name);
-  let c = 0x243f6a88 | 0;
-  let counter = 1;
-  const next = (): number => {
-    const sum = (((a + b) | 0) + counter) | 0;
-    counter = (counter + 1) | 0;
-    a = b ^ (b >>> 9);
-    b = (c + (c << 3)) | 0;
-    c = ((c << 21) | (c >>> 11)) + sum;
-    return sum >>> 0;
-  };
-  for (let each = 0; each < 12; each++) next();
+  const next = sfc32(seed, hashedWith(seed, name));
   const real = () => next() / 0x1_0000_0000;
   const below = (limit: number) => next() % limit;
   return {

@@ -2,18 +2,17 @@
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { clauseOf } from '@cairn/platform';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { probeArchives, unreportedArchiveFindings } from '../../src/doctor/archives.ts';
 
 async function archiveThatAnswers(status: number): Promise<string> {
   const server = createServer((_, response) => void response.writeHead(status).end());
   onTestFinished(() => void server.close().closeAllConnections());
-  await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${await listenOnLoopback(server)}`;
 }
 
 test.each([
@@ -51,8 +50,7 @@ test('status and doctor warn of an expiring archive certificate, even with pruni
   const [cert, key] = [files.certFile, files.keyFile].map((path) => readFileSync(path));
   const server = createSecureServer({ cert, key }, (_, response) => void response.end());
   onTestFinished(() => void server.close().closeAllConnections());
-  await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
-  const address = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const address = `https://127.0.0.1:${await listenOnLoopback(server)}`;
   const [found, ...others] = await unreportedArchiveFindings(
     [{ name: 'orderer1', archive: [address], keep: '30d' }],
     [],

@@ -15,6 +15,7 @@ import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from 
 import { writeFile } from '@cairn/platform/files';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { fatal } from '../../../../test/support/fatal.ts';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
 import { cairn } from '../../../../test/support/session.ts';
@@ -221,9 +222,6 @@ describe('the data directory', () => {
   const place = () => clusterDir.data('orderer1');
 
   async function withStore<T>(work: () => Promise<T>): Promise<T> {
-    const fatal = (error: Error): never => {
-      throw error;
-    };
     const disk = await openLmdbDisk({ directory: place(), mapBytes: 1024 ** 3, fatal });
     try {
       const store = Store.open(disk, { directory: () => 1 });

@@ -223,8 +223,7 @@ async function start(line: string): Promise<() => string> {
   const parameters = [cairnProgram, ...words];
   const server = await startGuarded({ command: process.execPath, parameters, outputFile });
   onTestFinished(async () => {
-    server.signal('SIGKILL');
-    await server.ended;
+    await server.kill();
   });
   return () => readFileSync(outputFile, 'utf8');
 }

@@ -6,6 +6,7 @@ import { type Block, Frontier, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
 import { beforeAll, expect, test } from 'vitest';
+import { fatal } from '../../../../test/support/fatal.ts';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel } from '../../../../test/support/model-channel.ts';
 import { auditData } from '../../src/verify/data.ts';
@@ -29,9 +30,6 @@ beforeAll(() => {
 /** Audits an orderer's store after `change` has corrupted it. */
 async function audited(change: (stored: ChannelStore) => Promise<void>) {
   const directory = temporaryFolder();
-  const fatal = (error: unknown): never => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 1024 ** 3, fatal });
   const store = Store.open(disk, { directory: () => 5 });
   const [genesis, ...blocks] = channel.blocks as [Block, ...Block[]];

@@ -1,12 +1,13 @@
 /** Files passed to the wrong option of `cairn verify`. */
 import { writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { formatNote, proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { exitCodes } from '@cairn/transport';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
 import { cairn } from '../../../../test/support/session.ts';
 
@@ -111,9 +112,7 @@ test('a wrong file is reported before connecting', async () => {
     connections++;
     socket.destroy();
   });
-  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
+  const port = await listenDuringTest(server);
   const here = ['--dir', temporaryFolder(), '--server', `nats://127.0.0.1:${port}`];
   const commands = [
     ['verify', '--receipt', wrong],

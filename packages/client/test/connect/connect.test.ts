@@ -1,11 +1,12 @@
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createConnection } from 'node:net';
+import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import { clientPermissions } from '@cairn/transport';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
+import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
 import { createNkey } from '../../../../test/support/nkey.ts';
 import { findFreePorts } from '../../../../test/support/ports.ts';
@@ -89,8 +90,7 @@ describe('connect', () => {
         for (const each of [socket, behind]) each.on('error', () => behind.destroy());
       },
     );
-    await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));
-    const servers = `nats://127.0.0.1:${(listener.address() as AddressInfo).port}`;
+    const servers = `nats://127.0.0.1:${await listenOnLoopback(listener)}`;
     const credentials = join(keys, 'billing.nk');
     const tls = { caFile, handshakeFirst: true };
     expect(await connected({ servers, credentials, tls })).toBe(true);

@@ -3,7 +3,6 @@
  * or omit data.
  */
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import {
   blockConsistency,
   formatUpdate,
@@ -17,7 +16,8 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { CairnError } from '@cairn/transport';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { listenDuringTest } from '../../../../test/support/listen.ts';
 import {
   answersOf as honest,
   ModelChannel,
@@ -277,9 +277,7 @@ test('a light client reads a channel over HTTP, as gateways serve it', async () 
     if (found === null) response.writeHead(404);
     response.end(found === null ? '{}' : Buffer.from(found));
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
+  const port = await listenDuringTest(server);
   const log = `http://127.0.0.1:${port}/log/`;
   const client = lightClient(channel, honest(channel), { fetch: fetchFromLog(log) });
   expect((await client.update()).height).toBe(channel.size);

@@ -2,14 +2,8 @@ import { toHex } from '@cairn/ledger';
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CHANNEL, sampleChannel, signerOf } from '../support/sample-channel.ts';
-import { type Stage, serveFetch, stage } from '../support/scripted-orderer.ts';
-
-/** Advances virtual time until the promise settles. */
-async function settled<T>({ time }: Stage, promise: Promise<T>): Promise<T | CairnError> {
-  const guarded = promise.catch((error: unknown) => error as CairnError);
-  await time.pass(30_000);
-  return guarded;
-}
+import { serveFetch, stage } from '../support/scripted-orderer.ts';
+import { settled } from '../support/scripted-tree.ts';
 
 function codeOf(value: unknown): unknown {
   return value instanceof CairnError ? value.code : value;

@@ -1,10 +1,10 @@
 /** Tests which key files can sign transactions. A key that already has another purpose cannot. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeSeed } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { signerOf } from '../../src/submit/signing.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import { serveBatch, serveInfo, stage } from '../support/scripted-orderer.ts';
@@ -13,8 +13,7 @@ import { submit } from '../support/submitting.ts';
 const seed = (byte: number): string => encodeSeed(new Uint8Array(32).fill(byte));
 
 function folderWith(files: Readonly<Record<string, string>>) {
-  const folder = mkdtempSync(join(tmpdir(), 'cairn-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   for (const [name, text] of Object.entries(files)) {
     writeFileSync(join(folder, name), text, { mode: 0o600 });
   }

@@ -1,5 +1,6 @@
-import { type AddressInfo, createServer } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { createServer } from 'node:net';
+import { expect, test } from 'vitest';
+import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { choosePorts, requireFreePorts } from '../../src/directory/ports.ts';
 
 test('orderer i gets the base port plus i', async () => {
@@ -32,9 +33,7 @@ test('port 0 selects distinct free ports', async () => {
 
 test('a port in use is reported with its purpose and exit code 4', async () => {
   const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
+  const port = await listenDuringTest(server);
   const free = await choosePorts({ natsPort: 0, httpPort: 0, operationsPort: 0 }, 1);
   const ports = {
     ...free,

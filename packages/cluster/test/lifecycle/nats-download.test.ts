@@ -4,10 +4,10 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
 
@@ -29,8 +29,7 @@ beforeAll(async () => {
     } else if (body === undefined) response.writeHead(404).end();
     else response.end(body);
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  address = `http://127.0.0.1:${await listenOnLoopback(server)}`;
 });
 
 afterAll(() => {

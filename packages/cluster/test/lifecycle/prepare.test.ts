@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { prepareCluster } from '../../src/lifecycle/init.ts';
 
 test('a port that is in use is not saved in the configuration, so the next start can choose another', async () => {
   const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOnLoopback(server);
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const prepared = prepareCluster(
     clusterDir,

@@ -1,5 +1,6 @@
 import { createServer, type Server } from 'node:http';
 import { afterEach, describe, expect, test } from 'vitest';
+import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { fetchReadiness, firstProblem, isOpen } from '../../src/lifecycle/readiness.ts';
 
 let server: Server | null = null;
@@ -11,8 +12,7 @@ afterEach(() => {
 async function answering(status: number, body: string): Promise<string> {
   const opened = createServer((_request, response) => response.writeHead(status).end(body));
   server = opened;
-  await new Promise<void>((resolve) => opened.listen(0, '127.0.0.1', resolve));
-  return `http://127.0.0.1:${(opened.address() as { port: number }).port}`;
+  return `http://127.0.0.1:${await listenOnLoopback(opened)}`;
 }
 
 const withChannels = (...channels: object[]): string => JSON.stringify({ ready: false, channels });

@@ -11,13 +11,10 @@ import {
 import { openLmdbDisk, Store } from '@cairn/store';
 import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
+import { fatal } from '../../../../test/support/fatal.ts';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
 import { publicKeyOf } from '../../src/directory/keys.ts';
-
-const fatal = (error: unknown): never => {
-  throw error;
-};
 
 /**
  * Opens a data directory and reads the number that identifies it. The caller must close the disk.

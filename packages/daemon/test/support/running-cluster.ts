@@ -16,7 +16,9 @@ import type { Readiness } from '@cairn/orderer';
 import { toCreate } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { fatal } from '../../../../test/support/fatal.ts';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
+import { until } from '../../../../test/support/until.ts';
 import type { OrdererConfig } from '../../src/config.ts';
 import { ordererFileSchema } from '../../src/config-schema.ts';
 import { type RunningOrderer, type RunOptions, runOrderer } from '../../src/run-orderer.ts';
@@ -112,9 +114,6 @@ export class RunningCluster {
     config = this.configOf(name),
     options: Pick<RunOptions, 'pruning'> = {},
   ): Promise<void> {
-    const fatal = (error: Error): void => {
-      throw error;
-    };
     this.#running.set(name, await runOrderer(config, { ...options, fatal }));
   }
 
@@ -146,7 +145,7 @@ export class RunningCluster {
       const { ready, channels } = (await response.json()) as Readiness;
       return ready && channels.every(({ problem }) => problem === null);
     };
-    for (const name of this.names) await until(() => isWell(name));
+    for (const name of this.names) await until('the orderer is ready', () => isWell(name));
   }
 
   async end(): Promise<void> {
@@ -158,9 +157,6 @@ export class RunningCluster {
 
 /** Writes a configuration's channels into the orderer's directory, as channel creation does. */
 async function foundChannels({ name, directory, channels }: OrdererConfig): Promise<void> {
-  const fatal = (error: Error): void => {
-    throw error;
-  };
   const disk = await openLmdbDisk({ directory, mapBytes: 2 ** 32, fatal });
   const store = Store.open(disk, { directory: () => directoryOf(name) });
   for (const { genesis: path } of channels) {
@@ -174,12 +170,4 @@ const directoryOf = (name: string): number => Number(name.slice('orderer'.length
 
 export function seedOf(name: string): Uint8Array {
   return nodeCrypto.sha256(new TextEncoder().encode(name));
-}
-
-export async function until(condition: () => Promise<boolean>, limitMs = 15_000): Promise<void> {
-  const deadlineMs = Date.now() + limitMs;
-  while (!(await condition())) {
-    if (Date.now() > deadlineMs) throw new Error('what was waited for did not happen');
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
 }

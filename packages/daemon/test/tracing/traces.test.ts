@@ -4,7 +4,8 @@ import { utf8 } from '@cairn/ledger';
 import { type Bus, connectNatsBus } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { batchFrame, transactionBytes } from '../../../../test/support/plain-nats.ts';
-import { RunningCluster, until } from '../support/running-cluster.ts';
+import { until } from '../../../../test/support/until.ts';
+import { RunningCluster } from '../support/running-cluster.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
 let cluster: RunningCluster;
@@ -71,7 +72,7 @@ function ask(
 /** On a busy machine, there may be no leader for a while. */
 async function leader(): Promise<string> {
   let name: string | null = null;
-  await until(async () => {
+  await until('a leader is elected', async () => {
     name = (await ask('cairn.mychannel.info')).leader;
     return name !== null;
   });
@@ -86,7 +87,8 @@ describe("a submission's trace", () => {
     const { id, header } = newTrace();
     const leading = await leader();
     const { block } = await submit('traced', header);
-    for (const name of names) await until(async () => tracedAt(name, id, `[${block}]`));
+    for (const name of names)
+      await until('the span is logged', () => tracedAt(name, id, `[${block}]`));
     const [received, answered] = linesAt(leading, id);
     expect(received).toMatchObject({
       level: 30,
@@ -113,9 +115,9 @@ describe("a submission's trace", () => {
     const url = `${cluster.door(other)}/v1/channels/mychannel/transactions`;
     const init = { method: 'POST', body: 'x', headers: { TraceParent: header } };
     expect((await fetch(url, init)).status).toBe(200);
-    await until(async () => tracedAt(other, id, 'REST API: relayed'));
-    await until(async () => tracedAt(leading, id, 'Answered'));
-    await until(async () => tracedAt(other, id, 'contains'));
+    await until('the span is logged', () => tracedAt(other, id, 'REST API: relayed'));
+    await until('the span is logged', () => tracedAt(leading, id, 'Answered'));
+    await until('the span is logged', () => tracedAt(other, id, 'contains'));
   });
 
   test('is logged with the rejection by a follower that was addressed directly', async () => {
@@ -123,7 +125,7 @@ describe("a submission's trace", () => {
     const leading = await leader();
     const other = names.find((name) => name !== leading)!;
     await ask(`cairn.mychannel.submit.${other}`, utf8('x'), header);
-    await until(async () => tracedAt(other, id, 'rejected with NOT_LEADER'));
+    await until('the span is logged', () => tracedAt(other, id, 'rejected with NOT_LEADER'));
     expect(linesAt(leading, id)).toEqual([]);
   });
 
@@ -136,7 +138,7 @@ describe("a submission's trace", () => {
     ]);
     await ask('cairn.mychannel.batch', frame, header);
     const leading = await leader();
-    await until(async () => tracedAt(leading, id, 'Answered'));
+    await until('the span is logged', () => tracedAt(leading, id, 'Answered'));
     expect(linesAt(leading, id)[1]).toMatchObject({ committed: 2, refused: ['RESERVED_ID'] });
   });
 
@@ -151,7 +153,7 @@ describe("a submission's trace", () => {
       });
     await put('debug');
     await submit('loud', header);
-    await until(async () => tracedAt(leading, id, 'Answered'));
+    await until('the span is logged', () => tracedAt(leading, id, 'Answered'));
     await put('info');
     expect(linesAt(leading, id).map(({ level }) => level)).toEqual([20, 20]);
     await sleep(100);

@@ -5,6 +5,7 @@ import { TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
 import { makeGuardedDirectory } from '../../../../test/support/guarded-directory.ts';
+import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { Database } from '../src/database.ts';
 import { explained, isTransient } from '../src/errors.ts';
 import { checkSchemaName } from '../src/schema.ts';
@@ -14,9 +15,7 @@ async function serverThat(answer: (socket: Socket) => void): Promise<number> {
   const server: Server = createServer((socket) => {
     socket.on('error', () => {}).once('data', () => answer(socket));
   });
-  await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return listenDuringTest(server);
 }
 
 async function errorAt(port: number, options = ''): Promise<unknown> {

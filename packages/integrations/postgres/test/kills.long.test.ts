@@ -76,8 +76,7 @@ describe.skipIf(findPostgres() === null || !hasPgBouncer())(
     const disturbances: readonly (() => Promise<void>)[] = [
       async () => {
         const at = Math.floor(Math.random() * 2);
-        commands[at]!.signal('SIGKILL');
-        await commands[at]!.ended;
+        await commands[at]!.kill();
       },
       async () => {
         await setting.server.kill();

@@ -135,8 +135,7 @@ describe.skipIf(findPostgres() === null)('commit order', () => {
     for (let kill = 0; kill < kills; kill++) {
       await untilProgress();
       if (kill % 2 === 0) {
-        command.signal('SIGKILL');
-        await command.ended;
+        await command.kill();
         command = await start();
       } else {
         const leader = await cluster.waitForLeader('mychannel');

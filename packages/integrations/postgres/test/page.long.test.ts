@@ -173,8 +173,7 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
     await cluster.start('orderer1');
     const first = sql(`SELECT min(block) FROM cairn.transactions WHERE id ~ 'lost'`);
     await here('recover', '-c', 'mychannel', '--yes');
-    command.signal('SIGKILL');
-    await command.ended;
+    await command.kill();
     await startCommand();
     expect(await command.ended).toBe(1);
     const said = readFileSync(logFile(), 'utf8');

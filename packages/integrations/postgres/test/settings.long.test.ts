@@ -1,7 +1,8 @@
 /** Under each unusual but legitimate setting, the connector either works or names the setting. */
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { cairn } from '../../../../test/support/command.ts';
+import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { findPostgres } from '../../../../test/support/postgres-server.ts';
 import { until } from '../../../../test/support/until.ts';
 import { Database, tablesStatus } from '../src/index.ts';
@@ -236,9 +237,7 @@ describe.skipIf(findPostgres() === null)(
         });
         sockets.push(client, server);
       });
-      await new Promise<void>((listening) => proxy.listen(0, '127.0.0.1', listening));
-      onTestFinished(() => void proxy.close());
-      const address = `postgres://${name}@127.0.0.1:${(proxy.address() as AddressInfo).port}/${name}`;
+      const address = `postgres://${name}@127.0.0.1:${await listenDuringTest(proxy)}/${name}`;
       const active = await setting.working({ ...options, address });
       const standby = setting.keep(options);
       await until('the standby waits', () => standby.height() === null);

@@ -15,6 +15,7 @@ import {
 } from '@cairn/store';
 import { expect } from 'vitest';
 import { flipBits, readDataFile } from '../../../../test/support/bit-flips.ts';
+import { fatal } from '../../../../test/support/fatal.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './memory-cluster.ts';
 
 export const CHANNEL = 'mychannel';
@@ -32,9 +33,6 @@ export interface Scenario {
   readonly receipts: ReadonlyMap<string, number>;
 }
 
-const fatal = (error: Error): never => {
-  throw error;
-};
 const commit = (disk: Disk, operations: readonly DiskOperation[]): Promise<void> =>
   new Promise((done) => disk.commit(operations, done));
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');

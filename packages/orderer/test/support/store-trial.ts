@@ -28,6 +28,7 @@ import {
   verifyStore,
 } from '@cairn/store';
 import { readDataFile, seededBelow } from '../../../../test/support/bit-flips.ts';
+import { fatal } from '../../../../test/support/fatal.ts';
 import {
   applyDamage,
   chooseDamage,
@@ -66,9 +67,6 @@ interface Acknowledged {
   readonly hard: HardState;
 }
 
-const fatal = (error: Error): never => {
-  throw error;
-};
 const written = (write: (done: () => void) => void) => new Promise<void>(write);
 
 /** Returns null if the read finds damage. */

@@ -2,23 +2,12 @@
  * Virtual time for a cluster in one thread. An event heap and a seeded generator determine
  * everything.
  */
+
+import { sfc32 } from '../../../../test/support/sfc32.ts';
 import type { Clock, Random } from '../../src/ports.ts';
 
-/** sfc32, which is small, fast and portable. */
 export function seededRandom(seed: number): Random {
-  let a = seed | 0;
-  let b = 0x9e3779b9 | 0;
-  let c = 0x243f6a88 | 0;
-  let counter = 1;
-  const next = (): number => {
-    const sum = (((a + b) | 0) + counter) | 0;
-    counter = (counter + 1) | 0;
-    a = b ^ (b >>> 9);
-    b = (c + (c << 3)) | 0;
-    c = ((c << 21) | (c >>> 11)) + sum;
-    return sum >>> 0;
-  };
-  for (let i = 0; i < 12; i++) next();
+  const next = sfc32(seed, 0x9e3779b9);
   return {
     below: (limit) => next() % limit,
     bytes: (count) => Uint8Array.from({ length: count }, () => next() & 0xff),

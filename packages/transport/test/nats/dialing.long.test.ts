@@ -1,14 +1,14 @@
 import { createSocket } from 'node:dgram';
 import dns from 'node:dns';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { connect as connectBare } from 'nats';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { startNatsServer } from '../../../../test/support/nats-server.ts';
 import { findFreePorts } from '../../../../test/support/ports.ts';
 import { until } from '../../../../test/support/until.ts';
@@ -31,14 +31,11 @@ async function startServer(configuration = '') {
 /** Starts a mock server on loopback, and returns its port. */
 async function listen(server: ReturnType<typeof createServer>): Promise<number> {
   server.on('connection', (socket) => socket.on('error', () => {}));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return listenDuringTest(server);
 }
 
 function createAuthority() {
-  const directory = mkdtempSync(join(tmpdir(), 'cairn-tls-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   return makeAuthority(directory);
 }
 

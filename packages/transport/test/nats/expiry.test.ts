@@ -10,10 +10,11 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { startNatsServer } from '../../../../test/support/nats-server.ts';
 import {
   certificateFileExpiresMs,
@@ -187,8 +188,7 @@ test('a server that offers TLS but stalls or aborts the handshake can be probed 
       socket.on('error', () => {}).write('INFO {"tls_required":true}\r\n');
       socket.once('data', () => act(socket));
     });
-    await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
-    const { port } = server.address() as AddressInfo;
+    const port = await listenOnLoopback(server);
     expect((await lookAtNats(`127.0.0.1:${port}`)).certificate).toBeNull();
     server.close();
   }

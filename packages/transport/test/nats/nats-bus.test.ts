@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { connect as connectBare, type MsgHdrs, nkeyAuthenticator } from 'nats';
 import { afterEach, describe, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
 import { createNkey, type Nkey } from '../../../../test/support/nkey.ts';
 import {
@@ -172,8 +172,7 @@ describe('connecting', () => {
   });
 
   test('immediately reports an untrusted certificate, with the reason', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'cairn-tls-'));
-    cleanups.push(() => rmSync(folder, { recursive: true }));
+    const folder = temporaryFolder();
     const [key, certificate] = [join(folder, 'key.pem'), join(folder, 'certificate.pem')];
     writeFileSync(key, selfSignedKey);
     writeFileSync(certificate, selfSignedCertificate);

@@ -10,7 +10,13 @@ import { type Block, idsOf, type TxId, toHex, transactionAt } from '@cairn/ledge
 import type { Index, Term } from '@cairn/raft';
 import { expect } from 'vitest';
 import { transactionsIn } from '../../src/submissions/queue.ts';
-import { blockOf, Desk, encoded, frameOf, type Submitted } from './desk.ts';
+import {
+  blockOf,
+  encoded,
+  frameOf,
+  SubmissionFixture,
+  type Submitted,
+} from './submission-fixture.ts';
 
 export type Sent = readonly [id: string, payload: string];
 
@@ -69,8 +75,8 @@ interface End {
 
 const QUEUE = { transactionsMax: 5, bytesMax: 500 };
 
-export class DeskModel {
-  readonly desk = new Desk(QUEUE);
+export class SubmissionModel {
+  readonly fixture = new SubmissionFixture(QUEUE);
   readonly #all: Tracked[] = [];
   /** The logs that this orderer has had. */
   readonly #logs: (readonly Entry[])[] = [];
@@ -93,9 +99,9 @@ export class DeskModel {
   /** Stops the process, and checks that every request has a correct reply. */
   stop(): void {
     const before = new Map(this.#ids().map((id) => [id, this.#standOf(id)]));
-    this.desk.submissions.endAll('STOPPING');
+    this.fixture.submissions.endAll('STOPPING');
     this.#noteEnds('stop', before);
-    const { queue, openRequests, bytesInFlight } = this.desk.submissions;
+    const { queue, openRequests, bytesInFlight } = this.fixture.submissions;
     expect([queue.count, queue.bytes, openRequests, bytesInFlight]).toEqual([0, 0, 0, 0]);
     for (const tracked of this.#all) this.#checkAnswers(tracked);
   }
@@ -116,17 +122,17 @@ export class DeskModel {
         return this.#win();
       case 'wait':
         this.#nowMs += step.ms;
-        if (step.sweep) this.desk.submissions.sweep(this.#nowMs);
+        if (step.sweep) this.fixture.submissions.sweep(this.#nowMs);
         return;
       case 'limit':
-        this.desk.bytesMax = step.bytesMax;
+        this.fixture.bytesMax = step.bytesMax;
     }
   }
 
   #submit(frame: readonly Sent[], deadlineAtMs: number): void {
     const stoodBefore = frame.map(([id]) => this.#standOf(id));
     const bytes = frameOf(frame.map(([id, payload]) => encoded(id, payload)));
-    const submitted = this.desk.submitFrame(bytes, deadlineAtMs, this.#nowMs);
+    const submitted = this.fixture.submitFrame(bytes, deadlineAtMs, this.#nowMs);
     const [ends, heldElsewhere] = [frame.map(() => null), frame.map(() => null)];
     this.#all.push({ submitted, frame, deadlineAtMs, stoodBefore, ends, heldElsewhere });
   }
@@ -136,8 +142,8 @@ export class DeskModel {
    * its own term.
    */
   #proveWhatIsTrue(): void {
-    if (this.#leads) this.desk.quorumChecks.advance();
-    if (this.desk.quorumChecks.isPending) return;
+    if (this.#leads) this.fixture.quorumChecks.advance();
+    if (this.fixture.quorumChecks.isPending) return;
     for (const { submitted, frame, heldElsewhere } of this.#all) {
       for (const [at, [id]] of frame.entries()) {
         if (submitted.request.isOpen(at)) continue;
@@ -156,12 +162,12 @@ export class DeskModel {
   }
 
   #propose(count: number, accepted: boolean): void {
-    const { submissions } = this.desk;
+    const { submissions } = this.fixture;
     const taken = submissions.queue.take(count);
     const runs = submissions.dropInvalid(taken, this.#nowMs);
     if (!accepted) return submissions.queue.putBack(runs);
     if (transactionsIn(runs) === 0) return;
-    const block = this.desk.block(runs, this.#numberAfter(this.#log));
+    const block = this.fixture.block(runs, this.#numberAfter(this.#log));
     const ids = idsOf(block.body);
     expect(new Set(ids).size, 'an id is once in a block').toBe(ids.length);
     for (const id of ids) expect(this.#standOf(id), 'and in one block').toBe('nowhere');
@@ -183,7 +189,7 @@ export class DeskModel {
       this.#committed += 1;
       this.#tellWhatStands();
       const index = this.#committed as Index;
-      this.desk.submissions.committed(index, term as Term, block, this.#nowMs);
+      this.fixture.submissions.committed(index, term as Term, block, this.#nowMs);
     }
   }
 
@@ -192,7 +198,7 @@ export class DeskModel {
     this.#leads = false;
     this.#tellWhoLeads();
     if (!afterwards) this.#follow(other);
-    this.desk.submissions.lostLeadership('NOT_LEADER');
+    this.fixture.submissions.lostLeadership('NOT_LEADER');
     if (afterwards) this.#follow(other);
   }
 
@@ -228,7 +234,7 @@ export class DeskModel {
   }
 
   #tellWhoLeads(): void {
-    this.desk.isConfirmed = this.#leads && this.#log[this.#committed - 1]?.term === this.#term;
+    this.fixture.isConfirmed = this.#leads && this.#log[this.#committed - 1]?.term === this.#term;
   }
 
   #numberAfter(log: readonly Entry[]): number {
@@ -238,12 +244,12 @@ export class DeskModel {
   /** Provides the id lookups that the channel would return. */
   #tellWhatStands(): void {
     this.#tellWhoLeads();
-    this.desk.found.clear();
+    this.fixture.found.clear();
     for (const [at, { term, block }] of this.#log.entries()) {
       if (block === null) continue;
       for (const id of idsOf(block.body)) {
-        if (at < this.#committed) this.desk.foundCommitted(id, block);
-        else this.desk.foundInTail(id, at + 1, term);
+        if (at < this.#committed) this.fixture.foundCommitted(id, block);
+        else this.fixture.foundInTail(id, at + 1, term);
       }
     }
   }
@@ -253,9 +259,9 @@ export class DeskModel {
   }
 
   #standOf(id: string): Stand {
-    const found = this.desk.found.get(id);
+    const found = this.fixture.found.get(id);
     if (found !== undefined) return found.kind;
-    const queued = this.desk.submissions.queue.find(Buffer.from(id), 0, id.length);
+    const queued = this.fixture.submissions.queue.find(Buffer.from(id), 0, id.length);
     return queued === null ? 'nowhere' : 'queued';
   }
 
@@ -289,7 +295,7 @@ export class DeskModel {
         expect(deadlineAtMs, 'a sweep leaves nobody behind').toBeGreaterThan(this.#nowMs);
     }
     if (isSwept) this.#checkQueue(new Set(open.map(({ id }) => id)));
-    const { openRequests } = this.desk.submissions;
+    const { openRequests } = this.fixture.submissions;
     if (open.length === 0 && isSwept) expect(openRequests).toBe(0);
   }
 

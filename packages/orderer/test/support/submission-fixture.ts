@@ -53,7 +53,7 @@ export function idsIn(runs: readonly Run[]): string[] {
 
 const identity = { channel: 'mychannel', channelId: 'ab'.repeat(32) };
 
-export class Desk {
+export class SubmissionFixture {
   readonly found = new Map<string, LookupResult>();
   readonly submissions: Submissions;
   bytesMax = 256 * 1024;
@@ -70,7 +70,7 @@ export class Desk {
   });
 
   constructor(limits: QueueLimits = { transactionsMax: 100, bytesMax: 1024 * 1024 }) {
-    const desk = this;
+    const fixture = this;
     const channel = {
       crypto: nodeCrypto,
       counters: newChannelCounters(),
@@ -83,9 +83,9 @@ export class Desk {
       },
       log: {
         get config() {
-          const { bytesMax: maxTransactionBytes, maxTransactions, preferredBytes } = desk;
+          const { bytesMax: maxTransactionBytes, maxTransactions, preferredBytes } = fixture;
           const batch = { ...defaultBatch, maxTransactionBytes, maxTransactions, preferredBytes };
-          return { frozen: desk.isFrozen, policies: desk.policies, batch };
+          return { frozen: fixture.isFrozen, policies: fixture.policies, batch };
         },
       },
       quorumChecks: this.quorumChecks,
@@ -94,7 +94,7 @@ export class Desk {
     };
     const quorum = {
       get isOutOfSpace() {
-        return desk.isOutOfSpace;
+        return fixture.isOutOfSpace;
       },
     };
     this.submissions = new Submissions(channel as unknown as ChannelRecord, quorum, (error) => {
