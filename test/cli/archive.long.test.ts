@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
-import { type LocalCluster, startLocalCluster } from './support.ts';
+import { commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
 
 let cluster: LocalCluster;
 
@@ -52,11 +52,7 @@ const startArchiver = (name: string) =>
     environment: environmentWithoutSettings(),
   });
 
-async function done(...words: readonly string[]): Promise<string> {
-  const { exitCode, stdout, stderr } = await cluster.run(words);
-  expect(exitCode, `cairn ${words.join(' ')}: ${stderr}`).toBe(0);
-  return stdout;
-}
+const done = (...words: readonly string[]) => commandsIn(cluster.dir).done(...words);
 
 const verify = () => done('verify', '--archive', root(), '--genesis', genesis(), '--json');
 

@@ -10,7 +10,7 @@ import { connect, type Receipt } from '@cairn/client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairnProgram } from '../support/command.ts';
 import { until } from '../support/until.ts';
-import { type LocalCluster, startLocalCluster } from './support.ts';
+import { commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
 
 let cluster: LocalCluster;
 beforeAll(async () => {
@@ -20,11 +20,7 @@ afterAll(() => cluster?.close(), 60_000);
 
 const names = ['orderer1', 'orderer2', 'orderer3', 'orderer4', 'orderer5'];
 
-async function done(...words: readonly string[]): Promise<string> {
-  const { exitCode, stdout, stderr } = await cluster.run(words);
-  expect(exitCode, `cairn ${words.join(' ')}: ${stderr}`).toBe(0);
-  return stdout;
-}
+const done = (...words: readonly string[]) => commandsIn(cluster.dir).done(...words);
 
 const genesis = (): Uint8Array => readFileSync(join(cluster.dir, 'channels', 'mychannel.genesis'));
 

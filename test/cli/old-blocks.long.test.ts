@@ -13,7 +13,7 @@ import { fatal } from '../support/fatal.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { findPostgres, startPostgres } from '../support/postgres-server.ts';
 import { until } from '../support/until.ts';
-import { type LocalCluster, startLocalCluster } from './support.ts';
+import { commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
 
 const BLOCKS = 600;
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
@@ -26,11 +26,7 @@ let port = 0;
 const root = () => join(cluster.dir, '..', 'archive');
 const data = (name: string) => join(cluster.dir, 'data', name);
 
-async function done(...words: readonly string[]): Promise<string> {
-  const { exitCode, stdout, stderr } = await cluster.run(words);
-  expect(exitCode, `cairn ${words.join(' ')}: ${stderr}`).toBe(0);
-  return stdout;
-}
+const done = (...words: readonly string[]) => commandsIn(cluster.dir).done(...words);
 
 /** Serves the archive on the same port each time. */
 async function serve(): Promise<void> {

@@ -68,7 +68,7 @@ export async function startLocalCluster(orderers: number): Promise<LocalCluster>
     outputFile,
     environment: environmentWithoutSettings(),
   });
-  const output = (): string => readFileSync(outputFile, 'utf8');
+  const { output } = up;
   await until('cairn up is ready', () => !up.isRunning() || output().includes('Ready.'), 60_000);
   return {
     dir,

@@ -93,6 +93,8 @@ export function unreachable(scripts: readonly string[]): string[] {
     for (const reference of stringsIn(source)) {
       const target = /\.(tsx?|js)$/.test(reference) ? resolveIn(path, reference) : null;
       if (target !== null) open.push(target);
+      if (reference.startsWith('@cairn/test/'))
+        open.push(`${reference.slice('@cairn/'.length)}.ts`);
     }
   }
   return [...byPath.keys()].filter((path) => !reached.has(path));

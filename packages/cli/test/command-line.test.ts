@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn, recordingTerminal } from '@cairn/test/support/session';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
-import { cairn, recordingTerminal } from '../../../test/support/session.ts';
 import { parseCommandLine } from '../src/command-line.ts';
 import { cheatSheet } from '../src/commands/cheat.ts';
 import { commands, topics } from '../src/commands/index.ts';

@@ -1,6 +1,6 @@
+import { recordingTerminal } from '@cairn/test/support/session';
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { recordingTerminal } from '../../../test/support/session.ts';
 import { defineCommand, readOptionText, valuesOf } from '../src/command.ts';
 import { option, setting, text, wholeNumber } from '../src/options.ts';
 

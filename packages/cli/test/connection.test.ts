@@ -1,10 +1,10 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeSeed } from '@cairn/ledger';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { startNatsServer } from '@cairn/test/support/nats-server';
+import { cairn, recordingTerminal } from '@cairn/test/support/session';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
-import { startNatsServer } from '../../../test/support/nats-server.ts';
-import { cairn, recordingTerminal } from '../../../test/support/session.ts';
 import { type ConnectionInput, targetOf } from '../src/connection.ts';
 
 const SEED = encodeSeed(new Uint8Array(32).fill(3));

@@ -10,13 +10,13 @@ import { httpSource, readSmallFile } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { listenDuringTest } from '@cairn/test/support/listen';
+import { ModelChannel } from '@cairn/test/support/model-channel';
+import { cairn } from '@cairn/test/support/session';
 import { describeFailure } from '@cairn/toolkit';
 import { boundedGet, proveWithWitness } from '@cairn/witness';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
-import { listenDuringTest } from '../../../test/support/listen.ts';
-import { ModelChannel } from '../../../test/support/model-channel.ts';
-import { cairn } from '../../../test/support/session.ts';
 
 const PAGE = '\n<!DOCTYPE html>\n<title>Sign in</title>\n';
 

@@ -1,8 +1,8 @@
 import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { cairnExecutable } from '@cairn/cluster';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import { shellWord } from '../src/command.ts';
 import { startOf, typedCommand, withTypedCommands } from '../src/typed-commands.ts';
 

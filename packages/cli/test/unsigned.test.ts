@@ -1,10 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { clusterDirectoryAt } from '@cairn/cluster';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { describeFailure } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { afterAll, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import { withAuthorHint } from '../src/unsigned.ts';
 
 const directory = temporaryFolder(afterAll);

@@ -1,6 +1,6 @@
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { createMemoryBroker } from '@cairn/test/support/memory';
 import { expect, test, vi } from 'vitest';
-import { createMemoryBroker } from '../../../test/support/memory.ts';
 import { createClient } from '../src/client.ts';
 
 test('concurrent close() calls end pending calls, close the bus once, and await it', async () => {

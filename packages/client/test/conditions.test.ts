@@ -1,6 +1,7 @@
 /** A condition or filter is honored or rejected, but never ignored. */
+
+import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledger';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { startTestLedger, type TestLedger } from '../../../test/support/test-ledger.ts';
 import { connect } from '../src/index.ts';
 import { LightClient, verifyProof } from '../src/verification.ts';
 

@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { settingsOf } from '@cairn/ledger';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
+import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
-import { startNatsServer, type TestNatsServer } from '../../../test/support/nats-server.ts';
-import { type ObservedLedger, startObservedLedger } from '../../../test/support/observed-ledger.ts';
 import * as checks from '../src/checks.ts';
 import * as connecting from '../src/connect/connect-target.ts';
 import { ChannelClient, ChannelKey, Client, connect, createClient } from '../src/index.ts';

@@ -1,8 +1,8 @@
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { createMemoryBroker } from '@cairn/test/support/memory';
+import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledger';
 import { cairnError } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { createMemoryBroker } from '../../../test/support/memory.ts';
-import { startTestLedger, type TestLedger } from '../../../test/support/test-ledger.ts';
 import { createClient } from '../src/client.ts';
 import { type ChannelKey, jsonOf, textOf } from '../src/index.ts';
 import { ChannelReader } from '../src/read/reader.ts';

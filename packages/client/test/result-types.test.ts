@@ -1,7 +1,7 @@
 /** Bytes in results are always a `Buffer`, so `toString()` returns their text. */
 import { nodeCrypto } from '@cairn/platform';
+import { startTestLedger } from '@cairn/test/support/test-ledger';
 import { expect, onTestFinished, test } from 'vitest';
-import { startTestLedger } from '../../../test/support/test-ledger.ts';
 
 test('every way of reading returns Buffers, although the bus delivers plain bytes', async () => {
   const { channel, close } = await startTestLedger();

@@ -1,5 +1,5 @@
+import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
 import { afterEach, expect, test, vi } from 'vitest';
-import { answersOf, ModelChannel } from '../../../test/support/model-channel.ts';
 import type { ChannelInfo } from '../src/api.ts';
 import { Certification } from '../src/certification.ts';
 

@@ -9,13 +9,8 @@ import {
   proveTransaction,
   signatureTypes,
 } from '@cairn/ledger';
+import { answersOf, firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import {
-  answersOf,
-  firstVoters,
-  ModelChannel,
-  signerOf,
-} from '../../../test/support/model-channel.ts';
 import { checkProofFile, genesisIn, kindOf, textIn } from '../src/proof-file.ts';
 
 function proofIn(channel: ModelChannel): string {

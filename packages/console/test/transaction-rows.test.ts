@@ -1,6 +1,6 @@
 import { encodeBodyTransaction, parseTxId, utf8 } from '@cairn/ledger';
+import { ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { ModelChannel } from '../../../test/support/model-channel.ts';
 import { PAGE_ROWS, readRows } from '../src/transaction-rows.ts';
 
 const channel = new ModelChannel();

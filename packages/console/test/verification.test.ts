@@ -1,6 +1,6 @@
 import { decodeBlock, nobleCrypto, orThrow } from '@cairn/ledger';
+import { ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { ModelChannel } from '../../../test/support/model-channel.ts';
 import { type CheckedBlock, requireVerified, transactionIn } from '../src/verification.ts';
 
 test('a transaction is shown as verified only under its own id', () => {

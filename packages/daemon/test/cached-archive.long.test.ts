@@ -8,13 +8,13 @@ import { join } from 'node:path';
 import { archiveFiles } from '@cairn/archiver/files';
 import { connect } from '@cairn/client';
 import { AllowedHosts, startServer } from '@cairn/http';
+import { cairnHere } from '@cairn/test/support/command';
+import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
+import { startGuarded } from '@cairn/test/support/guarded-process';
+import { parseMetrics } from '@cairn/test/support/metrics';
+import { findFreePorts } from '@cairn/test/support/ports';
+import { until } from '@cairn/test/support/until';
 import { expect, onTestFinished, test } from 'vitest';
-import { cairnHere } from '../../../test/support/command.ts';
-import { makeGuardedDirectory } from '../../../test/support/guarded-directory.ts';
-import { startGuarded } from '../../../test/support/guarded-process.ts';
-import { parseMetrics } from '../../../test/support/metrics.ts';
-import { findFreePorts } from '../../../test/support/ports.ts';
-import { until } from '../../../test/support/until.ts';
 import { RunningCluster } from './support/running-cluster.ts';
 
 /** Each transaction gets its own block. The first 512 may be pruned. */

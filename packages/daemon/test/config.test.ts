@@ -1,8 +1,8 @@
 import { chmodSync, chownSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readSeedFile, SettingsError } from '@cairn/settings';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import { loadOrdererConfig } from '../src/config.ts';
 import { keepMsOf, ordererSettings, variableName } from '../src/config-schema.ts';
 

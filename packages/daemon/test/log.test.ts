@@ -11,9 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { until } from '@cairn/test/support/until';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
-import { until } from '../../../test/support/until.ts';
 import { createLog } from '../src/log.ts';
 import { openLogFile } from '../src/log-file.ts';
 

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { fatal } from '@cairn/test/support/fatal';
+import { listenOnLoopback } from '@cairn/test/support/listen';
+import { parsePrometheus } from '@cairn/test/support/prometheus-text';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
-import { listenOnLoopback } from '../../../test/support/listen.ts';
-import { parsePrometheus } from '../../../test/support/prometheus-text.ts';
-import { until } from '../../../test/support/until.ts';
 import { runOrderer } from '../src/run-orderer.ts';
 import { answerOf } from './support/json-answer.ts';
 import { RunningCluster } from './support/running-cluster.ts';

@@ -19,10 +19,10 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { fatal } from '@cairn/test/support/fatal';
+import { parsePrometheus } from '@cairn/test/support/prometheus-text';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
-import { parsePrometheus } from '../../../test/support/prometheus-text.ts';
-import { until } from '../../../test/support/until.ts';
 import type { OrdererConfig } from '../src/config.ts';
 import { answerOf } from './support/json-answer.ts';
 import { RunningCluster, seedOf } from './support/running-cluster.ts';

@@ -3,9 +3,9 @@
  * with health checks.
  */
 import { createServer, request as httpRequest, type Server } from 'node:http';
+import { listenOnLoopback } from '@cairn/test/support/listen';
+import { ask } from '@cairn/test/support/raw-http';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { listenOnLoopback } from '../../../test/support/listen.ts';
-import { ask } from '../../../test/support/raw-http.ts';
 import {
   answerOn,
   infoOf,

@@ -1,8 +1,8 @@
 import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
+import { until } from '@cairn/test/support/until';
 import type { Bus, BusMessage } from '@cairn/transport';
 import { afterEach, describe, expect, test } from 'vitest';
-import { until } from '../../../test/support/until.ts';
 import { eventText } from '../src/event-stream.ts';
 import { LiveStates } from '../src/live-states.ts';
 import {

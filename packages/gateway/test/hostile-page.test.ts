@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { AllowedHosts, type ServerEnvironment, startServer } from '@cairn/http';
+import { listenOnLoopback } from '@cairn/test/support/listen';
 import { Hono } from 'hono';
 import { expect, test } from 'vitest';
-import { listenOnLoopback } from '../../../test/support/listen.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = existsSync(program);

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import { HttpUsers } from '../src/http-users.ts';
 import { answerOn, infoOf, serveGateway, subjects } from './support/served-gateway.ts';
 

@@ -1,5 +1,5 @@
+import { ask } from '@cairn/test/support/raw-http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ask } from '../../../test/support/raw-http.ts';
 import { routes } from '../src/gateway.ts';
 import { checkIgnoredInput } from '../src/ignored-input.ts';
 import type { Route, RouteRequest } from '../src/route.ts';

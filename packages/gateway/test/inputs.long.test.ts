@@ -4,12 +4,12 @@
  */
 import { encodeKey } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
   type ObservedBus,
   type ObservedLedger,
   startObservedLedger,
-} from '../../../test/support/observed-ledger.ts';
+} from '@cairn/test/support/observed-ledger';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { routes } from '../src/gateway.ts';
 import type { Route, RouteParameter } from '../src/route.ts';
 import { type ServedGateway, serveGateway } from './support/served-gateway.ts';

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { until } from '@cairn/test/support/until';
 import { Hono } from 'hono';
 import { afterEach, describe, expect, test } from 'vitest';
-import { until } from '../../../test/support/until.ts';
 import {
   AllowedHosts,
   type CallerLimits,

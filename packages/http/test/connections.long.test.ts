@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '@cairn/test/support/until';
 import { Hono } from 'hono';
 import { afterEach, describe, expect, test } from 'vitest';
-import { until } from '../../../test/support/until.ts';
 import {
   AllowedHosts,
   type RunningServer,

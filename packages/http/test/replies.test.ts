@@ -1,6 +1,6 @@
+import { exchange } from '@cairn/test/support/raw-http';
 import { Hono } from 'hono';
 import { expect, onTestFinished, test } from 'vitest';
-import { exchange } from '../../../test/support/raw-http.ts';
 import { AllowedHosts, respond, type ServerEnvironment, startServer } from '../src/index.ts';
 
 test.each([

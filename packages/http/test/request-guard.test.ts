@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
+import { ask } from '@cairn/test/support/raw-http';
 import { Hono } from 'hono';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { ask } from '../../../test/support/raw-http.ts';
 import {
   AllowedHosts,
   type RunningServer,

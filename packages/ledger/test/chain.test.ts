@@ -13,8 +13,8 @@ import {
   resumeChain,
   startChain,
 } from '@cairn/ledger';
+import { verifyChain } from '@cairn/test/support/verify-chain';
 import { describe, expect, test } from 'vitest';
-import { verifyChain } from '../../../test/support/verify-chain.ts';
 import { expectReturned } from './expect-code.ts';
 import {
   after,

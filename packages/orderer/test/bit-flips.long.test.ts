@@ -1,7 +1,7 @@
 import { join } from 'node:path';
+import { type Region, randomBit, regionsOf } from '@cairn/test/support/bit-flips';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
-import { type Region, randomBit, regionsOf } from '../../../test/support/bit-flips.ts';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import {
   addLegacyRecords,
   createDataFile,

@@ -2,8 +2,8 @@
 import { decodeBlock, HEADER_BYTES, orThrow, startChain } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
+import { ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { ModelChannel, signerOf } from '../../../test/support/model-channel.ts';
 import { AuthorSignatures, signaturesHere } from '../src/blocks/author-signatures.ts';
 import { type AppendMessage, type AppendVerdict, ChainLog } from '../src/blocks/chain-log.ts';
 import { UnverifiedAppends } from '../src/channel/unverified-appends.ts';

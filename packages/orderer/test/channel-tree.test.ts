@@ -12,8 +12,8 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { type ChannelStore, Store } from '@cairn/store';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { ChannelTree } from '../src/certify/channel-tree.ts';
 
 const hashOf = (number: number): Hash =>

@@ -3,8 +3,8 @@
  * leaves no request waiting.
  */
 
+import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
 import { macTrailerBytes } from '../src/frames/index.ts';
 import type { Traffic } from '../src/peers/traffic.ts';
 import { thisRelease } from '../src/release.ts';

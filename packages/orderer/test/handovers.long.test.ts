@@ -1,10 +1,8 @@
 /** A reader that knows only block 0 must be able to verify everything after the voters change. */
 import {
   checkProof,
-  encodeKey,
   LedgerError,
   nextNodes,
-  type OrdererName,
   orThrow,
   parseProof,
   utf8Decode,
@@ -13,7 +11,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
-import { changeMembers } from './support/removal.ts';
+import { awaitVoters, changeMembers, rotateKey } from './support/removal.ts';
 import { changeTo } from './support/settings.ts';
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
@@ -28,18 +26,6 @@ function started(seed: number, orderers = 3): MemoryCluster {
   return cluster;
 }
 
-/** Waits until these are the voters, and no membership change is in progress. */
-function awaitVoters(cluster: MemoryCluster, names: readonly string[]): void {
-  const isDone = () => {
-    const leader = cluster.leader();
-    if (leader === null) return false;
-    const { nodes, outgoing } = cluster.channelOf(leader.name).config;
-    const voters = nodes.filter(({ votes }) => votes).map(({ name }) => name);
-    return outgoing.length === 0 && voters.toSorted().join() === names.toSorted().join();
-  };
-  expect(cluster.world.runUntil(isDone, 60_000), `voters are ${names}`).toBe(true);
-}
-
 /**
  * Waits until the members have fetched their missing voter-change proofs (handovers) from each
  * other.
@@ -48,22 +34,6 @@ function awaitHandovers(cluster: MemoryCluster): void {
   const hasAll = () =>
     NAMES.every((name) => cluster.channelOf(name).certification.handovers.missing.length === 0);
   expect(cluster.world.runUntil(hasAll, 10_000), 'no member lacks a handover').toBe(true);
-}
-
-/** Gives the orderer a new key and an empty data directory. */
-function rotate(cluster: MemoryCluster, name: string, names = NAMES): void {
-  const others = names.filter((each) => each !== name);
-  changeMembers(cluster, (members) => members.filter((member) => member.name !== name));
-  awaitVoters(cluster, others);
-  cluster.kill(name);
-  cluster.wipe(name);
-  const node = cluster.node(name);
-  node.signer = nodeCrypto.createSigner(cluster.world.random.bytes(32));
-  cluster.start(name);
-  const key = encodeKey(node.signer.publicKey);
-  const member = { name: name as OrdererName, key, role: 'voter' } as const;
-  changeMembers(cluster, (members) => [...members, member]);
-  awaitVoters(cluster, names);
 }
 
 /** Drops signatures to these orderers while `isLost` returns true. */
@@ -86,7 +56,7 @@ function textOf(cluster: MemoryCluster, request: string, from?: string): string 
 describe('the proof of a voter change (handover)', () => {
   test('links block 0 to the current voters after all keys were replaced twice', () => {
     const cluster = started(11);
-    for (const name of [...NAMES, ...NAMES]) rotate(cluster, name);
+    for (const name of [...NAMES, ...NAMES]) rotateKey(cluster, name, NAMES);
     awaitHandovers(cluster);
     const options = { crypto: nodeCrypto, genesis: cluster.genesis.get('mychannel')!.bytes };
     for (const name of NAMES) {
@@ -104,7 +74,7 @@ describe('the proof of a voter change (handover)', () => {
     const leader = cluster.leader()!.name;
     const [absent, ...others] = FIVE.filter((name) => name !== leader);
     cluster.kill(absent!);
-    for (const name of others) rotate(cluster, name, FIVE);
+    for (const name of others) rotateKey(cluster, name, FIVE);
     cluster.start(absent!);
     const options = { crypto: nodeCrypto, genesis: cluster.genesis.get('mychannel')!.bytes };
     const answers = new Set<string>();

@@ -3,9 +3,9 @@
  * orderers.
  */
 import { BODY_OFFSET } from '@cairn/ledger';
+import { frameIn } from '@cairn/test/support/forged-frames';
+import { attacks } from '@cairn/test/support/hostile-frames';
 import { describe, expect, test } from 'vitest';
-import { frameIn } from '../../../test/support/forged-frames.ts';
-import { attacks } from '../../../test/support/hostile-frames.ts';
 import { encodeMemberNotice, type Frame } from '../src/frames/index.ts';
 import { attacked } from './support/hostile-frames.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';

@@ -7,8 +7,8 @@ import type { Hash } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { Store } from '@cairn/store';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import {
   encodeMemberNotice,
   encodeRaftMessage,

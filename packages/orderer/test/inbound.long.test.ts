@@ -5,10 +5,10 @@
 
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
+import { frameIn } from '@cairn/test/support/forged-frames';
+import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import { subjectsOf, whole } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
-import { frameIn } from '../../../test/support/forged-frames.ts';
-import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
 import type { CatchUp } from '../src/channel/catch-up.ts';
 import type { Channel } from '../src/channel/channel.ts';
 import {

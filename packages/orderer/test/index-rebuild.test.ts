@@ -1,8 +1,8 @@
 /** A damaged id index is repaired without an operator, and no id is ordered twice meanwhile. */
 import { toHex } from '@cairn/ledger';
 import { verifyStore } from '@cairn/store';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const NAME = 'orderer1';

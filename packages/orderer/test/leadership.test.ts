@@ -2,8 +2,8 @@
 
 import { encodeBodyTransaction, parseTxId, utf8 } from '@cairn/ledger';
 import type { Index, MemberId, Message, Term } from '@cairn/raft';
+import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import { describe, expect, test } from 'vitest';
-import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
 import type { Channel } from '../src/channel/channel.ts';
 import { bestSuccessor, burdens } from '../src/channel/leadership.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';

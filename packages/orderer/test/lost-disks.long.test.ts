@@ -3,8 +3,8 @@
  * and rejoins as a new node after other damage or a rollback.
  */
 
+import { frameIn } from '@cairn/test/support/forged-frames';
 import { describe, expect, test } from 'vitest';
-import { frameIn } from '../../../test/support/forged-frames.ts';
 import type { Frame } from '../src/frames/index.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

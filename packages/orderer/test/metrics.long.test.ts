@@ -1,5 +1,5 @@
+import { parsePrometheus, readingOf } from '@cairn/test/support/prometheus-text';
 import { describe, expect, test } from 'vitest';
-import { parsePrometheus, readingOf } from '../../../test/support/prometheus-text.ts';
 import { Metrics } from '../src/metrics/metrics.ts';
 import { metricNames, metricTable, metricType } from '../src/metrics/table.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';

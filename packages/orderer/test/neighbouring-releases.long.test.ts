@@ -1,12 +1,12 @@
 /** Runs orderers of the current release and of a fictional next release in one cluster. */
 import { defaultBatch, idsOf, settingsOf, toHex } from '@cairn/ledger';
-import { expect, test } from 'vitest';
 import {
   growRecords,
   newField,
   nextRelease,
   releaseAfterNext,
-} from '../../../test/support/next-release.ts';
+} from '@cairn/test/support/next-release';
+import { expect, test } from 'vitest';
 import type { Release } from '../src/release.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

@@ -5,36 +5,10 @@ import type { Index, MemberId, Term } from '@cairn/raft';
 import { expect, test } from 'vitest';
 import { addMacs, encodeRaftMessage, macKeysOf } from '../src/frames/index.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
-import { changeMembers } from './support/removal.ts';
+import { changeMembers, rotateKey } from './support/removal.ts';
 
 const submit = (cluster: MemoryCluster, id: string) =>
   cluster.ask(subjects.submit('mychannel'), id, { 'Nats-Msg-Id': id }).json;
-
-function awaitVoters(cluster: MemoryCluster, count: number): void {
-  const isDone = () => {
-    const leader = cluster.leader();
-    const config = leader === null ? null : cluster.channelOf(leader.name).config;
-    return (
-      config?.outgoing.length === 0 && config.nodes.filter(({ votes }) => votes).length === count
-    );
-  };
-  expect(cluster.world.runUntil(isDone, 60_000)).toBe(true);
-}
-
-/** Removes the orderer, and adds it again with a new key and an empty data directory. */
-function replaceKey(cluster: MemoryCluster, name: string): void {
-  changeMembers(cluster, (members) => members.filter((member) => member.name !== name));
-  awaitVoters(cluster, 4);
-  cluster.kill(name);
-  cluster.wipe(name);
-  const node = cluster.node(name);
-  node.signer = nodeCrypto.createSigner(cluster.world.random.bytes(32));
-  cluster.start(name);
-  const key = encodeKey(node.signer.publicKey);
-  const member = { name: name as OrdererName, key, role: 'voter' } as const;
-  changeMembers(cluster, (members) => [...members, member]);
-  awaitVoters(cluster, 5);
-}
 
 test('an orderer learns keys that were rotated while it was down, even without its data', () => {
   const cluster = new MemoryCluster({ seed: 51, orderers: 5 });
@@ -43,7 +17,8 @@ test('an orderer learns keys that were rotated while it was down, even without i
   submit(cluster, 'before');
   cluster.world.runFor(2_000);
   cluster.kill('orderer1');
-  for (const name of ['orderer2', 'orderer3', 'orderer4', 'orderer5']) replaceKey(cluster, name);
+  const voters = ['orderer1', 'orderer2', 'orderer3', 'orderer4', 'orderer5'];
+  for (const name of voters.slice(1)) rotateKey(cluster, name, voters);
   submit(cluster, 'meanwhile');
   const height = () => cluster.channelOf(cluster.leader()!.name).height;
   cluster.start('orderer1');

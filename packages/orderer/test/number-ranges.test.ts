@@ -1,5 +1,5 @@
+import { seededBelow } from '@cairn/test/support/bit-flips';
 import { expect, test } from 'vitest';
-import { seededBelow } from '../../../test/support/bit-flips.ts';
 import { NumberRanges } from '../src/repair/number-ranges.ts';
 
 test('ranges hold exactly the numbers that were added and not deleted', () => {

@@ -5,8 +5,8 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DAMAGE_KINDS, DAMAGE_TARGETS } from '@cairn/test/support/page-damage';
 import { afterAll, expect, test } from 'vitest';
-import { DAMAGE_KINDS, DAMAGE_TARGETS } from '../../../test/support/page-damage.ts';
 import { createLedger, runTrial } from './support/store-trial.ts';
 
 const isFull = process.env.CAIRN_CAMPAIGN === 'full';

@@ -12,8 +12,8 @@ import {
   settingsOf,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { verifyChain } from '@cairn/test/support/verify-chain';
 import { describe, expect, test } from 'vitest';
-import { verifyChain } from '../../../test/support/verify-chain.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeMembers } from './support/removal.ts';
 import { changeTo } from './support/settings.ts';

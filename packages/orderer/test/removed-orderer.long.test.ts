@@ -2,8 +2,9 @@
  * An orderer that was removed from a channel keeps the same state there after a restart, and its
  * other channels keep running.
  */
+
+import { parsePrometheus, readingOf } from '@cairn/test/support/prometheus-text';
 import { describe, expect, test } from 'vitest';
-import { parsePrometheus, readingOf } from '../../../test/support/prometheus-text.ts';
 import { Metrics } from '../src/metrics/metrics.ts';
 import { channelFacts, readinessOf } from '../src/readiness.ts';
 import { type MemoryCluster, subjects } from './support/memory-cluster.ts';

@@ -1,7 +1,7 @@
 /** The scrub reads every record at a bounded pace, and resumes after a restart. */
 import { Store } from '@cairn/store';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import type { Channel } from '../src/channel/channel.ts';
 import type { OrdererRecord } from '../src/peers/orderer-record.ts';
 import { Scrub } from '../src/repair/scrub.ts';

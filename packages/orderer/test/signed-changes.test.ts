@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed, settingsOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import { MemoryCluster } from './support/memory-cluster.ts';
 import { settle, simulatedClient } from './support/simulated-client.ts';
 

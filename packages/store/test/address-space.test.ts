@@ -1,10 +1,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
 import { fittingMapBytes, mappableBytes } from '../src/address-space.ts';
-import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
+import { bundleChild, startChild } from './support/children.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const GIBIBYTE = 1024 ** 3;
 const TEBIBYTE = 1024 ** 4;
 

@@ -3,10 +3,11 @@
  * write may be torn.
  */
 
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk } from '../src/index.ts';
-import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
+import { bundleChild, startChild } from './support/children.ts';
 import { firstWrong, openStore } from './support/fixture.ts';
 
 const KILLS = 30;
@@ -14,7 +15,7 @@ const KILLS = 30;
 const TAIL = 20;
 
 test('thirty kills lose no acknowledged write and leave no torn write', async () => {
-  const directory = temporaryDirectory(afterAll);
+  const directory = temporaryFolder(afterAll);
   const writer = await bundleChild('writer', directory);
   const data = `${directory}/data`;
   let acknowledged = 0;

@@ -4,16 +4,17 @@
  */
 
 import { copyFileSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk, Store, StoreError } from '../src/index.ts';
-import { bundleChild, temporaryDirectory } from './support/children.ts';
+import { bundleChild } from './support/children.ts';
 import { type Job, type Outcome, runJobs } from './support/damage.ts';
 import { nextWrite, openStore } from './support/fixture.ts';
 
 const BLOCKS = 60;
 const PAGE_BYTES = 4096;
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const original = `${directory}/original.mdb`;
 let reader = '';
 let liveBytes = 0;

@@ -9,13 +9,13 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { checkDataFile } from '../src/data-file.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
-import { temporaryDirectory } from './support/children.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const open = (name: string): Promise<Disk> =>
   openLmdbDisk({ directory: `${directory}/${name}`, mapBytes: 2 ** 34, fatal });
 const committed = (disk: Disk, operations: readonly DiskOperation[]): Promise<void> =>

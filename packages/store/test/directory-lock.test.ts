@@ -10,13 +10,14 @@ import {
   statSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk, verifyStore } from '../src/index.ts';
-import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
+import { bundleChild, startChild } from './support/children.ts';
 import { nextWrite, openStore } from './support/fixture.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const open = (data: string, readOnly = false) =>
   openLmdbDisk({ directory: data, mapBytes: 2 ** 32, fatal, readOnly });
 

@@ -3,10 +3,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fatal } from '@cairn/test/support/fatal';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 
 const key = (text: string): Uint8Array => new TextEncoder().encode(text);

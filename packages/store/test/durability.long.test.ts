@@ -5,10 +5,11 @@
 
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk } from '../src/index.ts';
-import { bundleChild, type ChildEnd, startChild, temporaryDirectory } from './support/children.ts';
+import { bundleChild, type ChildEnd, startChild } from './support/children.ts';
 import { firstWrong, openStore } from './support/fixture.ts';
 
 const canTrace =
@@ -18,7 +19,7 @@ if (!canTrace)
     'SKIPPED: strace is missing or may not trace; durability is not proved here.\n',
   );
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 let writer = '';
 
 beforeAll(async () => {

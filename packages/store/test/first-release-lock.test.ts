@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { openDataDirectory, openLmdbDisk } from '../src/index.ts';
 import { storeKey } from '../src/keys.ts';
 import { bytes, fields, put, u32 } from '../src/records.ts';
-import { temporaryDirectory } from './support/children.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const isLinux = process.platform === 'linux';
 
 test.runIf(isLinux)(

@@ -4,14 +4,15 @@ import { Server } from 'node:net';
 import os, { hostname } from 'node:os';
 import { join, relative } from 'node:path';
 import { type FolderLock, lockFolder } from '@cairn/platform/lock';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { pretendPlatform } from '@cairn/test/support/pretend-platform';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { pretendPlatform } from '../../../test/support/pretend-platform.ts';
 import { lockDirectory } from '../src/directory-lock.ts';
 import { downgradeData } from '../src/legacy/downgrade.ts';
 import { openLmdbDisk } from '../src/lmdb-disk.ts';
-import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
+import { bundleChild, startChild } from './support/children.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 
 async function taken(folder: string): Promise<FolderLock> {
   const lock = await lockFolder(folder, 0);

@@ -4,23 +4,21 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { seededBelow } from '@cairn/test/support/bit-flips';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { seededBelow } from '../../../test/support/bit-flips.ts';
 import type { DiskRecord } from '../src/disk.ts';
 import { FreeListPolicy, NARROW, WIDE } from '../src/free-list-policy.ts';
 import { type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { numberedKey, TABLES } from '../src/keys.ts';
-import { temporaryDirectory } from './support/children.ts';
 
 const BLOCKS = 8_000;
 const BATCH = 250;
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const IO_COUNTERS = '/proc/self/io';
 const writtenBytes = (): number =>
   Number(/wchar: (\d+)/.exec(readFileSync(IO_COUNTERS, 'utf8'))![1]);
-const fatal = (error: Error): never => {
-  throw error;
-};
 
 test('the file of a pruned channel stops growing, and stays readable meanwhile', async () => {
   const [KEPT, STEP, TURNOVERS] = [6_144, 8, 5];

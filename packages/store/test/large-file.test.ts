@@ -9,16 +9,16 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { removalsIn } from '../src/clearing.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 import { numberedKey, TABLES } from '../src/keys.ts';
 import type { LmdbDiskOptions } from '../src/lmdb-disk.ts';
 import { sizeLimitOn } from '../src/size-limit.ts';
-import { temporaryDirectory } from './support/children.ts';
 
-const root = temporaryDirectory(afterAll);
+const root = temporaryFolder(afterAll);
 const MEBIBYTE = 1024 ** 2;
 const TEBIBYTE = 1024 ** 4;
 const open = (name: string, options: Partial<LmdbDiskOptions> = {}) =>

@@ -1,9 +1,9 @@
 import { mkdirSync, rmSync } from 'node:fs';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
 import { type DiskOperation, openLmdbDisk, type StoreError } from '../src/index.ts';
-import { temporaryDirectory } from './support/children.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 
 test.each([
   ['removed', false],

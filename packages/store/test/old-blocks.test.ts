@@ -1,8 +1,8 @@
 /** Pruning: which records remain, the order of the writes, and which requests are rejected. */
 
 import type { Index, Term } from '@cairn/raft';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import {
   type ChannelStore,
   type DiskOperation,

@@ -3,8 +3,8 @@
  * copy of its data. Each start is stored with the key that authenticated it.
  */
 
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type PeerStart, Store } from '../src/index.ts';
 
 const key = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);

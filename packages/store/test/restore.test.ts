@@ -2,8 +2,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { flipBits, readDataFile, regionsOf } from '@cairn/test/support/bit-flips';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-flips.ts';
 import { type DiskOperation, downgradeData, openLmdbDisk, restoreData } from '../src/index.ts';
 import { numberedKey, slotRange, TABLES } from '../src/keys.ts';
 import { changeData } from '../src/lmdb-disk.ts';

@@ -8,12 +8,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
 import { openLmdbDisk } from '../src/index.ts';
-import { temporaryDirectory } from './support/children.ts';
 
-const directory = temporaryDirectory(afterAll);
+const directory = temporaryFolder(afterAll);
 const isSuperuser = process.getuid?.() === 0;
 const NOBODY = 65_534;
 

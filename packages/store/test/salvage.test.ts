@@ -5,17 +5,17 @@
 import fs, { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
+import { flipBits, readDataFile, regionsOf } from '@cairn/test/support/bit-flips';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test, vi } from 'vitest';
-import { flipBits, readDataFile, regionsOf } from '../../../test/support/bit-flips.ts';
-import { fatal } from '../../../test/support/fatal.ts';
 import type { DataSetAside } from '../src/damaged-data.ts';
 import { dataSetAsideMs, openDataDirectory, openLmdbDisk } from '../src/index.ts';
-import { temporaryDirectory } from './support/children.ts';
 import { blockBytes, firstWrong, nextWrite, openStore } from './support/fixture.ts';
 
 const BLOCKS = 25;
 const RENUMBERED = { isSalvaged: true, isRenumbered: true };
-const root = temporaryDirectory(afterAll);
+const root = temporaryFolder(afterAll);
 
 async function createLedger(name: string) {
   const directory = join(root, name);

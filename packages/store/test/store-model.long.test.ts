@@ -3,12 +3,12 @@
  * durable, with crashes and reopening in between.
  */
 
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import { fatal } from '../../../test/support/fatal.ts';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type ChannelStore, openLmdbDisk, Store } from '../src/index.ts';
-import { temporaryDirectory } from './support/children.ts';
 import { expectSame, type ModelState, modelAfter, modelAfterGenesis } from './support/model.ts';
 import { stepDraw, updateFrom } from './support/steps.ts';
 
@@ -16,7 +16,7 @@ const CHANNEL_ID = new Uint8Array(32).fill(7);
 const GENESIS = new TextEncoder().encode('genesis');
 const DIRECTORY = 12_345;
 const creation = { name: 'mychannel', channelId: CHANNEL_ID, genesis: GENESIS };
-const root = temporaryDirectory(afterAll);
+const root = temporaryFolder(afterAll);
 let runs = 0;
 const options = { directory: () => DIRECTORY };
 

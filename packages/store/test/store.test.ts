@@ -1,6 +1,6 @@
 import type { EntryKind, Index, Term } from '@cairn/raft';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import {
   type ChannelStore,
   type ChannelUpdate,

@@ -1,8 +1,8 @@
 /** Tests how block hashes, subtree roots and proofs of voter changes (handovers) are stored. */
 
 import type { Index, Term } from '@cairn/raft';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type ChannelStore, type IndexBatch, Store } from '../src/index.ts';
 import { numberedKey, slotRange, subtreeKey, TABLES } from '../src/keys.ts';
 import { hardState, NOTHING } from './support/model.ts';

@@ -1,6 +1,6 @@
 import type { Index } from '@cairn/raft';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type StoreFinding, verifyStore } from '../src/index.ts';
 import { numberedKey, soleKey, subtreeKey, TABLES, tableRange } from '../src/keys.ts';
 import { FORMS, put } from '../src/records.ts';

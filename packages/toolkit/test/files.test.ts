@@ -1,7 +1,7 @@
 import { closeSync, existsSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../test/support/folder.ts';
 import { finishInPlaceWrite, listFileStems, readInPlaceFile, writeInPlace } from '../src/files.ts';
 
 test.each(['shorter', 'a text that is longer'])(

@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { recordingTerminal } from '@cairn/test/support/session';
 import { CommandError } from '@cairn/toolkit';
 import { afterEach, expect, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { recordingTerminal } from '../../../../test/support/session.ts';
 import { editUntilAccepted } from '../../src/channel-changes/editor.ts';
 
 afterEach(() => vi.unstubAllEnvs());

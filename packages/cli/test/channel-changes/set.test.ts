@@ -1,7 +1,7 @@
 import { clusterDirectoryAt, generateMissingKeys, publicKeyOf } from '@cairn/cluster';
 import { defaultBatch, defaultRaft, orThrow, readSettings } from '@cairn/ledger';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { withNumericSettings } from '../../src/channel-changes/set.ts';
 
 function channelSettings() {

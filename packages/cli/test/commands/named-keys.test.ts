@@ -1,9 +1,9 @@
 import { encodeSeed } from '@cairn/ledger';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn } from '@cairn/test/support/session';
 import { readFileOrFail } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn } from '../../../../test/support/session.ts';
 
 test.each(['writer', 'admin'])('cairn %s add does not echo a seed', async (command) => {
   const seed = encodeSeed(new Uint8Array(32).fill(7));

@@ -1,6 +1,6 @@
+import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
+import { recordingTerminal } from '@cairn/test/support/session';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
-import { recordingTerminal } from '../../../../test/support/session.ts';
 import { run } from '../../src/index.ts';
 
 let nats: TestNatsServer;

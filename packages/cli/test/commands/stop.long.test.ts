@@ -11,9 +11,9 @@ import {
   runningProcess,
   withProcessLock,
 } from '@cairn/cluster';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn } from '@cairn/test/support/session';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn } from '../../../../test/support/session.ts';
 
 /** A cluster directory whose orderer1 is an idle process. */
 async function homeWithOrderer(): Promise<ClusterDirectory> {

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import { clauseOf } from '@cairn/platform';
+import { makeAuthority } from '@cairn/test/support/authority';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { listenOnLoopback } from '@cairn/test/support/listen';
 import { expect, onTestFinished, test } from 'vitest';
-import { makeAuthority } from '../../../../test/support/authority.ts';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { probeArchives, unreportedArchiveFindings } from '../../src/doctor/archives.ts';
 
 async function archiveThatAnswers(status: number): Promise<string> {

@@ -14,11 +14,11 @@ import { type ClusterDirectory, clusterDirectoryAt, publicKeyOf } from '@cairn/c
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
+import { cairn } from '@cairn/test/support/session';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { fatal } from '../../../../test/support/fatal.ts';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
-import { cairn } from '../../../../test/support/session.ts';
 import type { Finding } from '../../src/doctor/finding.ts';
 
 let clusterDir: ClusterDirectory;

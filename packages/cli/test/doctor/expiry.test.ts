@@ -1,7 +1,7 @@
+import { makeAuthority } from '@cairn/test/support/authority';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { startNatsServer } from '@cairn/test/support/nats-server';
 import { expect, test } from 'vitest';
-import { makeAuthority } from '../../../../test/support/authority.ts';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { startNatsServer } from '../../../../test/support/nats-server.ts';
 import { checkExpiry, examineNatsServer } from '../../src/doctor/nats.ts';
 
 const DAY_MS = 86_400_000;

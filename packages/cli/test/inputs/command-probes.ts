@@ -6,7 +6,7 @@
  * not exist, `{busy}` a port that is in use, and `{closed}` a port on which nothing listens.
  */
 
-import { recordingTerminal } from '../../../../test/support/session.ts';
+import { recordingTerminal } from '@cairn/test/support/session';
 import { parseCommandLine } from '../../src/command-line.ts';
 import { type Command, commands, type Option } from '../../src/index.ts';
 import { labelOf, modesUsing, selectorsOf } from '../../src/modes.ts';

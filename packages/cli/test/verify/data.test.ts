@@ -5,10 +5,10 @@
 import { type Block, Frontier, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { ModelChannel } from '@cairn/test/support/model-channel';
 import { beforeAll, expect, test } from 'vitest';
-import { fatal } from '../../../../test/support/fatal.ts';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { ModelChannel } from '../../../../test/support/model-channel.ts';
 import { auditData } from '../../src/verify/data.ts';
 
 const channel = new ModelChannel();

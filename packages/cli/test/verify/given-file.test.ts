@@ -4,12 +4,12 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { formatNote, proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { listenDuringTest } from '@cairn/test/support/listen';
+import { ModelChannel, stateOf } from '@cairn/test/support/model-channel';
+import { cairn } from '@cairn/test/support/session';
 import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { listenDuringTest } from '../../../../test/support/listen.ts';
-import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
-import { cairn } from '../../../../test/support/session.ts';
 
 test('a file passed to the wrong option is identified by its content, however it was saved', async () => {
   const channel = new ModelChannel();

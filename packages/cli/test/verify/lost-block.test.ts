@@ -1,7 +1,7 @@
 /** Receipts for blocks that were lost in a recovery. */
 import type { VerifiedBlock } from '@cairn/client';
+import { ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { ModelChannel } from '../../../../test/support/model-channel.ts';
 import { recoveryBelow } from '../../src/verify/lost-block.ts';
 
 const readerOf = ({ blocks }: ModelChannel) => ({

@@ -14,8 +14,8 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { verifyChain } from '@cairn/test/support/verify-chain';
 import { describe, expect, test } from 'vitest';
-import { verifyChain } from '../../../../test/support/verify-chain.ts';
 import { auditMembers, compareCopies, membersOfLedger } from '../../src/verify/members.ts';
 
 const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));

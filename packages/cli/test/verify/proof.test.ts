@@ -10,12 +10,12 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { ModelChannel, stateOf } from '@cairn/test/support/model-channel';
+import { channelWithoutHandover } from '@cairn/test/support/recovered-channel';
+import { cairn } from '@cairn/test/support/session';
 import { exitCodes, type Receipt } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
-import { channelWithoutHandover } from '../../../../test/support/recovered-channel.ts';
-import { cairn } from '../../../../test/support/session.ts';
 import { checkEmbeddedProof } from '../../src/verify/proof.ts';
 
 const part = (id: string, payload: string): Uint8Array =>

@@ -2,8 +2,8 @@
 import type { ChannelClient } from '@cairn/client';
 import { type ChainState, HEADER_BYTES, verifyNext } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test, vi } from 'vitest';
-import { ModelChannel } from '../../../../test/support/model-channel.ts';
 import { auditMembers } from '../../src/verify/members.ts';
 import { SignatureLookahead } from '../../src/verify/signature-lookahead.ts';
 

@@ -1,8 +1,8 @@
 import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
+import { createMemoryBroker } from '@cairn/test/support/memory';
 import { type InfoReply, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { createMemoryBroker } from '../../../../test/support/memory.ts';
 import { channelStatus } from '../../src/administer/cluster-status.ts';
 import { surveyChannel, surveyCluster } from '../../src/administer/survey.ts';
 

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { createNkey } from '@cairn/test/support/nkey';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createNkey } from '../../../../test/support/nkey.ts';
 import { findTarget, type Target } from '../../src/connect/target.ts';
 
 const names = { servers: 'servers', credentials: 'credentials', user: 'user' };

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createNkey } from '@cairn/test/support/nkey';
 import { expect, test } from 'vitest';
-import { createNkey } from '../../../../test/support/nkey.ts';
 import { loginInFile } from '../../src/connect/login.ts';
 
 test("the user name is taken from the seed file's name on Windows too", () => {

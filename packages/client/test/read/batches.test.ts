@@ -1,7 +1,7 @@
 /** Streams with several blocks per message and lazily checked signatures, against lying orderers. */
 import { type Block, HEADER_BYTES, toHex } from '@cairn/ledger';
+import { firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
-import { firstVoters, ModelChannel } from '../../../../test/support/model-channel.ts';
 import type { VerifiedBlock } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import { type DeliverScript, serveDeliver } from '../support/scripted-deliver.ts';

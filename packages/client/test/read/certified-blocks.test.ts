@@ -1,7 +1,7 @@
 /** What the library trusts: blocks, streams and receipts certified by a majority of the voters. */
 import { transactionAt } from '@cairn/ledger';
+import { ModelChannel } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
-import { ModelChannel } from '../../../../test/support/model-channel.ts';
 import type { LightClient } from '../../src/read/light-client.ts';
 import { verifyProof } from '../../src/verification.ts';
 import { CHANNEL } from '../support/sample-channel.ts';

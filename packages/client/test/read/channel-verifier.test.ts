@@ -7,8 +7,8 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { answersOf, firstVoters, ModelChannel } from '../../../../test/support/model-channel.ts';
 import { ChannelPin } from '../../src/pin.ts';
 import { ChannelVerifier } from '../../src/read/channel-verifier.ts';
 import { CHANNEL } from '../support/sample-channel.ts';

@@ -5,8 +5,8 @@
 
 import { encodeBodyTransaction, toHex, transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
-import { answersOf, ModelChannel } from '../../../../test/support/model-channel.ts';
 import { CopyAudit, certifyCopy, type Handover } from '../../src/read/copies.ts';
 import { LightClient } from '../../src/read/light-client.ts';
 

@@ -12,14 +12,14 @@ import {
   votersOf,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { describe, expect, test } from 'vitest';
 import {
   answersOf,
   firstVoters,
   ModelChannel,
   type Serve,
   signerOf,
-} from '../../../../test/support/model-channel.ts';
+} from '@cairn/test/support/model-channel';
+import { describe, expect, test } from 'vitest';
 import { findState } from '../../src/read/find-state.ts';
 import { LightClient } from '../../src/read/light-client.ts';
 import { proofSince } from '../../src/read/proof-endings.ts';

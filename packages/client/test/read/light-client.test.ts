@@ -15,14 +15,11 @@ import {
   votersOf,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { listenDuringTest } from '@cairn/test/support/listen';
+import { answersOf as honest, ModelChannel, type Serve } from '@cairn/test/support/model-channel';
+import { errorOf } from '@cairn/test/support/rejection';
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { listenDuringTest } from '../../../../test/support/listen.ts';
-import {
-  answersOf as honest,
-  ModelChannel,
-  type Serve,
-} from '../../../../test/support/model-channel.ts';
 import type { ForkError } from '../../src/read/fork-error.ts';
 import { LightClient, type LightClientOptions } from '../../src/read/light-client.ts';
 import { fetchFromLog } from '../../src/read/light-http.ts';
@@ -45,12 +42,7 @@ function lightClient(
   return new LightClient({ genesis: channel.genesis, fetch: over(serve), now, crypto, ...options });
 }
 
-async function failureOf(client: LightClient): Promise<CairnError> {
-  const error = await client.update().catch((reason: unknown) => reason);
-  if (error instanceof CairnError) return error;
-  throw error;
-}
-
+const failureOf = (client: LightClient) => errorOf(client.update());
 const codeOf = async (client: LightClient): Promise<string> => (await failureOf(client)).code;
 
 describe('a light client', () => {

@@ -4,9 +4,9 @@
  */
 import { formatNote, orThrow, proveTransaction, trustAfter, trustGenesis } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { ModelChannel, stateOf } from '@cairn/test/support/model-channel';
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
 import { formatState, verifyProof } from '../../src/read/verify-proof.ts';
 
 const channel = new ModelChannel();

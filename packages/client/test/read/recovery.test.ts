@@ -4,9 +4,9 @@
  */
 import { transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { type CairnError, subjectsOf } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { firstVoters, ModelChannel, signerOf } from '../../../../test/support/model-channel.ts';
 import type { VerifiedBlock } from '../../src/index.ts';
 import { BlockVerifier, ChannelPin } from '../../src/verification.ts';
 import { CHANNEL } from '../support/sample-channel.ts';

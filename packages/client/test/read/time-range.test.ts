@@ -1,6 +1,6 @@
+import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledger';
 import { cairnError } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startTestLedger, type TestLedger } from '../../../../test/support/test-ledger.ts';
 import type { BlocksOptions, VerifiedBlock } from '../../src/index.ts';
 import { findFirstSince } from '../../src/read/time-range.ts';
 

@@ -16,8 +16,8 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
-import { firstVoters, ModelChannel, signerOf } from '../../../../test/support/model-channel.ts';
 import { LightClient } from '../../src/read/light-client.ts';
 import { verifyEvidence, verifyProof } from '../../src/read/verify-proof.ts';
 

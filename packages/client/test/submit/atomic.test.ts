@@ -1,7 +1,8 @@
 import { nodeCrypto } from '@cairn/platform';
+import { errorOf } from '@cairn/test/support/rejection';
+import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledger';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { startTestLedger, type TestLedger } from '../../../../test/support/test-ledger.ts';
-import { type AtomicItem, CairnError, jsonOf } from '../../src/index.ts';
+import { type AtomicItem, jsonOf } from '../../src/index.ts';
 import { CertifiedBlocks } from '../../src/read/certified-blocks.ts';
 import { ChannelReader } from '../../src/read/reader.ts';
 import { verifyProof } from '../../src/verification.ts';
@@ -17,12 +18,6 @@ const transfer = (id: string, after: number): AtomicItem[] => [
   { key: 'from', after, payload: `{"payment":"${id}","amount":-5}` },
   { key: 'to', after, payload: `{"payment":"${id}","amount":5}` },
 ];
-
-async function errorOf(call: Promise<unknown>): Promise<CairnError> {
-  const error = await call.catch((thrown: unknown) => thrown);
-  expect(error).toBeInstanceOf(CairnError);
-  return error as CairnError;
-}
 
 test('a batch returns a receipt per item, and a retry returns the same positions', async () => {
   const receipts = await ledger.channel.submitAtomic(transfer('pay-1', 0));

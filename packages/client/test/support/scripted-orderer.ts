@@ -5,6 +5,8 @@
 
 import { idAt, type LedgerError, readU32, scanBody, utf8, utf8Decode } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import type { MemoryBus } from '@cairn/test/support/memory';
+import { createMemoryBroker, type MemoryBroker } from '@cairn/test/support/memory';
 import {
   type Bus,
   type BusMessage,
@@ -17,8 +19,6 @@ import {
   type Subscription,
   subjectsOf,
 } from '@cairn/transport';
-import type { MemoryBus } from '../../../../test/support/memory.ts';
-import { createMemoryBroker, type MemoryBroker } from '../../../../test/support/memory.ts';
 import { type Client, createClient } from '../../src/index.ts';
 import { CHANNEL, type SampleChannel } from './sample-channel.ts';
 import { seededRandom, VirtualTime } from './virtual-time.ts';

@@ -1,5 +1,6 @@
 /** Scripted replies, true or false, about a model channel's blocks and Merkle tree. */
 import { utf8, utf8Decode } from '@cairn/ledger';
+import { answersOf, type ModelChannel, type Serve } from '@cairn/test/support/model-channel';
 import {
   type BusMessage,
   CairnError,
@@ -8,11 +9,6 @@ import {
   refusal,
   subjectsOf,
 } from '@cairn/transport';
-import {
-  answersOf,
-  type ModelChannel,
-  type Serve,
-} from '../../../../test/support/model-channel.ts';
 import { CHANNEL } from './sample-channel.ts';
 import { publishRefusal, type Stage } from './scripted-orderer.ts';
 

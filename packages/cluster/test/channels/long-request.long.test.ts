@@ -3,9 +3,9 @@
  */
 import { realClock } from '@cairn/client';
 import { utf8 } from '@cairn/ledger';
+import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
 import { type Bus, connectNatsBus, type ServiceRequest, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
 import { requestLong } from '../../src/channels/long-request.ts';
 import type { Connection } from '../../src/connection.ts';
 

@@ -1,9 +1,9 @@
 import type { AdministrationPorts } from '@cairn/client';
 import { realClock } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { createMemoryBroker } from '@cairn/test/support/memory';
 import { subjectsOf } from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { createMemoryBroker } from '../../../../test/support/memory.ts';
 import { describeKeyMismatches, transferLeadership } from '../../src/channels/members.ts';
 import { generateMissingKeys, publicKeyOf } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';

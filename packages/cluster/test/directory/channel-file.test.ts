@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import {
   channelJsonSchema,
   parseChannelFile,

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net';
+import { listenDuringTest } from '@cairn/test/support/listen';
 import { expect, test } from 'vitest';
-import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { choosePorts, requireFreePorts } from '../../src/directory/ports.ts';
 
 test('orderer i gets the base port plus i', async () => {

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn } from '@cairn/test/support/session';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn } from '../../../../test/support/session.ts';
 import { requireClusterFile } from '../../src/directory/cluster-file.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { writeNatsConfiguration } from '../../src/directory/user-lists.ts';

@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { pretendPlatform } from '@cairn/test/support/pretend-platform';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { pretendPlatform } from '../../../../test/support/pretend-platform.ts';
 import { withProcessLock } from '../../src/directory/lock.ts';
 import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import {

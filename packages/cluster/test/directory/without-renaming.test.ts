@@ -2,8 +2,8 @@
 import fs, { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { moveDirectory } from '../../src/directory/move-directory.ts';
 
 /** Returns a directory in which every rename fails with this code. */

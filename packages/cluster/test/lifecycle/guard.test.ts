@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { isRunning, launch, stopProcess } from '../../src/directory/processes.ts';
 import { runGuard } from '../../src/lifecycle/stop.ts';

@@ -4,10 +4,10 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn } from '@cairn/test/support/session';
 import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn } from '../../../../test/support/session.ts';
 import { killedAt } from '../support/killed.ts';
 
 /** Returns all file names and modes, and the listed users. Keys are omitted because they vary. */

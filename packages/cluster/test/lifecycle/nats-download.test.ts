@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { dirname, join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { listenOnLoopback } from '@cairn/test/support/listen';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
 

@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { findNatsServer, natsServerEnvironment } from '../../src/lifecycle/nats-server.ts';
 
 test('NATS_SERVER_BIN takes precedence over PATH', () => {

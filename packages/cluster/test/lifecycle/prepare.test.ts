@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { listenOnLoopback } from '@cairn/test/support/listen';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { prepareCluster } from '../../src/lifecycle/init.ts';
 

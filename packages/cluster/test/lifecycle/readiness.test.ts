@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:http';
+import { listenOnLoopback } from '@cairn/test/support/listen';
 import { afterEach, describe, expect, test } from 'vitest';
-import { listenOnLoopback } from '../../../../test/support/listen.ts';
 import { fetchReadiness, firstProblem, isOpen } from '../../src/lifecycle/readiness.ts';
 
 let server: Server | null = null;

@@ -4,10 +4,10 @@
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
 import { exitCodes } from '@cairn/transport';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn, recordingTerminal, run } from '../../../../test/support/session.ts';
 import { withProcessLock } from '../../src/directory/lock.ts';
 import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { rotateAll, unfinishedRotations } from '../../src/lifecycle/rotate-all.ts';

@@ -9,11 +9,11 @@ import {
   parseOrdererName,
 } from '@cairn/ledger';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { fatal } from '@cairn/test/support/fatal';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn } from '@cairn/test/support/session';
 import { exitCodes } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { fatal } from '../../../../test/support/fatal.ts';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn } from '../../../../test/support/session.ts';
 import { publicKeyOf } from '../../src/directory/keys.ts';
 
 /**

@@ -1,5 +1,5 @@
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { launch, stopProcess } from '../../src/directory/processes.ts';
 import { waitFor } from '../../src/lifecycle/start.ts';

@@ -10,9 +10,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { cairn, recordingTerminal, run } from '../../../../test/support/session.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { readHttpUsers } from '../../src/directory/user-lists.ts';
 import { initialise } from '../../src/lifecycle/init.ts';

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8 } from '@cairn/ledger';
+import { batchFrame, transactionBytes } from '@cairn/test/support/plain-nats';
+import { until } from '@cairn/test/support/until';
 import { type Bus, connectNatsBus } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { batchFrame, transactionBytes } from '../../../../test/support/plain-nats.ts';
-import { until } from '../../../../test/support/until.ts';
 import { RunningCluster } from '../support/running-cluster.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];

@@ -6,9 +6,9 @@
 import { AllowedHosts, startServer } from '@cairn/http';
 import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
+import type { MemoryBus } from '@cairn/test/support/memory';
+import { MemoryBroker } from '@cairn/test/support/memory';
 import { type BusMessage, headerNames, type Refusal, subjectsOf } from '@cairn/transport';
-import type { MemoryBus } from '../../../../test/support/memory.ts';
-import { MemoryBroker } from '../../../../test/support/memory.ts';
 import { Gateway, type GatewayOptions } from '../../src/gateway.ts';
 
 export const subjects = subjectsOf('cairn');

@@ -3,10 +3,10 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { canTrace } from '@cairn/test/support/sync-trace';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { canTrace } from '../../../../test/support/sync-trace.ts';
 import { BlockStore, DamagedBlock, type StoredBlock } from '../src/adapter/block-store.ts';
 
 const ENTRY_BYTES = 64;

@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { beforeEach, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { BlockStore, type StoredBlock } from '../src/adapter/block-store.ts';
 
 let directory: string;

@@ -6,15 +6,15 @@ import { copyFileSync, mkdirSync, readFileSync, realpathSync, writeFileSync } fr
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { startCluster, type TestCluster } from '@cairn/test/support/cluster';
+import { cairn, cairnProgram } from '@cairn/test/support/command';
+import { type GuardedProcess, startGuarded } from '@cairn/test/support/guarded-process';
+import { canTrace, checkSyncs, traceOptions } from '@cairn/test/support/sync-trace';
+import { until } from '@cairn/test/support/until';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { releasedCode } from '../../../../test/releases/released-code.ts';
-import { startCluster, type TestCluster } from '../../../../test/support/cluster.ts';
-import { cairn, cairnProgram } from '../../../../test/support/command.ts';
-import { type GuardedProcess, startGuarded } from '../../../../test/support/guarded-process.ts';
-import { canTrace, checkSyncs, traceOptions } from '../../../../test/support/sync-trace.ts';
-import { until } from '../../../../test/support/until.ts';
 import { readEnvelope } from '../src/envelopes.ts';
 import { certify, type Owner } from './support/certificates.ts';
 import {

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ColumnIds, headerNameIn } from '../src/column-ids.ts';
 import { openLines } from '../src/line-input.ts';
 

@@ -1,8 +1,8 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ContentIds } from '../src/import-ids.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 

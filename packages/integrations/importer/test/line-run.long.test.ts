@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChannelClient, Outcome, Submission } from '@cairn/client';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { refusal } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ContentIds } from '../src/import-ids.ts';
 import { openLines } from '../src/line-input.ts';
 import { LineRun } from '../src/line-run.ts';

@@ -4,8 +4,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { normalizeRecord } from '../src/cells.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 
 function open(name: string, text: string, options: LineOptions) {

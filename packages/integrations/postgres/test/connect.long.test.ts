@@ -2,13 +2,13 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { makeAuthority } from '../../../../test/support/authority.ts';
+import { makeAuthority } from '@cairn/test/support/authority';
 import {
   findPostgres,
   type PostgresServer,
   startPostgres,
-} from '../../../../test/support/postgres-server.ts';
+} from '@cairn/test/support/postgres-server';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { arrayOf } from '../src/database.ts';
 import { Database, explained, type PostgresError } from '../src/index.ts';
 

@@ -1,7 +1,8 @@
 /** Tests which data survives a database crash. */
+
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 describe.skipIf(findPostgres() === null)('a database that crashes', () => {

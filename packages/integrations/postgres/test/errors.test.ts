@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { makeAuthority } from '@cairn/test/support/authority';
+import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
+import { listenDuringTest } from '@cairn/test/support/listen';
 import { expect, onTestFinished, test } from 'vitest';
-import { makeAuthority } from '../../../../test/support/authority.ts';
-import { makeGuardedDirectory } from '../../../../test/support/guarded-directory.ts';
-import { listenDuringTest } from '../../../../test/support/listen.ts';
 import { Database } from '../src/database.ts';
 import { explained, isTransient } from '../src/errors.ts';
 import { checkSchemaName } from '../src/schema.ts';

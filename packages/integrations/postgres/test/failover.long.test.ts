@@ -2,9 +2,10 @@
  * Failover to a replica that lacks commits: the database goes back in time, but the ledger does
  * not.
  */
+
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 const UNIQUE_VIOLATION = '23505';

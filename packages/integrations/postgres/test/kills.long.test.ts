@@ -5,11 +5,11 @@
  * `KILLS=100` runs longer.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import type { GuardedProcess } from '@cairn/test/support/guarded-process';
+import { findPostgres, hasPgBouncer } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { GuardedProcess } from '../../../../test/support/guarded-process.ts';
-import { findPostgres, hasPgBouncer } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Database, verifyTables } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
 

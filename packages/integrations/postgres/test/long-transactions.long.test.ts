@@ -3,9 +3,9 @@
  * right position.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 /** Set `ROWS=1000000` to test with a million rows. */

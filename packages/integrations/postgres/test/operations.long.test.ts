@@ -1,11 +1,11 @@
 /** What `cairn postgres --operations-port` reports to Prometheus and probes during failures. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { GuardedProcess } from '@cairn/test/support/guarded-process';
+import { parseMetrics } from '@cairn/test/support/metrics';
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { GuardedProcess } from '../../../../test/support/guarded-process.ts';
-import { parseMetrics } from '../../../../test/support/metrics.ts';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { blocksBehind, type TablesStatus } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
 

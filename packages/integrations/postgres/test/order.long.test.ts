@@ -3,10 +3,10 @@
  * for a longer run.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { cairn } from '@cairn/test/support/command';
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { cairn } from '../../../../test/support/command.ts';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 const kills = Number(process.env.KILLS ?? 2);

@@ -6,11 +6,11 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { cairn } from '@cairn/test/support/command';
+import type { GuardedProcess } from '@cairn/test/support/guarded-process';
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { cairn } from '../../../../test/support/command.ts';
-import type { GuardedProcess } from '../../../../test/support/guarded-process.ts';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 const page = readFileSync(

@@ -1,10 +1,10 @@
 /** Under each unusual but legitimate setting, the connector either works or names the setting. */
 import { connect, createServer, type Socket } from 'node:net';
+import { cairn } from '@cairn/test/support/command';
+import { listenDuringTest } from '@cairn/test/support/listen';
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { cairn } from '../../../../test/support/command.ts';
-import { listenDuringTest } from '../../../../test/support/listen.ts';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Database, tablesStatus } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
 

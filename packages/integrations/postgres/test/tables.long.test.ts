@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
+import { cairn } from '@cairn/test/support/command';
+import { findPostgres, hasPgBouncer } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { cairn } from '../../../../test/support/command.ts';
-import { findPostgres, hasPgBouncer } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { checkSchemaName, Database } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
 

@@ -1,8 +1,8 @@
 /** A schema that release 0.5 created is verified as it is, and upgraded in place. */
 import { readFileSync } from 'node:fs';
+import { findPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findPostgres } from '../../../../test/support/postgres-server.ts';
-import { until } from '../../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 const oldSchema = readFileSync(new URL('support/schema-0.5.sql', import.meta.url), 'utf8');

@@ -11,18 +11,13 @@ import {
   type SignedCheckpoint,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { type HandleLog, LOG_TOKEN, serving, startLog } from '@cairn/test/support/log-server';
+import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
+import { channelWithoutHandover } from '@cairn/test/support/recovered-channel';
+import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
+import { until } from '@cairn/test/support/until';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import {
-  type HandleLog,
-  LOG_TOKEN,
-  serving,
-  startLog,
-} from '../../../../test/support/log-server.ts';
-import { answersOf, ModelChannel } from '../../../../test/support/model-channel.ts';
-import { channelWithoutHandover } from '../../../../test/support/recovered-channel.ts';
-import { cairn, recordingTerminal, run } from '../../../../test/support/session.ts';
-import { until } from '../../../../test/support/until.ts';
 import { checkpointPath, serveWitness, textAnswer } from '../src/server.ts';
 import { proveWithWitness } from '../src/witnessed-proof.ts';
 

@@ -9,8 +9,8 @@ import {
   orThrow,
   treeRoot,
 } from '@cairn/ledger';
+import { ModelChannel, signerOf, signerOfNode } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
-import { ModelChannel, signerOf, signerOfNode } from '../../../../test/support/model-channel.ts';
 import { expectReturned } from '../expect-code.ts';
 import { crypto } from '../sample.ts';
 

@@ -48,7 +48,7 @@ import {
   utf8,
   type Verifier,
 } from '@cairn/ledger';
-// biome-ignore lint/correctness/noUndeclaredDependencies: hundreds of histories need the fast signatures of Node.js
+// Hundreds of histories need the fast signatures of Node.js.
 import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 

@@ -22,15 +22,15 @@ import {
   utf8,
   type VerifiedProof,
 } from '@cairn/ledger';
-import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
 import {
   firstVoters,
   ModelChannel,
   signerOf,
   signerOfNode,
   type Voter,
-} from '../../../../test/support/model-channel.ts';
+} from '@cairn/test/support/model-channel';
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
 import { expectReturned } from '../expect-code.ts';
 import { crypto } from '../sample.ts';
 

@@ -7,8 +7,8 @@ import {
   type Root,
   type VerifiedProof,
 } from '@cairn/ledger';
+import { ModelChannel, stateOf, type Voter } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
-import { ModelChannel, stateOf, type Voter } from '../../../../test/support/model-channel.ts';
 import { expectReturned } from '../expect-code.ts';
 import { crypto } from '../sample.ts';
 

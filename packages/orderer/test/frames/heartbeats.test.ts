@@ -1,6 +1,6 @@
+import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { encodeHeartbeatFrames } from '../../../../test/support/heartbeat-frames.ts';
 import { envelopeBytes } from '../../src/frames/envelope.ts';
 import { decodeHeartbeats, type Heartbeat, NO_START, openFrame } from '../../src/frames/index.ts';
 import { changedAt, channelId, directory, node } from './arbitraries.ts';

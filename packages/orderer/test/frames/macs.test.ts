@@ -4,10 +4,10 @@ import { createHmac, hkdfSync } from 'node:crypto';
 import { BODY_OFFSET } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
+import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import { type Payload, whole } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { encodeHeartbeatFrames } from '../../../../test/support/heartbeat-frames.ts';
 import {
   type AuthenticatedFrame,
   addMacs,

@@ -13,9 +13,9 @@ import {
   openDataDirectory,
   openLmdbDisk,
 } from '@cairn/store';
+import { flipBits, readDataFile } from '@cairn/test/support/bit-flips';
+import { fatal } from '@cairn/test/support/fatal';
 import { expect } from 'vitest';
-import { flipBits, readDataFile } from '../../../../test/support/bit-flips.ts';
-import { fatal } from '../../../../test/support/fatal.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './memory-cluster.ts';
 
 export const CHANNEL = 'mychannel';

@@ -3,8 +3,8 @@
  * key.
  */
 import { toHex } from '@cairn/ledger';
+import { type attacks, hostileFrames } from '@cairn/test/support/hostile-frames';
 import { expect } from 'vitest';
-import { type attacks, hostileFrames } from '../../../../test/support/hostile-frames.ts';
 import { MemoryCluster, subjects } from './memory-cluster.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;

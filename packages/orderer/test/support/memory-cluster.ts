@@ -16,11 +16,11 @@ import {
   utf8Decode,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { Forger } from '@cairn/test/support/forged-frames';
+import type { MemoryBus } from '@cairn/test/support/memory';
+import { MemoryBroker, MemoryDisk } from '@cairn/test/support/memory';
+import { MemoryArchive } from '@cairn/test/support/memory-archive';
 import { type Bus, type BusMessage, type Payload, subjectsOf } from '@cairn/transport';
-import { Forger } from '../../../../test/support/forged-frames.ts';
-import type { MemoryBus } from '../../../../test/support/memory.ts';
-import { MemoryBroker, MemoryDisk } from '../../../../test/support/memory.ts';
-import { MemoryArchive } from '../../../../test/support/memory-archive.ts';
 import type { Channel } from '../../src/channel/channel.ts';
 import type { FrameNumbers } from '../../src/frames/index.ts';
 import { Orderer, type OrdererOptions } from '../../src/orderer.ts';

@@ -3,6 +3,7 @@
  * again.
  */
 import { encodeKey, type Member, type OrdererName } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { expect } from 'vitest';
 import { MemoryCluster, subjects } from './memory-cluster.ts';
 import { changeTo } from './settings.ts';
@@ -81,4 +82,32 @@ export function demote(cluster: MemoryCluster, name: string): void {
     members.map((member) => (member.name === name ? { ...member, role: 'learner' } : member)),
   );
   cluster.world.runFor(1_000);
+}
+
+/** Waits until these are the voters, and no membership change is in progress. */
+export function awaitVoters(cluster: MemoryCluster, names: readonly string[]): void {
+  const isDone = () => {
+    const leader = cluster.leader();
+    if (leader === null) return false;
+    const { nodes, outgoing } = cluster.channelOf(leader.name).config;
+    const voters = nodes.filter(({ votes }) => votes).map(({ name }) => name);
+    return outgoing.length === 0 && voters.toSorted().join() === names.toSorted().join();
+  };
+  expect(cluster.world.runUntil(isDone, 60_000), `voters are ${names}`).toBe(true);
+}
+
+/** Gives the orderer a new key and an empty data directory. */
+export function rotateKey(cluster: MemoryCluster, name: string, names: readonly string[]): void {
+  const others = names.filter((each) => each !== name);
+  changeMembers(cluster, (members) => members.filter((member) => member.name !== name));
+  awaitVoters(cluster, others);
+  cluster.kill(name);
+  cluster.wipe(name);
+  const node = cluster.node(name);
+  node.signer = nodeCrypto.createSigner(cluster.world.random.bytes(32));
+  cluster.start(name);
+  const key = encodeKey(node.signer.publicKey);
+  const member = { name: name as OrdererName, key, role: 'voter' } as const;
+  changeMembers(cluster, (members) => [...members, member]);
+  awaitVoters(cluster, names);
 }

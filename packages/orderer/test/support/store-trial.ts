@@ -27,15 +27,15 @@ import {
   StoreError,
   verifyStore,
 } from '@cairn/store';
-import { readDataFile, seededBelow } from '../../../../test/support/bit-flips.ts';
-import { fatal } from '../../../../test/support/fatal.ts';
+import { readDataFile, seededBelow } from '@cairn/test/support/bit-flips';
+import { fatal } from '@cairn/test/support/fatal';
 import {
   applyDamage,
   chooseDamage,
   type Damage,
   type PageMap,
   pageMapOf,
-} from '../../../../test/support/page-damage.ts';
+} from '@cairn/test/support/page-damage';
 import { CHANNEL, createDataFile } from './damage-trial.ts';
 import { MemoryCluster, subjects } from './memory-cluster.ts';
 

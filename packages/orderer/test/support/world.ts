@@ -3,7 +3,7 @@
  * everything.
  */
 
-import { sfc32 } from '../../../../test/support/sfc32.ts';
+import { sfc32 } from '@cairn/test/support/sfc32';
 import type { Clock, Random } from '../../src/ports.ts';
 
 export function seededRandom(seed: number): Random {

@@ -6,21 +6,12 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { rolldown } from 'rolldown';
 
 const LMDB = createRequire(import.meta.url).resolve('lmdb');
-
-/** A temporary directory that is removed after the test file. */
-export function temporaryDirectory(onEnd: (clean: () => void) => void): string {
-  const directory = mkdtempSync(join(tmpdir(), 'cairn-store-'));
-  onEnd(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 /** `lmdb` is the path of the module that the child loads as LMDB. */
 export async function bundleChild(name: string, directory: string, lmdb = LMDB): Promise<string> {

@@ -1,8 +1,8 @@
 /** A channel in memory whose id index can be compared with a plain map. */
 import { createHash } from 'node:crypto';
 import type { Index, Term } from '@cairn/raft';
+import { MemoryDisk } from '@cairn/test/support/memory';
 import { expect } from 'vitest';
-import { MemoryDisk } from '../../../../test/support/memory.ts';
 import { readStoreRecord } from '../../src/catalog.ts';
 import { manifestKey } from '../../src/id-index/manifest.ts';
 import {

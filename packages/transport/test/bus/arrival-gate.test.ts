@@ -1,6 +1,6 @@
+import { SubjectTable } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SubjectTable } from '../../../../test/support/memory.ts';
 import {
   assertSubject,
   isReplySubject,

@@ -1,8 +1,8 @@
+import { encodeHeaders } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { headers as createHeaders } from 'nats';
 import { MsgHdrsImpl } from 'nats/lib/nats-base-client/headers.js';
 import { expect, test } from 'vitest';
-import { encodeHeaders } from '../../../../test/support/memory.ts';
 import { headerBytesOf, ReceivedMessage } from '../../src/bus/headers.ts';
 
 const headersIn = (block: Uint8Array) =>

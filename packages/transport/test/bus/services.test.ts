@@ -1,5 +1,5 @@
+import { createMemoryBroker } from '@cairn/test/support/memory';
 import { expect, test } from 'vitest';
-import { createMemoryBroker } from '../../../../test/support/memory.ts';
 import type { BusMessage, ServiceRequest } from '../../src/index.ts';
 import { bytesOf, serviceAt, textOf } from './bus-conformance.ts';
 

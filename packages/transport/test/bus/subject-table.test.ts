@@ -1,6 +1,6 @@
+import { matchesSubject, SubjectTable } from '@cairn/test/support/memory';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { matchesSubject, SubjectTable } from '../../../../test/support/memory.ts';
 import { assertSubject } from '../../src/bus/arrival-gate.ts';
 
 test.each([

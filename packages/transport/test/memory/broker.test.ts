@@ -1,5 +1,5 @@
+import { createMemoryBroker, type MemoryDelivery } from '@cairn/test/support/memory';
 import { expect, test } from 'vitest';
-import { createMemoryBroker, type MemoryDelivery } from '../../../../test/support/memory.ts';
 import {
   clientPermissions,
   inboxPrefixOf,

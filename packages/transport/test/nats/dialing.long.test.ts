@@ -4,14 +4,14 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
+import { makeAuthority } from '@cairn/test/support/authority';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { listenDuringTest } from '@cairn/test/support/listen';
+import { startNatsServer } from '@cairn/test/support/nats-server';
+import { findFreePorts } from '@cairn/test/support/ports';
+import { until } from '@cairn/test/support/until';
 import { connect as connectBare } from 'nats';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { makeAuthority } from '../../../../test/support/authority.ts';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { listenDuringTest } from '../../../../test/support/listen.ts';
-import { startNatsServer } from '../../../../test/support/nats-server.ts';
-import { findFreePorts } from '../../../../test/support/ports.ts';
-import { until } from '../../../../test/support/until.ts';
 import { type Bus, connectNatsBus, lookAtNats, type NatsBusOptions } from '../../src/index.ts';
 import { bytesOf, settled } from '../bus/bus-conformance.ts';
 
@@ -34,10 +34,7 @@ async function listen(server: ReturnType<typeof createServer>): Promise<number> 
   return listenDuringTest(server);
 }
 
-function createAuthority() {
-  const directory = temporaryFolder();
-  return makeAuthority(directory);
-}
+const createAuthority = () => makeAuthority(temporaryFolder());
 
 test('a name in /etc/hosts does not depend on DNS', async () => {
   const { port } = await startServer();

@@ -13,9 +13,9 @@ import {
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { listenOnLoopback } from '@cairn/test/support/listen';
+import { startNatsServer } from '@cairn/test/support/nats-server';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { listenOnLoopback } from '../../../../test/support/listen.ts';
-import { startNatsServer } from '../../../../test/support/nats-server.ts';
 import {
   certificateFileExpiresMs,
   connectNatsBus,

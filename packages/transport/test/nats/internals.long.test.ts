@@ -2,11 +2,12 @@
  * The optimizations must preserve the library's content and order. The same messages go through the
  * real parser in random chunks, and through a real server in bursts and across a lost connection.
  */
+
+import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
 import fc from 'fast-check';
 import { connect as connectBare, headers as createHeaders } from 'nats';
 import { Kind, Parser } from 'nats/lib/nats-base-client/parser.js';
 import { afterEach, describe, expect, test } from 'vitest';
-import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
 import { type Bus, type BusMessage, connectNatsBus } from '../../src/index.ts';
 import { type NatsProtocol, patchNatsLibrary } from '../../src/nats/internals.ts';
 import { eventually, settled } from '../bus/bus-conformance.ts';

@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { temporaryFolder } from '@cairn/test/support/folder';
+import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
+import { createNkey, type Nkey } from '@cairn/test/support/nkey';
+import { errorOf } from '@cairn/test/support/rejection';
 import { connect as connectBare, type MsgHdrs, nkeyAuthenticator } from 'nats';
 import { afterEach, describe, expect, test } from 'vitest';
-import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
-import { createNkey, type Nkey } from '../../../../test/support/nkey.ts';
 import {
   type Bus,
-  CairnError,
   clientPermissions,
   connectNatsBus,
   inboxPrefixOf,
@@ -137,15 +137,6 @@ async function sendHostile(url: string, messages: readonly HostileMessage[]): Pr
   }
   await bare.flush();
   await bare.close();
-}
-
-async function errorOf(attempt: Promise<unknown>): Promise<CairnError> {
-  const error = await attempt.then(
-    () => null,
-    (reason: unknown) => reason,
-  );
-  if (error instanceof CairnError) return error;
-  throw new Error(`expected a CairnError, got ${String(error)}`);
 }
 
 describe('connecting', () => {

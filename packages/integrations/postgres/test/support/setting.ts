@@ -1,17 +1,13 @@
 /** A real PostgreSQL server, a real cluster and a connector, for this package's tests. */
 import { join } from 'node:path';
 import type { ChannelClient } from '@cairn/client';
+import { type ClusterOptions, startCluster, type TestCluster } from '@cairn/test/support/cluster';
+import { cairnProgram, environmentWithoutSettings } from '@cairn/test/support/command';
+import { type GuardedProcess, startGuarded } from '@cairn/test/support/guarded-process';
+import { type PostgresServer, startPostgres } from '@cairn/test/support/postgres-server';
+import { until } from '@cairn/test/support/until';
 import pg from 'pg';
 import { onTestFinished } from 'vitest';
-import {
-  type ClusterOptions,
-  startCluster,
-  type TestCluster,
-} from '../../../../../test/support/cluster.ts';
-import { cairnProgram, environmentWithoutSettings } from '../../../../../test/support/command.ts';
-import { type GuardedProcess, startGuarded } from '../../../../../test/support/guarded-process.ts';
-import { type PostgresServer, startPostgres } from '../../../../../test/support/postgres-server.ts';
-import { until } from '../../../../../test/support/until.ts';
 import { Database, runPostgres, type TablesAudit, verifyTables } from '../../src/index.ts';
 
 export interface KeepOptions {
