@@ -99,6 +99,13 @@ describe('source files', () => {
     expect(places.map(({ path }) => path)).toEqual([]);
   });
 
+  test('in packages do not search error messages for words', () => {
+    const search =
+      /\bmessage(\.(includes|match|replace(All)?|(starts|ends)With)\(| [!=]== )['/][^'/]*[a-z]{3}|[a-z]{3}\/i?\.(test|exec)\([\w.]*message\)/;
+    const found = packageSources.filter(({ text }) => search.test(text)).map(({ path }) => path);
+    expect(found.sort()).toEqual(Object.keys(exceptions.messageReaders).sort());
+  });
+
   test('in packages do not use the console', () => {
     const written = placesOf(
       packageSources,

@@ -107,3 +107,14 @@ export const foreignNames: Exceptions = {
   PreferredMaxBytes: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
   AbsoluteMaxBytes: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
 };
+
+/** Files that search a message for words, because the error has no field with the same fact. */
+export const messageReaders: Exceptions = {
+  'packages/cli/src/command.ts': "zod's issues",
+  'packages/cli/src/commands/fabric.ts': 'the parse error of a leader from an older release',
+  'packages/cli/src/doctor/nats.ts': 'an expiry, which OpenSSL or the NATS server may report',
+  'packages/client/src/read/verify-proof.ts': 'the SyntaxError of parseEditedJson',
+  'packages/integrations/postgres/src/database.ts': 'errors of `pg` that have no code',
+  'packages/platform/src/edited-json.ts': 'the SyntaxError of JSON.parse',
+  'packages/settings/src/issues.ts': "zod's issues",
+};
