@@ -32,6 +32,7 @@ COPY packages/integrations/archiver/package.json packages/integrations/archiver/
 COPY packages/integrations/witness/package.json packages/integrations/witness/
 COPY packages/integrations/importer/package.json packages/integrations/importer/
 COPY packages/cluster/package.json packages/cluster/
+COPY packages/command/package.json packages/command/
 COPY packages/cli/package.json packages/cli/
 COPY packages/testing/package.json packages/testing/
 COPY grafana/package.json grafana/

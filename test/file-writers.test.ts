@@ -19,7 +19,7 @@ function writersIn(text: string): string[] {
 
 const allowed = {
   // Probes whether standard output is still open.
-  'packages/cli/src/output-reader.ts': ['writeSync'],
+  'packages/command/src/output-reader.ts': ['writeSync'],
   // Creates a short alias for a socket in a private temporary directory.
   'packages/platform/src/folder-lock.ts': ['mkdtempSync', 'rmSync', 'symlinkSync'],
   // Extends LMDB's own file.

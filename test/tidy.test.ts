@@ -169,6 +169,14 @@ describe('packages', () => {
     expect(allowedImports('orderer')).toEqual(['ledger', 'platform', 'raft', 'store', 'transport']);
   });
 
+  test('of integrations use the server and the command line only in their commands', () => {
+    const allowed = [...packagesAt('Utilities'), 'client', ...allowedImports('client')];
+    const others = packageSources
+      .filter(({ path }) => /^packages\/integrations\/\w+\/src\/(?!command)/.test(path))
+      .flatMap(specifiersIn);
+    expect(cairnPackagesIn(others).filter((name) => !allowed.includes(name))).toEqual([]);
+  });
+
   test('import each other only through their exports', () => {
     const inside = sources.flatMap((source) => {
       const packageName = /^[^/]+(\/integrations)?(\/[^/]+)?/.exec(source.path)![0];

@@ -168,10 +168,9 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
   cli: [
     /^(index|main|write-schemas)\.ts$/,
     /^(commands|tour)\//,
-    /^((doctor|logs)\/|postgres)/,
+    /^(doctor|logs)\//,
     /^verify\//,
     /^channel-changes\//,
-    /^(command|command-line|confirm|connection|options|typed-commands)\.ts$/,
     /^[a-z-]+\.ts$/,
   ],
   cluster: [

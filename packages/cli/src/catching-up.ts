@@ -1,10 +1,10 @@
 /** Computes the rate and ETA of members that are catching up, from recent cluster statuses. */
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import { columns } from '@cairn/command/present';
+import { formatTimeLeft } from '@cairn/command/progress';
+import { paint } from '@cairn/command/terminal';
 import { formatNumber } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
-import { columns } from './present.ts';
-import { formatTimeLeft } from './progress.ts';
-import { paint } from './terminal.ts';
 
 interface Sample {
   readonly atMs: number;

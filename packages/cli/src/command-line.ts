@@ -5,7 +5,6 @@
 
 import { parseArgs } from 'node:util';
 import { nearestOf } from '@cairn/client';
-import { usageError } from '@cairn/toolkit';
 import {
   type Command,
   type Named,
@@ -13,12 +12,13 @@ import {
   type RawValues,
   readOptionText,
   valuesOf,
-} from './command.ts';
-import { labelOf } from './modes.ts';
-import { columns } from './present.ts';
-import { OVERRIDABLE } from './released-flags.ts';
-import type { Terminal } from './terminal.ts';
-import { quotedCommand, typedCommand, withTypedCommands } from './typed-commands.ts';
+} from '@cairn/command';
+import { labelOf } from '@cairn/command/modes';
+import { columns } from '@cairn/command/present';
+import { OVERRIDABLE } from '@cairn/command/released-flags';
+import type { Terminal } from '@cairn/command/terminal';
+import { quotedCommand, typedCommand, withTypedCommands } from '@cairn/command/typed-commands';
+import { usageError } from '@cairn/toolkit';
 
 export type Parsed =
   | {

@@ -6,17 +6,17 @@
 import { localClusterDirectory } from '@cairn/client';
 import { ForkError } from '@cairn/client/verification';
 import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
+import { type Named, type Session, show } from '@cairn/command';
+import { processTerminal, type Terminal, withoutColor } from '@cairn/command/terminal';
+import { withTypedCommands } from '@cairn/command/typed-commands';
 import { variableIn } from '@cairn/platform';
 import { describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
 import { CairnError, exitCodes } from '@cairn/transport';
-import { type Named, type Session, show } from './command.ts';
 import { parseCommandLine } from './command-line.ts';
 import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
-import { processTerminal, type Terminal, withoutColor } from './terminal.ts';
-import { withTypedCommands } from './typed-commands.ts';
 
 function namesForCompletion(
   { environment }: Terminal,

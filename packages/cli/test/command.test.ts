@@ -1,8 +1,8 @@
+import { defineCommand, readOptionText, valuesOf } from '@cairn/command';
+import { option, setting, text, wholeNumber } from '@cairn/command/options';
 import { recordingTerminal } from '@cairn/test/support/session';
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { defineCommand, readOptionText, valuesOf } from '../src/command.ts';
-import { option, setting, text, wholeNumber } from '../src/options.ts';
 
 const command = defineCommand({
   name: 'sample',

@@ -1,11 +1,11 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { type ConnectionInput, targetOf } from '@cairn/command/connection';
 import { encodeSeed } from '@cairn/ledger';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { startNatsServer } from '@cairn/test/support/nats-server';
 import { cairn, recordingTerminal } from '@cairn/test/support/session';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { type ConnectionInput, targetOf } from '../src/connection.ts';
 
 const SEED = encodeSeed(new Uint8Array(32).fill(3));
 const CREDS = `-----BEGIN NATS USER JWT-----\nabc\n-----END-----\n${SEED}\n`;

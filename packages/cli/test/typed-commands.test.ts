@@ -1,10 +1,10 @@
 import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { cairnExecutable } from '@cairn/cluster';
+import { shellWord } from '@cairn/command';
+import { startOf, typedCommand, withTypedCommands } from '@cairn/command/typed-commands';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { shellWord } from '../src/command.ts';
-import { startOf, typedCommand, withTypedCommands } from '../src/typed-commands.ts';
 
 function folderWith(link: string, target: string): string {
   const folder = realpathSync(temporaryFolder());

@@ -5,9 +5,9 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { archiveFiles } from '@cairn/archiver/files';
 import { connect } from '@cairn/client';
 import { AllowedHosts, startServer } from '@cairn/http';
+import { archiveFiles } from '@cairn/test/support/archive-files';
 import { cairnHere } from '@cairn/test/support/command';
 import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
 import { startGuarded } from '@cairn/test/support/guarded-process';

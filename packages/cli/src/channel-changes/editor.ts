@@ -5,6 +5,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { dirname } from 'node:path';
+import type { Session } from '@cairn/command';
 import { removeTree, writeFile } from '@cairn/platform/files';
 import {
   CommandError,
@@ -14,7 +15,6 @@ import {
   usageError,
 } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
-import type { Session } from '../command.ts';
 
 export interface EditedText {
   readonly name: string;

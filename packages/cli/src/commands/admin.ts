@@ -1,12 +1,12 @@
 /** `cairn admin`: sets who can change a channel and how many signatures a change needs. */
 
 import { type ClusterDirectory, keyOf, loadSigners, resolveSigningKeys } from '@cairn/cluster';
+import { defineCommand } from '@cairn/command';
+import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
+import { argument, channelOption, list, option, wholeNumber } from '@cairn/command/options';
 import type { AdminPolicy, Policies } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { policyAction, policyOptions, withPolicies } from '../channel-changes/change-command.ts';
-import { defineCommand } from '../command.ts';
-import { argument, channelOption, list, option, wholeNumber } from '../options.ts';
 
 const schema = z.object({
   action: policyAction,

@@ -10,13 +10,8 @@ import {
   requestLong,
   requireOrderer,
 } from '@cairn/cluster';
-import { realRandom } from '@cairn/platform';
-import { drawDirectory, LOST_RECORDS, type Restored, restoreData, StoreError } from '@cairn/store';
-import { refused, usageError } from '@cairn/toolkit';
-import type { BackupReply } from '@cairn/transport';
-import { z } from 'zod';
-import { defineCommand, shellWord } from '../command.ts';
-import { withAdministration } from '../connection.ts';
+import { defineCommand, shellWord } from '@cairn/command';
+import { withAdministration } from '@cairn/command/connection';
 import {
   argument,
   commonOptions,
@@ -27,10 +22,15 @@ import {
   ordererArgument,
   setting,
   toggle,
-} from '../options.ts';
-import { tick } from '../present.ts';
-import { withProgress } from '../progress.ts';
-import { withTypedCommands } from '../typed-commands.ts';
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import { withProgress } from '@cairn/command/progress';
+import { withTypedCommands } from '@cairn/command/typed-commands';
+import { realRandom } from '@cairn/platform';
+import { drawDirectory, LOST_RECORDS, type Restored, restoreData, StoreError } from '@cairn/store';
+import { refused, usageError } from '@cairn/toolkit';
+import type { BackupReply } from '@cairn/transport';
+import { z } from 'zod';
 
 export const backupCommand = defineCommand({
   name: 'orderer backup',

@@ -1,10 +1,9 @@
 /** `cairn channel`: creates channels and changes their settings at run time. */
 
 import { readChangeFile } from '@cairn/cluster';
-import { usageError } from '@cairn/toolkit';
-import { z } from 'zod';
-import { changeOptions, outOption } from '../channel-changes/change-command.ts';
-import { type CommandSession, defineCommand, type Result } from '../command.ts';
+import { type CommandSession, defineCommand, type Result } from '@cairn/command';
+import { changeOptions, outOption } from '@cairn/command/change-command';
+import { createChannels, readDefinitions } from '@cairn/command/create-channels';
 import {
   argument,
   connectionOptions,
@@ -15,7 +14,9 @@ import {
   setting,
   toggle,
   wholeNumber,
-} from '../options.ts';
+} from '@cairn/command/options';
+import { usageError } from '@cairn/toolkit';
+import { z } from 'zod';
 import {
   applyConfig,
   diffConfig,
@@ -25,7 +26,6 @@ import {
   showConfig,
   signConfig,
 } from './channel/config.ts';
-import { createChannels, readDefinitions } from './channel/create.ts';
 import { removeChannel } from './channel/remove.ts';
 import { listChannels, showChannel, showPolicy } from './channel/show.ts';
 import { showState } from './channel/state.ts';

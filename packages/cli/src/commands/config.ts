@@ -2,11 +2,8 @@
 
 import { hasLogin, localClusterDirectory } from '@cairn/client';
 import { ordererVariables, requireOrderer } from '@cairn/cluster';
-import { settingsInUse } from '@cairn/daemon/config';
-import { withoutSecrets } from '@cairn/transport';
-import { z } from 'zod';
-import { type Command, type CommandSession, defineCommand } from '../command.ts';
-import { targetOf } from '../connection.ts';
+import { type Command, type CommandSession, defineCommand } from '@cairn/command';
+import { targetOf } from '@cairn/command/connection';
 import {
   argument,
   connectionOptions,
@@ -14,9 +11,12 @@ import {
   optionalOrdererArgument,
   optionalText,
   setting,
-} from '../options.ts';
-import { columns } from '../present.ts';
-import { paint } from '../terminal.ts';
+} from '@cairn/command/options';
+import { columns } from '@cairn/command/present';
+import { paint } from '@cairn/command/terminal';
+import { settingsInUse } from '@cairn/daemon/config';
+import { withoutSecrets } from '@cairn/transport';
+import { z } from 'zod';
 
 const schema = z.object({
   action: argument(

@@ -1,9 +1,13 @@
 /** `cairn doctor`: checks an installation without changing anything. */
 
+import { defineCommand } from '@cairn/command';
+import { connectionOptions, optionalText, setting } from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import { paint } from '@cairn/command/terminal';
+import { withTypedCommands } from '@cairn/command/typed-commands';
 import { formatCount } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand } from '../command.ts';
 import { examine } from '../doctor/examine.ts';
 import {
   type CollapsedFinding,
@@ -11,10 +15,6 @@ import {
   type Finding,
   isProblem,
 } from '../doctor/finding.ts';
-import { connectionOptions, optionalText, setting } from '../options.ts';
-import { tick } from '../present.ts';
-import { paint } from '../terminal.ts';
-import { withTypedCommands } from '../typed-commands.ts';
 
 const NAMES_MAX = 5;
 

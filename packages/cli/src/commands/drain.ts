@@ -1,12 +1,12 @@
 /** `cairn orderer drain` and `undrain`: move leadership off an orderer, and allow it back. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestFrom } from '@cairn/cluster';
+import { defineCommand, type Session } from '@cairn/command';
+import { withAdministration } from '@cairn/command/connection';
+import { connectionOptions, ordererArgument } from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
 import { cairnError, type DrainReply, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand, type Session } from '../command.ts';
-import { withAdministration } from '../connection.ts';
-import { connectionOptions, ordererArgument } from '../options.ts';
-import { tick } from '../present.ts';
 
 const schema = z.object({ orderer: ordererArgument, ...connectionOptions });
 

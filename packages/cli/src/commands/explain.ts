@@ -1,12 +1,12 @@
 /** `cairn explain`: prints entries from the error table. */
 
+import { defineCommand } from '@cairn/command';
+import { argument, jsonOption } from '@cairn/command/options';
+import { paint } from '@cairn/command/terminal';
+import { withTypedCommands } from '@cairn/command/typed-commands';
 import { notFound } from '@cairn/toolkit';
 import { errorCodes, errorRow, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand } from '../command.ts';
-import { argument, jsonOption } from '../options.ts';
-import { paint } from '../terminal.ts';
-import { withTypedCommands } from '../typed-commands.ts';
 
 export const explainCommand = defineCommand({
   name: 'explain',

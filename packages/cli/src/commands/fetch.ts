@@ -7,15 +7,22 @@ import {
   jsonOfCommitted,
   type VerifiedBlock,
 } from '@cairn/client';
+import { defineCommand, type Result } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import {
+  argument,
+  blockName,
+  channelOption,
+  connectionOptions,
+  option,
+  text,
+} from '@cairn/command/options';
+import { blockView, transactionView } from '@cairn/command/present';
+import type { Terminal } from '@cairn/command/terminal';
 import { writeOutput } from '@cairn/platform/files';
 import { nameSchema } from '@cairn/settings';
 import { formatCount, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand, type Result } from '../command.ts';
-import { withConnection } from '../connection.ts';
-import { argument, blockName, channelOption, connectionOptions, option, text } from '../options.ts';
-import { blockView, transactionView } from '../present.ts';
-import type { Terminal } from '../terminal.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;
 

@@ -1,15 +1,21 @@
 /** `cairn follow` prints verified blocks as they are committed, in order and exactly once. */
 
+import { defineCommand } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import {
+  blockName,
+  channelOption,
+  connectionOptions,
+  option,
+  wholeNumber,
+} from '@cairn/command/options';
+import { blockLine } from '@cairn/command/present';
+import type { Terminal } from '@cairn/command/terminal';
 import { type Cancellable, type Clock, realClock } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { type Bus, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand } from '../command.ts';
-import { withConnection } from '../connection.ts';
-import { blockName, channelOption, connectionOptions, option, wholeNumber } from '../options.ts';
-import { blockLine } from '../present.ts';
 import { timeSchema } from '../since.ts';
-import type { Terminal } from '../terminal.ts';
 
 const afterSchema = z
   .string()

@@ -5,13 +5,8 @@
  * streams and stop it.
  */
 import type { Connection } from '@cairn/cluster';
-import { logLevels } from '@cairn/daemon/config';
-import type { LocalControls } from '@cairn/gateway';
-import { version } from '@cairn/platform/version';
-import { untilInterrupted, usageError } from '@cairn/toolkit';
-import { z } from 'zod';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
+import { defineCommand, type Result, type Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
 import {
   connectionOptions,
   hostsOption,
@@ -20,8 +15,13 @@ import {
   text,
   toggle,
   wholeNumber,
-} from '../options.ts';
-import { urlOf } from '../present.ts';
+} from '@cairn/command/options';
+import { urlOf } from '@cairn/command/present';
+import { logLevels } from '@cairn/daemon/config';
+import type { LocalControls } from '@cairn/gateway';
+import { version } from '@cairn/platform/version';
+import { untilInterrupted, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
 
 const { json: _, ...connection } = connectionOptions;
 

@@ -1,14 +1,20 @@
 /** `cairn history`: prints the verified versions of a key. */
 import { jsonOfCommitted, type KeyEntry } from '@cairn/client';
+import { defineCommand } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import {
+  channelOption,
+  connectionOptions,
+  option,
+  toggle,
+  wholeNumber,
+} from '@cairn/command/options';
+import { payloadPreview } from '@cairn/command/present';
+import { paint } from '@cairn/command/terminal';
 import { notFound, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand } from '../command.ts';
-import { withConnection } from '../connection.ts';
-import { channelOption, connectionOptions, option, toggle, wholeNumber } from '../options.ts';
-import { payloadPreview } from '../present.ts';
 import { timeSchema } from '../since.ts';
-import { paint } from '../terminal.ts';
 
 function entryLine({ version, timestamp, block, payload }: KeyEntry): string {
   const place = paint('dim', `${timestamp}  block ${block}`);

@@ -1,11 +1,11 @@
 /** `cairn init`: creates the keys and configuration of a local cluster without starting it. */
 
 import { prepareCluster, runningNames } from '@cairn/cluster';
+import { defineCommand, shellWord } from '@cairn/command';
+import { clusterOptions, clusterPrefixOption, dirDefault } from '@cairn/command/options';
+import { paint, warningLine } from '@cairn/command/terminal';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand, shellWord } from '../command.ts';
-import { clusterOptions, clusterPrefixOption, dirDefault } from '../options.ts';
-import { paint, warningLine } from '../terminal.ts';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
 export const editNotes = (channels: readonly string[]): string[] =>

@@ -6,13 +6,19 @@ import {
   requireClusterFile,
   requireOrderer,
 } from '@cairn/cluster';
+import { type CommandSession, defineCommand } from '@cairn/command';
+import {
+  dirOption,
+  option,
+  optionalOrdererArgument,
+  toggle,
+  wholeNumber,
+} from '@cairn/command/options';
 import { linesOf } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { type CommandSession, defineCommand } from '../command.ts';
 import { LogFile } from '../logs/log-file.ts';
 import { merged, prettyLine } from '../logs/log-line.ts';
-import { dirOption, option, optionalOrdererArgument, toggle, wholeNumber } from '../options.ts';
 
 const schema = z.object({
   orderer: optionalOrdererArgument(

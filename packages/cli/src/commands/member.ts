@@ -18,6 +18,31 @@ import {
   waitForMembership,
   withProcessLock,
 } from '@cairn/cluster';
+import {
+  type CommandSession,
+  defineCommand,
+  observerOf,
+  type Result,
+  type Session,
+  show,
+} from '@cairn/command';
+import {
+  changeOptions,
+  describeFaultTolerance,
+  outOption,
+  savedChangeResult,
+} from '@cairn/command/change-command';
+import { withAdministration } from '@cairn/command/connection';
+import {
+  argument,
+  connectionOptions,
+  names,
+  optionalChannelOption,
+  toggle,
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import { type Terminal, warningLine } from '@cairn/command/terminal';
+import { quotedCommand } from '@cairn/command/typed-commands';
 import { type ChannelSettings, type Member, sameSettings } from '@cairn/ledger';
 import {
   CommandError,
@@ -29,25 +54,6 @@ import {
 } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
-import {
-  changeOptions,
-  describeFaultTolerance,
-  outOption,
-  savedChangeResult,
-} from '../channel-changes/change-command.ts';
-import {
-  type CommandSession,
-  defineCommand,
-  observerOf,
-  type Result,
-  type Session,
-  show,
-} from '../command.ts';
-import { withAdministration } from '../connection.ts';
-import { argument, connectionOptions, names, optionalChannelOption, toggle } from '../options.ts';
-import { tick } from '../present.ts';
-import { type Terminal, warningLine } from '../terminal.ts';
-import { quotedCommand } from '../typed-commands.ts';
 
 const schema = z.object({
   action: argument(

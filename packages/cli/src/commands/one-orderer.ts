@@ -12,12 +12,18 @@ import {
   waitForCatchUp,
   withProcessLock,
 } from '@cairn/cluster';
+import { type CommandSession, defineCommand, type Result } from '@cairn/command';
+import {
+  commonOptions,
+  ordererArgument,
+  setting,
+  toggle,
+  wholeNumber,
+} from '@cairn/command/options';
+import { warningLine } from '@cairn/command/terminal';
 import { unavailable } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { type CommandSession, defineCommand, type Result } from '../command.ts';
-import { commonOptions, ordererArgument, setting, toggle, wholeNumber } from '../options.ts';
-import { warningLine } from '../terminal.ts';
 
 const options = { orderer: ordererArgument, ...commonOptions };
 

@@ -14,20 +14,15 @@ import {
   unfinishedRotations,
   withProcessLock,
 } from '@cairn/cluster';
-import { loadOrdererConfig } from '@cairn/daemon/config';
-import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
-import { z } from 'zod';
-import { changeOptions } from '../channel-changes/change-command.ts';
 import {
   type CommandSession,
   defineCommand,
   observerOf,
   type Result,
   type Session,
-} from '../command.ts';
-import { withAdministration } from '../connection.ts';
-import { ordererEnvironment } from '../doctor/systemd-unit.ts';
+} from '@cairn/command';
+import { changeOptions } from '@cairn/command/change-command';
+import { withAdministration } from '@cairn/command/connection';
 import {
   argument,
   clusterPrefixOption,
@@ -37,10 +32,15 @@ import {
   optionalText,
   setting,
   toggle,
-} from '../options.ts';
-import { tick } from '../present.ts';
-import type { Terminal } from '../terminal.ts';
-import { quotedCommand, typedCommand } from '../typed-commands.ts';
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import type { Terminal } from '@cairn/command/terminal';
+import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
+import { loadOrdererConfig } from '@cairn/daemon/config';
+import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
+import { exitCodes } from '@cairn/transport';
+import { z } from 'zod';
+import { ordererEnvironment } from '../doctor/systemd-unit.ts';
 
 /**
  * Exits without running any more code, because that code could acknowledge data that is not on

@@ -5,12 +5,9 @@
 
 import type { ChannelClient } from '@cairn/client';
 import { addHandovers } from '@cairn/client/verification';
-import { nodeCrypto } from '@cairn/platform';
-import { writeOutput } from '@cairn/platform/files';
-import { proveWithWitness } from '@cairn/witness';
-import { z } from 'zod';
-import { defineCommand } from '../command.ts';
-import { withConnection } from '../connection.ts';
+import { defineCommand } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { genesisSourceOf, stateIn, withStateFileName } from '@cairn/command/given-file';
 import {
   argument,
   channelOption,
@@ -19,10 +16,13 @@ import {
   option,
   stateOption,
   text,
-} from '../options.ts';
-import type { Terminal } from '../terminal.ts';
-import { typedCommand } from '../typed-commands.ts';
-import { genesisSourceOf, stateIn, withStateFileName } from '../verify/given-file.ts';
+} from '@cairn/command/options';
+import type { Terminal } from '@cairn/command/terminal';
+import { typedCommand } from '@cairn/command/typed-commands';
+import { nodeCrypto } from '@cairn/platform';
+import { writeOutput } from '@cairn/platform/files';
+import { proveWithWitness } from '@cairn/witness';
+import { z } from 'zod';
 
 /** The default interval at which a witness polls a channel. */
 const WITNESS_INTERVAL_MS = 10_000;

@@ -21,6 +21,17 @@ import {
   readClusterFile,
   readOwnCopy,
 } from '@cairn/cluster';
+import { defineCommand, type Result, type Session } from '@cairn/command';
+import { changeOptions } from '@cairn/command/change-command';
+import { confirm } from '@cairn/command/confirm';
+import { withAdministration } from '@cairn/command/connection';
+import {
+  connectionOptions,
+  optionalChannelOption,
+  optionalOrdererArgument,
+  toggle,
+} from '@cairn/command/options';
+import { columns, tick } from '@cairn/command/present';
 import {
   type Approval,
   approveRecovery,
@@ -32,17 +43,6 @@ import { nodeCrypto } from '@cairn/platform';
 import { CommandError, notFound, refused, retryOnCode, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import { z } from 'zod';
-import { changeOptions } from '../channel-changes/change-command.ts';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { confirm } from '../confirm.ts';
-import { withAdministration } from '../connection.ts';
-import {
-  connectionOptions,
-  optionalChannelOption,
-  optionalOrdererArgument,
-  toggle,
-} from '../options.ts';
-import { columns, tick } from '../present.ts';
 
 const schema = z.object({
   orderer: optionalOrdererArgument(

@@ -15,27 +15,27 @@ import {
   readClusterFile,
   unfinishedRotations,
 } from '@cairn/cluster';
-import { nameSchema } from '@cairn/settings';
-import { formatCount, unlessInterrupted } from '@cairn/toolkit';
-import { cairnError, DISK_DAYS_WANTED, exitCodes } from '@cairn/transport';
-import { z } from 'zod';
-import { CatchingUp, isCatchingUp } from '../catching-up.ts';
-import { defineCommand, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
-import { unreportedArchiveFindings } from '../doctor/archives.ts';
-import { firstFullDisk } from '../doctor/cluster.ts';
-import { examineOrdererFiles } from '../doctor/orderer.ts';
-import { connectionOptions, setting, text, toggle } from '../options.ts';
+import { defineCommand, type Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { connectionOptions, setting, text, toggle } from '@cairn/command/options';
+import { columns, noChannels } from '@cairn/command/present';
+import { paint, warningLine } from '@cairn/command/terminal';
+import { withTypedCommands } from '@cairn/command/typed-commands';
 import {
   areTablesHealthy,
   schemaOption,
   tablesState,
   tablesView,
   withDatabase,
-} from '../postgres.ts';
-import { columns, noChannels } from '../present.ts';
-import { paint, warningLine } from '../terminal.ts';
-import { withTypedCommands } from '../typed-commands.ts';
+} from '@cairn/postgres/command';
+import { nameSchema } from '@cairn/settings';
+import { formatCount, unlessInterrupted } from '@cairn/toolkit';
+import { cairnError, DISK_DAYS_WANTED, exitCodes } from '@cairn/transport';
+import { z } from 'zod';
+import { CatchingUp, isCatchingUp } from '../catching-up.ts';
+import { unreportedArchiveFindings } from '../doctor/archives.ts';
+import { firstFullDisk } from '../doctor/cluster.ts';
+import { examineOrdererFiles } from '../doctor/orderer.ts';
 
 const schema = z.object({
   channel: setting(nameSchema.optional(), 'Show only this channel', { alias: 'c' }),

@@ -7,12 +7,8 @@ import { constants, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { ChannelClient, Receipt } from '@cairn/client';
 import { authorFile } from '@cairn/cluster';
-import { decodeText } from '@cairn/platform';
-import { isAccessible, readTextOrFail, saveToTempFile, usageError } from '@cairn/toolkit';
-import { withoutSecrets } from '@cairn/transport';
-import { z } from 'zod';
-import { defineCommand, flagsFor, type Result, type Session, shellWord } from '../command.ts';
-import { withConnection } from '../connection.ts';
+import { defineCommand, flagsFor, type Result, type Session, shellWord } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
 import {
   channelOption,
   connectionOptions,
@@ -23,11 +19,15 @@ import {
   text,
   toggle,
   wholeNumber,
-} from '../options.ts';
-import { tick } from '../present.ts';
-import { paint } from '../terminal.ts';
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import { paint } from '@cairn/command/terminal';
+import { submitLines } from '@cairn/importer/command';
+import { decodeText } from '@cairn/platform';
+import { isAccessible, readTextOrFail, saveToTempFile, usageError } from '@cairn/toolkit';
+import { withoutSecrets } from '@cairn/transport';
+import { z } from 'zod';
 import { withAuthorHint } from '../unsigned.ts';
-import { submitLines } from './submit-lines.ts';
 
 const idPrefixSchema = z
   .string()

@@ -12,12 +12,12 @@ import {
   runningNames,
   stopCluster,
 } from '@cairn/cluster';
+import { defineCommand, type Session } from '@cairn/command';
+import { clusterOptions, natsDownloadOptions, setting } from '@cairn/command/options';
+import { paint, warningLine } from '@cairn/command/terminal';
 import { clusterMismatch, untilInterrupted } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand, type Session } from '../command.ts';
-import { clusterOptions, natsDownloadOptions, setting } from '../options.ts';
-import { paint, warningLine } from '../terminal.ts';
 import { editNotes } from './init.ts';
 
 export const fact = (name: string, value: string): string =>

@@ -18,14 +18,21 @@ import {
   type UserSpec,
   userBlock,
 } from '@cairn/cluster';
+import { type CommandSession, defineCommand, type Result } from '@cairn/command';
+import { canAsk, confirm } from '@cairn/command/confirm';
+import {
+  argument,
+  clusterPrefixOption,
+  commonOptions,
+  names,
+  option,
+  toggle,
+} from '@cairn/command/options';
+import { columns, tick } from '@cairn/command/present';
+import { warningLine } from '@cairn/command/terminal';
+import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
 import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { type CommandSession, defineCommand, type Result } from '../command.ts';
-import { canAsk, confirm } from '../confirm.ts';
-import { argument, clusterPrefixOption, commonOptions, names, option, toggle } from '../options.ts';
-import { columns, tick } from '../present.ts';
-import { warningLine } from '../terminal.ts';
-import { quotedCommand, typedCommand } from '../typed-commands.ts';
 
 const schema = z.object({
   action: argument(z.enum(['add', 'list', 'remove']), 'Action: add, list or remove'),

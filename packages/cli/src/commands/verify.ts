@@ -3,11 +3,10 @@
  * everything, lists all faults, and exits with code 5 if there are any. This file selects the mode,
  * and `../verify` implements the modes.
  */
-import { nameSchema } from '@cairn/settings';
-import { usageError } from '@cairn/toolkit';
-import { z } from 'zod';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
+
+import { defineCommand, type Result, type Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { readGenesis, stateIn, withStateFileName } from '@cairn/command/given-file';
 import {
   connectionOptions,
   connects,
@@ -16,13 +15,15 @@ import {
   stateOption,
   text,
   wholeNumber,
-} from '../options.ts';
-import { schemaOption, verifyMirror } from '../postgres.ts';
-import { tick } from '../present.ts';
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import { schemaOption, verifyMirror } from '@cairn/postgres/command';
+import { nameSchema } from '@cairn/settings';
+import { usageError } from '@cairn/toolkit';
+import { z } from 'zod';
 import { verifyArchiveAt } from '../verify/archive.ts';
 import { verifyMembers } from '../verify/channel.ts';
 import { verifyData } from '../verify/directory.ts';
-import { readGenesis, stateIn, withStateFileName } from '../verify/given-file.ts';
 import { verifyEvidenceFile, verifyProofFile } from '../verify/proof.ts';
 import { verifyReceipt } from '../verify/receipt.ts';
 

@@ -1,12 +1,12 @@
 /** `cairn writer`: manages which authors can submit transactions to a channel. */
 import { existsSync } from 'node:fs';
 import { type ClusterDirectory, publicKeyOf, readUsers, resolveSigningKeys } from '@cairn/cluster';
+import { defineCommand } from '@cairn/command';
+import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
+import { argument, channelOption, list } from '@cairn/command/options';
 import type { Policies, WriterPolicy } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { policyAction, policyOptions, withPolicies } from '../channel-changes/change-command.ts';
-import { defineCommand } from '../command.ts';
-import { argument, channelOption, list } from '../options.ts';
 
 const schema = z.object({
   action: policyAction,

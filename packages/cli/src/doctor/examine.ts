@@ -13,10 +13,10 @@ import {
   runningProcess,
   unfinishedRotations,
 } from '@cairn/cluster';
+import type { CommandSession, Session } from '@cairn/command';
+import { type ConnectionInput, withConnection } from '@cairn/command/connection';
 import type { OrdererConfig } from '@cairn/daemon/config';
 import { CairnError } from '@cairn/transport';
-import type { CommandSession, Session } from '../command.ts';
-import { type ConnectionInput, withConnection } from '../connection.ts';
 import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';

@@ -12,6 +12,7 @@ import {
   readStore,
   tryBind,
 } from '@cairn/cluster';
+import { urlOf } from '@cairn/command/present';
 import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
 import type { ReadinessCode } from '@cairn/orderer';
 import { freeBytesAt } from '@cairn/platform/free-space';
@@ -19,7 +20,6 @@ import { SettingsError } from '@cairn/settings';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
-import { urlOf } from '../present.ts';
 import { type Finding, finding, firstMatch } from './finding.ts';
 
 /**

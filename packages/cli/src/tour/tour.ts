@@ -14,15 +14,15 @@ import {
   requireClusterFile,
   withClusterUser,
 } from '@cairn/cluster';
+import { type Session, shellWord } from '@cairn/command';
+import { blockView } from '@cairn/command/present';
+import { progressBar } from '@cairn/command/progress';
+import { paint } from '@cairn/command/terminal';
+import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
 import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
-import { type Session, shellWord } from '../command.ts';
 import { statusOf, statusView } from '../commands/status.ts';
 import { addressLines, fact } from '../commands/up.ts';
-import { blockView } from '../present.ts';
-import { progressBar } from '../progress.ts';
-import { paint } from '../terminal.ts';
-import { quotedCommand, typedCommand } from '../typed-commands.ts';
 import { verifyMembers } from '../verify/channel.ts';
 import { tourInput } from './input.ts';
 

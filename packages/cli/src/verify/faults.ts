@@ -1,6 +1,7 @@
 /** Reports the faults that an audit has found. */
+
+import { summarizeErrors } from '@cairn/command/present';
 import { verificationFailed } from '@cairn/toolkit';
-import { summarizeErrors } from '../present.ts';
 
 interface Fault {
   readonly number: number | null;

@@ -1,5 +1,14 @@
 /** `cairn verify --proof` and `--evidence`: offline verification of files from other parties. */
 import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/verification';
+import { type Result, shellWord } from '@cairn/command';
+import {
+  genesisSourceOf,
+  readGenesis,
+  requireKind,
+  stateIn,
+  type TrustInput,
+} from '@cairn/command/given-file';
+import { clip, readableText, tick } from '@cairn/command/present';
 import { basisText, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import {
@@ -10,15 +19,6 @@ import {
   verificationFailed,
 } from '@cairn/toolkit';
 import type { Receipt } from '@cairn/transport';
-import { type Result, shellWord } from '../command.ts';
-import { clip, readableText, tick } from '../present.ts';
-import {
-  genesisSourceOf,
-  readGenesis,
-  requireKind,
-  stateIn,
-  type TrustInput,
-} from './given-file.ts';
 
 export interface ProofInput extends TrustInput {
   /** The directory of the local cluster, if there is one. */

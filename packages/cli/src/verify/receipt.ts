@@ -1,13 +1,13 @@
 /** `cairn verify --receipt`: compares a receipt with the block that it refers to. */
 import type { ChannelClient, VerifiedBlock } from '@cairn/client';
 import { blockOrNull } from '@cairn/cluster';
+import type { Result, Session } from '@cairn/command';
+import { type ConnectionInput, withConnection } from '@cairn/command/connection';
+import { genesisFor, readReceipt, type TrustInput } from '@cairn/command/given-file';
+import { tick } from '@cairn/command/present';
+import { warningLine } from '@cairn/command/terminal';
 import { verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
-import type { Result, Session } from '../command.ts';
-import { type ConnectionInput, withConnection } from '../connection.ts';
-import { tick } from '../present.ts';
-import { warningLine } from '../terminal.ts';
-import { genesisFor, readReceipt, type TrustInput } from './given-file.ts';
 import { recoveryBelow } from './lost-block.ts';
 import { checkEmbeddedProof, OTHER_HISTORY } from './proof.ts';
 

@@ -1,9 +1,9 @@
 /** Checks every option of every command in every mode, from the commands' own declarations. */
 import { readFileSync } from 'node:fs';
+import type { Option, RawValues } from '@cairn/command';
+import { labelOf, modeOf, selectorsOf } from '@cairn/command/modes';
+import { isIgnoredSinceRelease, OVERRIDABLE } from '@cairn/command/released-flags';
 import { describe, expect, test } from 'vitest';
-import type { Option, RawValues } from '../../src/command.ts';
-import { labelOf, modeOf, selectorsOf } from '../../src/modes.ts';
-import { isIgnoredSinceRelease, OVERRIDABLE } from '../../src/released-flags.ts';
 import { baselineOf, baselines, evidenceOf, modes, parse, wordsOf } from './command-probes.ts';
 
 const fill = (word: string): string =>

@@ -6,11 +6,11 @@
  * not exist, `{busy}` a port that is in use, and `{closed}` a port on which nothing listens.
  */
 
+import { labelOf, modesUsing, selectorsOf } from '@cairn/command/modes';
+import { connects } from '@cairn/command/options';
 import { recordingTerminal } from '@cairn/test/support/session';
 import { parseCommandLine } from '../../src/command-line.ts';
 import { type Command, commands, type Option } from '../../src/index.ts';
-import { labelOf, modesUsing, selectorsOf } from '../../src/modes.ts';
-import { connects } from '../../src/options.ts';
 
 export type Evidence =
   /** The output contains this value if the option has it, and does not in the baseline. */

@@ -21,18 +21,18 @@ import {
   signApprovals,
   waitForMembership,
 } from '@cairn/cluster';
+import { type CommandSession, observerOf, type Result } from '@cairn/command';
+import { savedChangeResult } from '@cairn/command/change-command';
+import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
+import { showConfiguration } from '@cairn/command/current-configuration';
+import { differencesOf } from '@cairn/command/differences';
+import { tick } from '@cairn/command/present';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
 import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
-import { savedChangeResult } from '../../channel-changes/change-command.ts';
-import { showConfiguration } from '../../channel-changes/current-configuration.ts';
-import { differencesOf } from '../../channel-changes/differences.ts';
 import { editUntilAccepted } from '../../channel-changes/editor.ts';
 import { withNumericSettings } from '../../channel-changes/set.ts';
-import { type CommandSession, observerOf, type Result } from '../../command.ts';
-import { type ConnectionInput, withAdministration } from '../../connection.ts';
-import { tick } from '../../present.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
   readonly file?: string | undefined;

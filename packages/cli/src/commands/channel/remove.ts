@@ -15,13 +15,13 @@ import {
   sendChange,
   setChannelListed,
 } from '@cairn/cluster';
+import type { Result, Session } from '@cairn/command';
+import { savedChangeResult } from '@cairn/command/change-command';
+import { confirm } from '@cairn/command/confirm';
+import { withAdministration } from '@cairn/command/connection';
+import { tick } from '@cairn/command/present';
 import { formatCount, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
-import { savedChangeResult } from '../../channel-changes/change-command.ts';
-import type { Result, Session } from '../../command.ts';
-import { confirm } from '../../confirm.ts';
-import { withAdministration } from '../../connection.ts';
-import { tick } from '../../present.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 
 export interface RemoveInput extends ChannelInput {

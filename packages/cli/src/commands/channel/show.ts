@@ -1,15 +1,15 @@
 /** `cairn channel list` and `cairn channel info`. */
 
 import type { ChannelStatus } from '@cairn/client';
+import type { Result, Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { showConfiguration } from '@cairn/command/current-configuration';
+import { columns, factTable, noChannels } from '@cairn/command/present';
+import { paint } from '@cairn/command/terminal';
+import { withTypedCommands } from '@cairn/command/typed-commands';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
-import { showConfiguration } from '../../channel-changes/current-configuration.ts';
-import type { Result, Session } from '../../command.ts';
-import { withConnection } from '../../connection.ts';
-import { columns, factTable, noChannels } from '../../present.ts';
-import { paint } from '../../terminal.ts';
-import { withTypedCommands } from '../../typed-commands.ts';
 import { certificateOf } from '../../verify/channel.ts';
 import { statusOf } from '../status.ts';
 import { type ChannelInput, channelIn } from './config.ts';

@@ -1,5 +1,10 @@
 /** `cairn submit --lines`: runs or previews an import, and reports the result. */
 import type { ChannelClient } from '@cairn/client';
+import type { Result, Session } from '@cairn/command';
+import { progressBar } from '@cairn/command/progress';
+import { typedCommand } from '@cairn/command/typed-commands';
+import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/toolkit';
+import { CairnError, exitCodes } from '@cairn/transport';
 import {
   bothSpellings,
   excerptOf,
@@ -11,12 +16,7 @@ import {
   openLines,
   prepareImport,
   rejectUndecided,
-} from '@cairn/importer';
-import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/toolkit';
-import { CairnError, exitCodes } from '@cairn/transport';
-import type { Result, Session } from '../command.ts';
-import { progressBar } from '../progress.ts';
-import { typedCommand } from '../typed-commands.ts';
+} from './index.ts';
 
 interface Input extends Omit<ImportOptions, 'signal'> {
   readonly lines?: string | undefined;

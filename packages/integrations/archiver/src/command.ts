@@ -6,8 +6,21 @@
  * retried.
  */
 import { join, resolve } from 'node:path';
-import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from '@cairn/archiver';
 import type { ChannelClient } from '@cairn/client';
+import { defineCommand, type Result, type Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { stateIn, withStateFileName } from '@cairn/command/given-file';
+import {
+  connectionOptions,
+  connects,
+  hostsOption,
+  option,
+  optionalChannelOption,
+  stateOption,
+  toggle,
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
+import { withProgress } from '@cairn/command/progress';
 import {
   type CommandError,
   describeFailure,
@@ -23,20 +36,7 @@ import {
 } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
-import {
-  connectionOptions,
-  connects,
-  hostsOption,
-  option,
-  optionalChannelOption,
-  stateOption,
-  toggle,
-} from '../options.ts';
-import { tick } from '../present.ts';
-import { withProgress } from '../progress.ts';
-import { stateIn, withStateFileName } from '../verify/given-file.ts';
+import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from './index.ts';
 
 const schema = z.object({
   channel: optionalChannelOption,

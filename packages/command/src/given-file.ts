@@ -6,7 +6,6 @@
 import { existsSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import type { GivenGenesis } from '@cairn/archiver';
 import { clusterDirectoryAt, hashSchema } from '@cairn/cluster';
 import { channelIdOf, decodeGenesis, LedgerError, toHex } from '@cairn/ledger';
 import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
@@ -14,7 +13,7 @@ import { everyNameSchema, parseJsonFile } from '@cairn/settings';
 import { readFileOrFail, readTextOrFail, usageError, verificationFailed } from '@cairn/toolkit';
 import type { Receipt } from '@cairn/transport';
 import { z } from 'zod';
-import { wholeNumber } from '../options.ts';
+import { wholeNumber } from './options.ts';
 
 const kinds = {
   genesis: 'a genesis block',
@@ -49,7 +48,7 @@ export function requireKind(path: string, wanted: FileKind): void {
   );
 }
 
-export function readGenesis(path: string): GivenGenesis {
+export function readGenesis(path: string) {
   requireKind(path, 'genesis');
   const content = readFileOrFail(path);
   const bytes = genesisIn(content);

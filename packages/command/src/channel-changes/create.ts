@@ -38,12 +38,12 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
-import { differencesOf } from '../../channel-changes/differences.ts';
-import { type Result, type Session, show } from '../../command.ts';
-import { type ConnectionInput, withAdministration } from '../../connection.ts';
-import { tick } from '../../present.ts';
-import { progressBar } from '../../progress.ts';
-import { warningLine } from '../../terminal.ts';
+import { type Result, type Session, show } from '../command.ts';
+import { type ConnectionInput, withAdministration } from '../connection.ts';
+import { tick } from '../present.ts';
+import { progressBar } from '../progress.ts';
+import { warningLine } from '../terminal.ts';
+import { differencesOf } from './differences.ts';
 
 export interface CreateInput extends ConnectionInput {
   readonly file: string;

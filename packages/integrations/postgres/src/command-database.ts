@@ -1,16 +1,16 @@
 /** Helpers shared by the commands that read a channel from PostgreSQL. */
 import { userInfo } from 'node:os';
 import type { Client } from '@cairn/client';
+import type { Result, Session } from '@cairn/command';
+import { readTrust, type TrustInput } from '@cairn/command/given-file';
+import { option } from '@cairn/command/options';
+import { summarizeErrors, tick } from '@cairn/command/present';
+import { withProgress } from '@cairn/command/progress';
+import { paint } from '@cairn/command/terminal';
 import { nodeCrypto } from '@cairn/platform';
-import type { Database, TablesFault, TablesStatus } from '@cairn/postgres';
 import { formatCount, verificationFailed } from '@cairn/toolkit';
 import { z } from 'zod';
-import type { Result, Session } from './command.ts';
-import { option } from './options.ts';
-import { summarizeErrors, tick } from './present.ts';
-import { withProgress } from './progress.ts';
-import { paint } from './terminal.ts';
-import { readTrust, type TrustInput } from './verify/given-file.ts';
+import type { Database, TablesFault, TablesStatus } from './index.ts';
 
 export const schemaOption = option(
   z.string().min(1).default('cairn'),
@@ -37,7 +37,7 @@ export async function withDatabase<T>(
   work: (database: Database) => Promise<T>,
 ): Promise<T> {
   process.env.USER ??= osUserName();
-  const { checkSchemaName, Database: Opened, explained } = await import('@cairn/postgres');
+  const { checkSchemaName, Database: Opened, explained } = await import('./index.ts');
   const database = new Opened(address, checkSchemaName(schema));
   try {
     return await work(database);
@@ -62,7 +62,7 @@ export async function verifyMirror(
   const { genesis, state } = readTrust(input, reason);
   const { schema } = input;
   const audit = await withDatabase({ address, schema }, async (database) => {
-    const { verifyTables } = await import('@cairn/postgres');
+    const { verifyTables } = await import('./index.ts');
     return await withProgress(terminal, `verifying ${genesis.channel}`, 0, (onProgress) =>
       verifyTables({
         database,
@@ -100,7 +100,7 @@ export interface TablesState extends TablesStatus {
 
 /** Reads the tables before the channel height, so that the tables never appear to be ahead. */
 export async function tablesState(database: Database, client: Client): Promise<TablesState> {
-  const { blocksBehind, tablesStatus } = await import('@cairn/postgres');
+  const { blocksBehind, tablesStatus } = await import('./index.ts');
   const status = await tablesStatus(database);
   return { ...status, blocksBehind: await blocksBehind(status, client) };
 }

@@ -6,11 +6,9 @@
  */
 
 import { authorFile } from '@cairn/cluster';
-import type { Database, OperationsOptions, RunOptions } from '@cairn/postgres';
-import { describeFailure, formatCount, interrupted } from '@cairn/toolkit';
-import { z } from 'zod';
-import { type CommandSession, defineCommand, type Result, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
+import { type CommandSession, defineCommand, type Result, type Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { stateIn, withStateFileName } from '@cairn/command/given-file';
 import {
   argument,
   channelOption,
@@ -20,11 +18,13 @@ import {
   stateOption,
   text,
   wholeNumber,
-} from '../options.ts';
-import { schemaOption, withDatabase } from '../postgres.ts';
-import { urlOf } from '../present.ts';
-import { type ProgressBar, progressBar } from '../progress.ts';
-import { stateIn, withStateFileName } from '../verify/given-file.ts';
+} from '@cairn/command/options';
+import { urlOf } from '@cairn/command/present';
+import { type ProgressBar, progressBar } from '@cairn/command/progress';
+import { describeFailure, formatCount, interrupted } from '@cairn/toolkit';
+import { z } from 'zod';
+import { schemaOption, withDatabase } from './command-database.ts';
+import type { Database, OperationsOptions, RunOptions } from './index.ts';
 
 const schema = z.object({
   database: argument(
@@ -96,7 +96,7 @@ function createReporter(input: Input, { terminal }: Session) {
 const SHUTDOWN_GRACE_MS = 3_000;
 
 async function keep(input: Input, session: CommandSession, database: Database): Promise<Result> {
-  const { runPostgres } = await import('@cairn/postgres');
+  const { runPostgres } = await import('./index.ts');
   const { signal } = session;
   // Queries get some time to finish, and the lease to be released, before they are cut off.
   const interruptSoon = () => setInterval(() => database.interrupt(), SHUTDOWN_GRACE_MS).unref();
@@ -122,7 +122,7 @@ async function listen(
   parts: Pick<OperationsOptions, 'database' | 'client'>,
 ) {
   if (operationsPort === undefined) return null;
-  const { startOperations } = await import('@cairn/postgres');
+  const { startOperations } = await import('./index.ts');
   const operations = await startOperations({
     ...parts,
     channel,
@@ -168,3 +168,5 @@ export const postgresCommand = defineCommand({
     }
   },
 });
+
+export * from './command-database.ts';

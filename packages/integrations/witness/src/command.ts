@@ -8,8 +8,20 @@
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
-import type { GivenGenesis } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
+import { defineCommand, type Result, type Session } from '@cairn/command';
+import { withConnection } from '@cairn/command/connection';
+import { readGenesis, stateIn } from '@cairn/command/given-file';
+import {
+  connectionOptions,
+  connects,
+  httpAddress,
+  list,
+  option,
+  text,
+  wholeNumber,
+} from '@cairn/command/options';
+import { urlOf } from '@cairn/command/present';
 import { formatNote } from '@cairn/ledger';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import {
@@ -20,6 +32,7 @@ import {
   untilInterrupted,
   usageError,
 } from '@cairn/toolkit';
+import { z } from 'zod';
 import {
   type Answer,
   boundedGet,
@@ -30,21 +43,7 @@ import {
   serveWitness,
   textAnswer,
   WitnessedChannel,
-} from '@cairn/witness';
-import { z } from 'zod';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
-import {
-  connectionOptions,
-  connects,
-  httpAddress,
-  list,
-  option,
-  text,
-  wholeNumber,
-} from '../options.ts';
-import { urlOf } from '../present.ts';
-import { readGenesis, stateIn } from '../verify/given-file.ts';
+} from './index.ts';
 
 const variable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
 
@@ -105,6 +104,7 @@ interface TrustAnchor {
   readonly checkpoint: string | null;
 }
 
+type GivenGenesis = ReturnType<typeof readGenesis>;
 type OpenLight = (genesis: GivenGenesis, anchor: TrustAnchor) => LightClient | Promise<LightClient>;
 
 function overHttp({ from = [], tokenFile, timeoutMs }: Input): OpenLight {

@@ -15,8 +15,23 @@ import {
   publicKeyOf,
   withProcessLock,
 } from '@cairn/cluster';
+import { defineCommand, type Result, type Session } from '@cairn/command';
+import { changeOptions, outOption, withPolicies } from '@cairn/command/change-command';
+import { confirm } from '@cairn/command/confirm';
+import { withConnection } from '@cairn/command/connection';
+import { createChannels } from '@cairn/command/create-channels';
+import {
+  argument,
+  connectionOptions,
+  hostsOption,
+  list,
+  option,
+  text,
+  toggle,
+  wholeNumber,
+} from '@cairn/command/options';
+import { tick } from '@cairn/command/present';
 import { logLevels } from '@cairn/daemon/config';
-import type { BlockSigner, Cairn } from '@cairn/fabric';
 import type { Policies } from '@cairn/ledger';
 import { classifyError, keepFreedMemory } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
@@ -32,22 +47,7 @@ import {
 import { CairnError, cairnError, certificatesExpireMs, warnOfEndings } from '@cairn/transport';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { changeOptions, outOption, withPolicies } from '../channel-changes/change-command.ts';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { confirm } from '../confirm.ts';
-import { withConnection } from '../connection.ts';
-import {
-  argument,
-  connectionOptions,
-  hostsOption,
-  list,
-  option,
-  text,
-  toggle,
-  wholeNumber,
-} from '../options.ts';
-import { tick } from '../present.ts';
-import { createChannels } from './channel/create.ts';
+import type { BlockSigner, Cairn } from './index.ts';
 
 const { json: _, ...connection } = connectionOptions;
 
@@ -144,7 +144,7 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
 async function upgrade(input: Input, session: Session): Promise<Result> {
   const { channel, yes, out } = input;
   if (channel === undefined) throw usageError('upgrade requires --channel.');
-  const { newestRule, START_RECORD_ID } = await import('@cairn/fabric');
+  const { newestRule, START_RECORD_ID } = await import('./index.ts');
   const done = ({ fabricAdapters }: Policies, verb = 'uses'): Result => ({
     text: `${tick} ${channel} ${verb} derivation rule ${fabricAdapters?.rule}, so you can enable the capability V3_0.`,
   });
@@ -180,7 +180,7 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
       '--msp-dir and --tls-dir are required: they hold the certificates that identify this orderer to peers.',
     );
   }
-  const { createSigner } = await import('@cairn/fabric');
+  const { createSigner } = await import('./index.ts');
   const cert = readFileOrFail(join(tlsDir, 'server.crt'));
   const key = keyOf(cert, [readFileOrFail(join(tlsDir, 'server.key'))], tlsDir);
   const [signingCert, ...others] = filesIn(join(mspDir, 'signcerts'));
@@ -260,7 +260,7 @@ async function copy(
   if (channel === undefined || source === undefined || fromCa === undefined) {
     throw usageError('copy requires --channel, --from and --from-ca.');
   }
-  const { Adapter } = await import('@cairn/fabric');
+  const { Adapter } = await import('./index.ts');
   const log = { info: () => {}, warn: () => {}, error: () => {} };
   const adapter = new Adapter({ directory: blocksIn(input), signer, cairn, logOf: () => log });
   const from = { source, signal, tls: { ...tls, ca: readFileOrFail(fromCa) } };
@@ -287,7 +287,7 @@ async function serve(
     signing: certificatesExpireMs(`${signingCert}`),
   };
   const [{ serveAdapter }, { createLog }, { tuneEngine }] = await Promise.all([
-    import('@cairn/fabric'),
+    import('./index.ts'),
     import('@cairn/daemon/log'),
     import('@cairn/daemon/engine'),
   ]);
@@ -371,7 +371,7 @@ export const fabricCommand = defineCommand({
   },
   async run(input, session) {
     // Imported lazily, because no other command needs it.
-    const { Rejected } = await import('@cairn/fabric');
+    const { Rejected } = await import('./index.ts');
     const work = input.action === 'upgrade' ? upgrade : runAdapter;
     return work(input, session).catch((error: unknown) => {
       throw error instanceof Rejected ? usageError(error.message) : error;
