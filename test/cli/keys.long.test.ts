@@ -7,7 +7,8 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSyn
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Receipt } from '@cairn/client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { settingsOf } from '@cairn/ledger';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { cairnProgram } from '../support/command.ts';
 import { until } from '../support/until.ts';
 import { commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
@@ -173,6 +174,26 @@ test('a rotation waits for a channel removal to finish', async () => {
   await done('channel', 'remove', '-c', 'brief', '--yes');
   await done('orderer', 'rotate-key', 'orderer1');
   expect(existsSync(recordOf('orderer1'))).toBe(false);
+}, 120_000);
+
+test('a channel is removed while a member with an older copy waits for its invitation', async () => {
+  await create('brief', 3);
+  const admin = await connect({
+    servers: cluster.clusterJson().nats,
+    credentials: join(cluster.dir, 'keys', 'admin.nk'),
+  });
+  onTestFinished(() => admin.close());
+  const brief = admin.channel('brief');
+  const { config } = await brief.configuration();
+  await done('stop', 'orderer3');
+  await done('member', 'remove', 'orderer3', '-c', 'brief');
+  // The command line adds only running orderers, which are invited at once.
+  const { settledBy } = await brief.configuration();
+  await brief.configure(settingsOf(config), { settledBy, force: true });
+  await done('channel', 'remove', '-c', 'brief', '--yes', '--detach');
+  await cluster.run(['start', 'orderer3', '--timeout-ms', '3000']);
+  const { deletedOn } = JSON.parse(await done('channel', 'remove', '-c', 'brief', '--json'));
+  expect(deletedOn.sort()).toEqual(['orderer1', 'orderer2', 'orderer3']);
 }, 120_000);
 
 test('recover changes no channel until it has the required signatures for every channel', async () => {

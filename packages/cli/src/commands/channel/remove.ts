@@ -91,8 +91,11 @@ async function remove(removal: Removal): Promise<Result> {
   }
   const withheld = resultWithoutDeleting(removal);
   if (withheld !== null) return withheld;
-  await waitUntilKnown(removal, members);
-  return await deleteAll(removal, [...new Set([...members, ...names])], stale);
+  // A member that was still waiting for its invitation never learns of the removal.
+  const { stale: unaware } = await findChannelCopies(channel, connection);
+  const reachable = members.filter((name) => !unaware.some(({ orderer }) => orderer === name));
+  await waitUntilKnown(removal, reachable);
+  return await deleteAll(removal, [...new Set([...members, ...names])], unaware);
 }
 
 /** Returns the result if an option forbids deleting blocks, however far an earlier run got. */
