@@ -58,7 +58,7 @@ export const streamRoutes: readonly Route[] = [
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
     handle: (context, request) =>
-      stream(context, request, (_, blocks) => blocks[Symbol.asyncIterator]()),
+      stream(context, request, confirmedHeight, (_, blocks) => blocks[Symbol.asyncIterator]()),
   },
   {
     method: 'GET',
@@ -69,13 +69,13 @@ export const streamRoutes: readonly Route[] = [
     parameters: [...streamParameters, once],
     isList: true,
     answer:
-      'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block).',
+      'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block). Without a leader, a new stream starts after the newest block of one orderer.',
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
     handle: (context, request) =>
       isOnce(request)
         ? recentEvents(context, request)
-        : stream(context, request, ({ name }, blocks, signal) =>
+        : stream(context, request, knownHeight, ({ name }, blocks, signal) =>
             context.liveStates.mergeWithBlocks(name, blocks, signal),
           ),
   },
@@ -87,9 +87,17 @@ type EventsOf = (
   signal: AbortSignal,
 ) => AsyncIterator<string>;
 
+type HeightOf = (channel: ChannelClient, request: RouteRequest) => Promise<number>;
+
+const confirmedHeight: HeightOf = (channel, { reading }) => channel.height(reading);
+
+/** Elections are watched when there is no leader. A stale height repeats blocks, but skips none. */
+const knownHeight: HeightOf = async (channel, { reading }) => (await channel.info(reading)).height;
+
 async function stream(
   { channels, streams, streamShares }: RouteContext,
   request: RouteRequest,
+  heightOf: HeightOf,
   eventsOf: EventsOf,
 ): Promise<Response> {
   const { seen, selector } = parseResumePoint(request);
@@ -106,7 +114,7 @@ async function stream(
   try {
     const { reading } = request;
     const { channel, last } = await channels.use(selector, async (channel) => {
-      if (seen === null) return { channel, last: (await channel.height(reading)) - 1 };
+      if (seen === null) return { channel, last: (await heightOf(channel, request)) - 1 };
       // EventSource stops reconnecting after an error status, so resume even without a leader.
       const { leader, height } = await channel.info(reading);
       if (leader !== null && seen.number >= height)
