@@ -143,8 +143,12 @@ export class Adapter {
       if (error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND') return 0;
       throw error;
     });
-    const first = height > 1 ? await orders.block(1) : null;
-    const payload = first?.transactions[0]?.payload;
+    // The start record is the first transaction, but config blocks can precede it.
+    let payload: Uint8Array | undefined;
+    for (let number = 1; number < height && payload === undefined; number++) {
+      const { kind, transactions } = await orders.block(number);
+      if (kind !== 'config') payload = transactions[0]?.payload;
+    }
     const end = payload === undefined ? null : readStartRecord(Buffer.from(payload)).next;
     const store = this.#storeOf(name);
     try {
