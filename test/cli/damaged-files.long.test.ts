@@ -260,7 +260,7 @@ describe('a full disk', () => {
       'sh',
       ...parameters,
     ]);
-    expect(`${stderr}`).toContain('http-users.json: the disk is full');
+    expect(`${stderr}`).toContain('http-users.json.next: the disk is full');
     expect(`${stdout}`).toBe('intact\n'.repeat(4));
   });
 

@@ -52,6 +52,7 @@ type Call = (channel: ChannelClient, options: ReadOptions, client: Client) => Pr
 /** The timeout covers the entire call. */
 const singleCalls: Record<string, Call> = {
   submit: (channel, options) => channel.submit('a', options),
+  height: (channel, options) => channel.height(options),
   'submit, signed and certified': (channel, options) =>
     channel.submit('a', { ...options, author, certified: true }),
   submitAtomic: (channel, options) =>

@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { temporaryFolder } from '@cairn/test/support/folder';
+import { canBeUnprivileged } from '@cairn/test/support/privileges';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   cloneFile,
@@ -191,7 +192,9 @@ function unprivileged(work: () => void): void {
   }
 }
 
-test('files are written and moved into a directory that cannot be read', () => {
+const unprivilegedTest = test.skipIf(!canBeUnprivileged);
+
+unprivilegedTest('files are written and moved into a directory that cannot be read', () => {
   unprivileged(() => {
     fs.mkdirSync(at('drop'), 0o300);
     writeOutput(at('drop/proof'), 'proof');
@@ -203,7 +206,7 @@ test('files are written and moved into a directory that cannot be read', () => {
   expect([read('drop/proof'), read('drop/backup/data')]).toEqual(['proof', 'blocks']);
 });
 
-test('output overwrites a writable file in a directory that is not writable', () => {
+unprivilegedTest('output overwrites a writable file in a directory that is not writable', () => {
   unprivileged(() => {
     writeFile(at('fixed/proof'), 'a longer text');
     fs.chmodSync(at('fixed'), 0o500);

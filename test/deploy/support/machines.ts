@@ -80,8 +80,10 @@ const machineScript = `
   mount -t tmpfs run /run
   mkdir /run/checkout
   mount --bind "$CHECKOUT" /run/checkout
-  touch /run/node /run/nats-server
-  mount --bind "$NODE" /run/node
+  # Node.js may need the shared libraries that are installed beside it.
+  mkdir /run/nodejs
+  mount --bind "$(dirname "$NODE")/.." /run/nodejs
+  touch /run/nats-server
   mount --bind "$NATS_SERVER" /run/nats-server
   for directory in /etc /opt /usr /var; do
     mkdir -p "/run/changed$directory" "/run/work$directory"
@@ -95,7 +97,7 @@ const machineScript = `
   mount -o remount,bind,ro /opt/cairn
   cd /usr/local/bin
   rm -f node nats-server ssh systemctl
-  ln -s /run/node /run/nats-server /mnt/ssh .
+  ln -s /run/nodejs/bin/node /run/nats-server /mnt/ssh .
   ln -s /opt/cairn/test/deploy/support/systemctl.sh systemctl
   mkdir -p /var/lib/cairn
   mount -t tmpfs data /var/lib/cairn

@@ -1,11 +1,12 @@
 /** After a failed write, a witness must keep serving its previous signature. */
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { LightClient } from '@cairn/client/verification';
 import { utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
 import { answersOf, ModelChannel, signerOf } from '../../support/model-channel.ts';
@@ -48,9 +49,15 @@ async function servedAfterFailure(file: string): Promise<number | undefined> {
   await witness.update();
   expect(witness.signed?.size).toBe(4);
   channel.grow(1);
-  // Make the next write fail by putting a directory at the path of its temporary file.
-  mkdirSync(join(directory.path, `mychannel-${channelId}.json.${process.pid}.tmp`));
-  await expect(witness.update()).rejects.toThrow(/Cannot write/);
+  const rename = vi.spyOn(fs, 'renameSync').mockImplementation(() => {
+    throw Object.assign(new Error('input/output error'), { code: 'EIO' });
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    rename.mockRestore();
+    syncBuiltinESMExports();
+  });
+  await expect(witness.update()).rejects.toThrow('input/output error');
   return witness.signed?.size;
 }
 

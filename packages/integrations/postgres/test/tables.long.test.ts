@@ -159,14 +159,18 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
 
   test('one request is sent at a time', async () => {
     let [open, mostOpen, requests] = [0, 0, 0];
-    const submit: ChannelClient['submit'] = (payload, options) => {
-      if (open === 0) requests++;
-      mostOpen = Math.max(mostOpen, ++open);
-      return setting.channel.submit(payload, options).finally(() => open--);
-    };
+    async function* submitMany(rows: { id: string; payload: string }[], options: object) {
+      requests++;
+      open += rows.length;
+      mostOpen = Math.max(mostOpen, open);
+      for await (const outcome of setting.channel.submitMany(rows, options)) {
+        open--;
+        yield outcome;
+      }
+    }
     const channel: ChannelClient = new Proxy(setting.channel, {
       get: (target, name) => {
-        const value = name === 'submit' ? submit : Reflect.get(target, name, target);
+        const value = name === 'submitMany' ? submitMany : Reflect.get(target, name, target);
         return typeof value === 'function' ? value.bind(target) : value;
       },
     });
