@@ -47,6 +47,15 @@ test("viewers receive the orderers' events, except malformed ones", async () => 
   expect(text).toContain('event: role\ndata: {"orderer":"orderer1","atMs":5,"role":"leader"');
 });
 
+test('a viewer can start watching while the channel has no leader', async () => {
+  served = await serveGateway();
+  const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, role: 'follower' };
+  answerOn(served.orderers, subjects.info('mychannel'), () => info);
+  const { status, body } = await fetch(`${served.url}/mychannel/live`);
+  await body!.cancel();
+  expect(status).toBe(200);
+});
+
 test('polling viewers get a finite response with the newest states', async () => {
   served = await serveGateway();
   const { orderers, url } = served;
