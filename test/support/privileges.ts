@@ -1,3 +1,4 @@
+/** Detects whether a test can drop the privileges of root. */
 import { spawnSync } from 'node:child_process';
 
 /**
