@@ -19,6 +19,7 @@ export {
   type ChannelAnswers,
   type ChannelStatus,
   type ClusterStatus,
+  canFormQuorum,
   channelStatus,
   clusterStatus,
   hasVote,

@@ -172,6 +172,15 @@ export function hasVote(asked: ChannelAnswers, orderer: string): boolean {
   return votersOf(asked).some(({ name, part }) => name === orderer && part === 'up');
 }
 
+/**
+ * Whether a majority of the voters is running with its data. Unlike the count of voters that are
+ * up, this holds during an election, when a new leader has not heard from its followers yet.
+ */
+export function canFormQuorum(asked: ChannelAnswers): boolean {
+  const voters = votersOf(asked);
+  return 2 * voters.filter(({ part }) => part === 'up' || part === 'apart').length > voters.length;
+}
+
 /** Whether ordering would stop without this orderer. False if ordering has already stopped. */
 export function isNeeded(asked: ChannelAnswers, orderer: string): boolean {
   const { up, quorum, leader } = channelStatus(asked);

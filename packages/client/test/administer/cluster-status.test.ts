@@ -1,6 +1,7 @@
 import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import {
+  canFormQuorum,
   channelStatus,
   clusterStatus,
   hasVote,
@@ -124,6 +125,17 @@ describe('the status of a channel', () => {
     const { problems } = statusOf([told, ...others, apart]);
     expect(problems).toContainEqual({ code: 'RELEASES_APART', message: 'Upgrade orderer2.' });
     expect(problems.map(({ code }) => code)).not.toContain('MEMBER_APART');
+  });
+
+  test('a quorum can be formed by voters that have not heard of the new leader yet', () => {
+    const members = answer('orderer2').info.members.map((member) => ({ ...member, active: false }));
+    const leader = answer('orderer2', { members });
+    const voting = ['orderer1', 'orderer3'].map((name) => answer(name, { leader: null }));
+    const asked = { channel: 'mychannel', answers: [leader, ...voting], without: ['orderer4'] };
+    expect(channelStatus(asked).up).toBe(1);
+    expect(canFormQuorum(asked)).toBe(true);
+    const replaced = answer('orderer3', { node: 0 });
+    expect(canFormQuorum({ ...asked, answers: [leader, voting[0]!, replaced] })).toBe(false);
   });
 
   test('counts a voter as down if its disk is full, or if it lags and is unreachable', () => {

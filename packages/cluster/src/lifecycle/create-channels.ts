@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import {
   type ChannelWish,
+  canFormQuorum,
   channelStatus,
   type FoundingReport,
   foundChannel,
@@ -126,8 +127,9 @@ export async function assessChannel(
 ) {
   if (outcome === 'founded') return { isAble: true, losses: [] };
   const { channel } = genesis.config;
-  const { members, up, quorum } = channelStatus(await surveyChannel(connection, channel, []));
-  const isAble = up >= quorum;
+  const asked = await surveyChannel(connection, channel, []);
+  const { members } = channelStatus(asked);
+  const isAble = canFormQuorum(asked);
   const remedy = isAble
     ? 'it will fetch the blocks from the other members.'
     : 'mount or restore its data directory, because too few voters have their data to form a quorum.';

@@ -1,7 +1,7 @@
 /** Starts the processes of a local cluster and waits until they are ready. */
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ChannelAnswers, channelStatus } from '@cairn/client';
+import { type ChannelAnswers, canFormQuorum, channelStatus } from '@cairn/client';
 import { readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';
@@ -325,9 +325,9 @@ export async function explainMissingLeader(
     });
     return { standing: '; it holds a stale copy of a channel', stale: sentences };
   }
-  const short = channels.map(channelStatus).find(({ up, quorum }) => up < quorum);
+  const short = channels.find((asked) => !canFormQuorum(asked));
   if (short === undefined) return null;
-  const { channel, up, voters, quorum, members } = short;
+  const { channel, up, voters, quorum, members } = channelStatus(short);
   const isAlone =
     voters === 1 && members.every(({ role, state }) => role !== 'voter' || state !== 'down');
   if (isAlone) {
