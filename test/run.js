@@ -14,13 +14,15 @@
  * JavaScript, because it runs before the build.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkout } from '../deploy/local/build.js';
 import { exitOnUsageError, printHelp } from '../deploy/local/help.js';
 import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './runner/report.js';
 import { env, findMissingTools, mayInstall } from './runner/tools.js';
+
+const SHOWN_ERROR_CHARACTERS_MAX = 1_000;
 
 const startMs = performance.now();
 
@@ -146,12 +148,17 @@ function reportSkipped(files, missingTools) {
   for (const { fullName } of skipped) say(`  ${fullName}`);
 }
 
-/** Names every file that failed, including those that passed when they were rerun. */
+/**
+ * Names every file that failed, including those that passed when they were rerun. The start of the
+ * error is repeated, because CI systems often keep only the end of the output.
+ */
 function reportFailed(firstFiles, finalFiles) {
   for (const { name, evidence } of firstFiles.filter(hasFailed)) {
     const isFlaky = !finalFiles.some((file) => file.name === name && hasFailed(file));
     const verdict = isFlaky ? 'FLAKY (passed when rerun)' : 'FAILED';
     say(`\n${verdict}: ${relative(checkout, name)}\n  logs: ${relative(checkout, evidence)}`);
+    const errors = readFileSync(join(evidence, 'failures.txt'), 'utf8');
+    say(errors.slice(0, SHOWN_ERROR_CHARACTERS_MAX).replace(/^/gm, '  '));
   }
 }
 
