@@ -266,6 +266,16 @@ groups:
           summary: "{{ $labels.instance }} is not connected to NATS"
           description: "{{ $labels.instance }} is running but disconnected: it neither votes nor serves requests until NATS is back."
           runbook_url: docs/operations/alerts.md#cairnnatsdisconnected
+      # A broken route between two followers affects no other metric until the next election.
+      - alert: CairnPeerSilent
+        expr: cairn_transport_peer_silent_seconds > 30
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} receives nothing from {{ $labels.peer }}"
+          description: "{{ $labels.peer }} has been silent for {{ $value | humanizeDuration }}. If it is running, the route between the NATS servers of the two orderers is down."
+          runbook_url: docs/operations/alerts.md#cairnpeersilent
       - alert: CairnMessagesDropped
         expr: rate(cairn_transport_dropped_total[2m]) > 1
         for: 5m

@@ -208,10 +208,30 @@ const nats: Section = {
   ],
 };
 
+const network: Section = {
+  title: 'Network',
+  height: 8,
+  panels: [
+    graph({
+      title: 'Silent peers',
+      description:
+        'Time since each orderer last heard from another member. Empty while all members are heard. Two running orderers that report each other have lost the route between their NATS servers.',
+      width: 24,
+      unit: 's',
+      queries: [
+        [
+          `${maxBy(['instance', 'peer'], ofOrderer('cairn_transport_peer_silent_seconds'))} > 5`,
+          '{{instance}} does not hear {{peer}}',
+        ],
+      ],
+    }),
+  ],
+};
+
 export const orderer: Frame = {
   uid: 'cairn-orderer',
   title: 'Cairn: orderer',
   description: 'One or several orderer processes.',
   variables: ['instance'],
-  sections: [now, work, disk, nats],
+  sections: [now, work, disk, nats, network],
 };

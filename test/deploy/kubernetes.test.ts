@@ -159,7 +159,10 @@ describe.each([
   });
 
   /** Recreates one pod's /etc/cairn locally, and returns it with the pod's environment. */
-  function layOut(number: number): { root: string; environment: Record<string, string> } {
+  function layOut(
+    number: number,
+    zone = '',
+  ): { root: string; environment: Record<string, string> } {
     const { metadata, spec } = find('StatefulSet', 'orderer');
     const [container] = spec.template.spec.containers;
     const environment: Record<string, string> = {};
@@ -167,7 +170,8 @@ describe.each([
       text.replace(/\$\((\w+)\)/g, (_all, name) => environment[name] ?? '');
     for (const { name, value, valueFrom } of container.env) {
       const field: string = valueFrom?.fieldRef.fieldPath ?? '';
-      const found = field === 'metadata.namespace' ? `${metadata.namespace}` : `${number}`;
+      const label = field.includes('topology.kubernetes.io/zone') ? zone : `${number}`;
+      const found = field === 'metadata.namespace' ? `${metadata.namespace}` : label;
       environment[name] = value === undefined ? found : expand(value);
     }
     const root = join(directory.path, `pod${number}`);
@@ -193,8 +197,8 @@ describe.each([
     return { root, environment };
   }
 
-  const configOf = (number: number): OrdererConfig => {
-    const { root, environment } = layOut(number);
+  const configOf = (number: number, zone = ''): OrdererConfig => {
+    const { root, environment } = layOut(number, zone);
     const inRoot = Object.entries(environment).map(([name, value]) => [
       name,
       value.replace(/^\/etc\/cairn/, join(root, 'etc', 'cairn')),
@@ -203,13 +207,18 @@ describe.each([
     return loadOrdererConfig(file, Object.fromEntries(inRoot));
   };
 
+  test('uses the zone label of a pod as its site, if the pod has that label', () => {
+    expect(configOf(1, 'eu-west-1a').site).toBe('eu-west-1a');
+    expect(configOf(1).site).toBeUndefined();
+  });
+
   test('gives every pod a valid configuration and keys', () => {
     expect(find('StatefulSet', 'orderer').spec).toMatchObject({
       replicas: count,
       ordinals: { start: 1 },
     });
     const numbers = Array.from({ length: count }, (_, at) => at + 1);
-    const configs = numbers.map(configOf);
+    const configs = numbers.map((number) => configOf(number));
     expect(configs.map(({ name }) => name)).toEqual(numbers.map((number) => `orderer${number}`));
     const seeds = configs.map(({ keys }) => readFileSync(keys.signingSeedFile, 'utf8'));
     expect(new Set(seeds).size).toBe(count);

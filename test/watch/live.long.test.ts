@@ -116,10 +116,11 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     'cairn_raft_unread_peer_version',
     'cairn_transport_certificate_expire_timestamp_seconds',
   ];
-  /** A healthy cluster has no alerts and no leaderless channels. A later test covers the alerts. */
+  /** A healthy cluster has no alerts, leaderless channels or silent peers. Later tests cover them. */
   const isOfTrouble = (expression: string): boolean =>
     isOfAlerts(expression) ||
     expression.endsWith('== 0') ||
+    expression.includes('cairn_transport_peer_silent_seconds') ||
     absentHere.some((name) => expression.includes(name));
   /** An orderer reports its growth only an hour after its first block. */
   const isOfGrowth = (expression: string): boolean =>

@@ -74,6 +74,11 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
             - { name: CAIRN_NAME, value: orderer$(POD_NUMBER) }
+            # Empty, and therefore ignored, unless the pod has the zone label of its node
+            # (docs/operations/sites.md).
+            - name: CAIRN_SITE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             - name: CAIRN_NATS_SERVERS
               value: nats://nats-0.nats-headless:4222,nats://nats-1.nats-headless:4222,nats://nats-2.nats-headless:4222
             - { name: CAIRN_DIRECTORY, value: /var/lib/cairn }

@@ -158,6 +158,8 @@ tests:
       - eval_time: 50m
         alertname: CairnNatsDisconnected
       - eval_time: 50m
+        alertname: CairnPeerSilent
+      - eval_time: 50m
         alertname: CairnMessagesDropped
       - eval_time: 50m
         alertname: CairnForgedMessages
@@ -908,6 +910,28 @@ tests:
               summary: "orderer1 is not connected to NATS"
               runbook_url: docs/operations/alerts.md#cairnnatsdisconnected
               description: "orderer1 is running but disconnected: it neither votes nor serves requests until NATS is back."
+  - name: "one peer stays silent, and another returns after a restart"
+    interval: 15s
+    input_series:
+      - series: 'cairn_transport_peer_silent_seconds{job="cairn",instance="orderer1",peer="orderer2"}'
+        values: "0+15x8 1x20"
+      - series: 'cairn_transport_peer_silent_seconds{job="cairn",instance="orderer1",peer="orderer3"}'
+        values: "0+15x28"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CairnPeerSilent
+      - eval_time: 4m
+        alertname: CairnPeerSilent
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: orderer1
+              peer: orderer3
+              severity: warning
+            exp_annotations:
+              summary: "orderer1 receives nothing from orderer3"
+              runbook_url: docs/operations/alerts.md#cairnpeersilent
+              description: "orderer3 has been silent for 4m 0s. If it is running, the route between the NATS servers of the two orderers is down."
   - name: "messages are dropped"
     interval: 15s
     input_series:

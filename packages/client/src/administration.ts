@@ -30,7 +30,7 @@ export {
   type MemberStatus,
   type Problem,
 } from './administer/cluster-status.ts';
-export { placeChannel } from './administer/placement.ts';
+export { placeChannel, siteRisk } from './administer/placement.ts';
 export { type ProblemCode, remedies } from './administer/remedies.ts';
 export { type AdministrationPorts, administer } from './administer/requests.ts';
 export {

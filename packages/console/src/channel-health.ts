@@ -37,6 +37,7 @@ const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
   NOT_CERTIFIED: 'warning',
   OLD_BLOCKS_STAY: 'warning',
   RELEASES_APART: 'warning',
+  ROUTE_DOWN: 'warning',
   RUNS_TWICE: 'warning',
   TIME_AHEAD: 'warning',
 };

@@ -9,6 +9,7 @@
  */
 import { hostNamesSchema, listenerSchema } from '@cairn/http/settings';
 import { nameSchema } from '@cairn/settings';
+import { SITE_PATTERN } from '@cairn/transport';
 import { z } from 'zod';
 
 const subjectTokenSchema = z
@@ -94,6 +95,13 @@ const ordererFields = z.strictObject({
   directory: path().describe(
     'Path of the data directory. Only one process may use it. Never share it or copy it by hand.',
   ),
+  site: z
+    .string()
+    .regex(SITE_PATTERN, 'must be up to 63 letters, digits, ".", "_" or "-", such as eu-west-1a')
+    .optional()
+    .describe(
+      'Name of the data center or zone in which this orderer runs. `--replicas` spreads voters over sites, and `cairn doctor` checks that a channel survives the loss of any one site.',
+    ),
   prefix: subjectTokenSchema.default('cairn').describe('First token of every NATS subject.'),
   nats: z.strictObject({
     servers: z

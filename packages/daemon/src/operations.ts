@@ -14,7 +14,7 @@ import {
   refuseWith,
   type ServerEnvironment,
 } from '@cairn/http';
-import { utf8Decode } from '@cairn/ledger';
+import { isName, utf8Decode } from '@cairn/ledger';
 import { type Health, type Readiness, STARTING } from '@cairn/orderer';
 import { type Metrics, SharedPage } from '@cairn/orderer/metrics';
 import { commit, version } from '@cairn/platform/version';
@@ -46,6 +46,7 @@ export interface OperationsOptions {
 const BODY_BYTES_MAX = 1024;
 const levelSchema = z.strictObject({ level: z.enum(logLevels) });
 const LEVEL_USAGE = `Send JSON {"level": one of ${logLevels.join(', ')}}.`;
+const CHANNEL_USAGE = 'Give one channel name per parameter, as in /readyz?channel=a&channel=b.';
 const INDEX = 'Cairn operations: /livez /readyz /healthz /metrics /version /loglevel\n';
 
 export function operationsApp(options: OperationsOptions): Hono<ServerEnvironment> {
@@ -54,10 +55,16 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   const app = new Hono<ServerEnvironment>();
   const metricsPage = new SharedPage(() => metrics.text());
   app.get('/livez', () => json(200, { live: true }));
-  app.get('/readyz', () => {
+  app.get('/readyz', ({ req }) => {
     const { running, check } = state;
+    const names = req.queries('channel');
+    if (names?.every(isName) === false) {
+      return refuseWith('MALFORMED_REQUEST', { message: CHANNEL_USAGE });
+    }
     const readiness: Readiness = running
-      ? running.health.checkReadiness()
+      ? names
+        ? running.health.checkChannels(names)
+        : running.health.checkReadiness()
       : {
           ready: false,
           code: 'NOT_OPEN',

@@ -274,6 +274,7 @@ function createOrderer(
   const orderer = new Orderer(
     {
       name: config.name,
+      site: config.site,
       prefix: config.prefix,
       version,
       crypto: fastestCrypto(),

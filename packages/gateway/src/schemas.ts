@@ -207,6 +207,8 @@ const ordererStatusSchema = named(
     name: z.string(),
     up: z.boolean(),
     drained: z.literal(true).optional(),
+    site: z.string().optional(),
+    natsServer: z.string().optional(),
     disk: z
       .strictObject({
         roomBytes: count,

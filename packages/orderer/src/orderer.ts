@@ -63,6 +63,7 @@ import { type OrdererTelemetry, silentLogger, silentStoreObserver } from './tele
 
 export interface OrdererOptions {
   readonly name: string;
+  readonly site?: string | undefined;
   readonly prefix: string;
   readonly version: string;
   /**
@@ -159,6 +160,7 @@ export class Orderer {
     const logOf = (channel: string | null) => telemetry.logOf?.(channel) ?? silentLogger;
     return {
       ordererName: this.name,
+      site: this.#options.site,
       identity,
       version,
       release,
@@ -264,6 +266,8 @@ export class Orderer {
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
         diskOutlook: () => this.diskOutlook,
+        site: record.site,
+        peerSilence: (channel) => this.peerSilence([channel]),
       },
     };
   }
@@ -295,6 +299,14 @@ export class Orderer {
   /** Returns how many committed blocks this orderer is known to be missing. */
   blocksBehind(channel: Channel): number {
     return this.#record.catchUp.behind(channel);
+  }
+
+  /** Returns how many seconds each other member of these channels has been silent, by name. */
+  peerSilence(channels = this.channels): ReadonlyMap<string, number> {
+    const peers = channels
+      .filter(({ membership }) => membership.isCurrent)
+      .flatMap((channel) => this.#shared.peers.table.othersIn(channel, channel.config.members));
+    return new Map(peers.map(({ name, silentSeconds }) => [name, silentSeconds]));
   }
 
   /**

@@ -17,6 +17,7 @@ export type ReadinessCode =
   | 'STOPPING'
   | 'DISCONNECTED'
   | 'NOT_FOUNDED'
+  | 'NOT_MEMBER'
   | 'NOT_OPEN'
   | 'DISK_FULL'
   | 'CHANNEL_FAILED'
@@ -109,6 +110,23 @@ export class Health {
     // An orderer serves clients while it verifies its blocks, which can take hours.
     this.#hasBeenReady ||= isReady(readiness.channels, facts, 'DATA_UNVERIFIED');
     return readiness;
+  }
+
+  /**
+   * Returns whether this orderer can order transactions in the named channels, for a load balancer.
+   * Unlike `checkReadiness`, it requires a leader even in a new channel, requires membership, and
+   * does not wait for the verification of stored blocks.
+   */
+  checkChannels(names: readonly string[]): Readiness {
+    const facts = this.#facts();
+    const channels = names.map((channel): ChannelReadiness => {
+      const own = readinessIn(channel, facts);
+      return own.problem !== null || facts.channel(channel)?.isMember
+        ? own
+        : { channel, code: 'NOT_MEMBER', problem: 'This orderer is not a member of the channel.' };
+    });
+    const ready = channels.every(({ problem, code }) => !problem || code === 'DATA_UNVERIFIED');
+    return { ready, channels };
   }
 
   /** The reason why this orderer should not receive clients, or null if it is healthy. */

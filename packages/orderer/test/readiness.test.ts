@@ -242,3 +242,24 @@ describe('health for load balancers', () => {
     ]);
   });
 });
+
+describe('readiness for named channels', () => {
+  const check = (channel: Partial<ChannelFacts>, changes: Partial<ReadinessFacts> = {}) =>
+    new Health(() => facts(changes, channel)).checkChannels(['mychannel']);
+
+  test('ignores other channels, and does not wait for verification', () => {
+    const channel = (name: string) => (name === 'other' ? { ...well, leaderName: null } : well);
+    expect(check({}, { wanted: ['mychannel', 'other'], channel }).ready).toBe(true);
+    expect(check({ recovery }).ready).toBe(true);
+  });
+
+  test.each([
+    ['NO_LEADER', { leaderName: null, hasBegun: false }, {}],
+    ['NOT_MEMBER', { isMember: false, isOutdated: true }, {}],
+    ['NOT_FOUNDED', {}, { channel: unknown }],
+    ['DISCONNECTED', {}, { connected: false }],
+    ['STOPPING', {}, { stopping: true }],
+  ])('fails with the reason %s', (code, channel, changes) => {
+    expect(check(channel, changes)).toMatchObject({ ready: false, channels: [{ code }] });
+  });
+});

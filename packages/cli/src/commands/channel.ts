@@ -60,7 +60,7 @@ const schema = z.object({
   ),
   replicas: setting(
     wholeNumber(1, 99).optional(),
-    'For create: number of orderers to use for "members: all"; picks those with the fewest channels',
+    'For create: number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
   ),
   yes: toggle('For remove: skip the confirmation prompt', { alias: 'y' }),
   policy: toggle("For info: print the voters' keys as a C2SP policy for third-party verifiers"),

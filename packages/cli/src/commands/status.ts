@@ -105,6 +105,20 @@ function diskView({ orderers }: ClusterStatus): string[] {
   return [paint('dim', `Disk space will last ${span}${growth}.`)];
 }
 
+/** Lists each orderer's site and NATS server, unless there is just one server and no site. */
+function networkView({ nats, orderers }: ClusterStatus): string[] {
+  const servers = new Set(orderers.flatMap(({ natsServer }) => natsServer ?? []));
+  const rows = orderers
+    .filter(({ site, natsServer }) => site ?? natsServer)
+    .map(({ name, site, natsServer }) => [
+      `  ${name}`,
+      site ? `site ${site}` : '',
+      natsServer ? `NATS server ${natsServer}` : '',
+    ]);
+  const isSpread = nats.includes(',') || servers.size > 1 || orderers.some(({ site }) => site);
+  return isSpread && rows.length > 0 ? [columns(rows)] : [];
+}
+
 /** Forks are shown first, because a fork can invalidate receipts. */
 export function statusView(status: ClusterStatus, catchingUp = new CatchingUp()): string {
   const { nats, orderers, channels } = status;
@@ -117,7 +131,7 @@ export function statusView(status: ClusterStatus, catchingUp = new CatchingUp())
   const head = `NATS ${nats}  ${up} of ${orderers.length} orderers up${rest}`;
   return [
     ...forks,
-    [head, ...diskView(status)].join('\n'),
+    [head, ...networkView(status), ...diskView(status)].join('\n'),
     ...(channels.length === 0 ? [noChannels(orderers)] : []),
     ...channels.map((channel) => channelView(channel, catchingUp)),
   ].join('\n\n');

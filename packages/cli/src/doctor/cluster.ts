@@ -5,6 +5,7 @@ import {
   type Known,
   type ProblemCode,
   remedies,
+  siteRisk,
   surveyCluster,
 } from '@cairn/client';
 import type { Connection } from '@cairn/cluster';
@@ -41,6 +42,7 @@ export async function examineCluster(
   const clocks = (await Promise.all(asked)).filter((reading) => reading !== null);
   return [
     ...status.channels.flatMap(checkChannel),
+    ...checkSites(status),
     ...status.channels.flatMap((channel) => checkOldBlocks(channel, archives)),
     ...(clocks.length < 1 ? [] : [checkDisks(status.orderers)]),
     ...(clocks.length < 2 ? [] : [checkClocks(clocks)]),
@@ -90,6 +92,19 @@ export function checkChannel(status: ChannelStatus): Finding[] {
     found.push(finding('channel', channel, 'warning', text, remedy));
   }
   return found;
+}
+
+export function checkSites({ orderers, channels }: ClusterStatus): Finding[] {
+  const sites = new Map(orderers.map(({ name, site }) => [name, site]));
+  const remedy = 'See "Place the voters" in docs/operations/sites.md.';
+  return channels.flatMap(({ channel, members }) => {
+    const voters = members.filter(({ role }) => role === 'voter').map(({ name }) => name);
+    if (voters.every((name) => sites.get(name) === undefined)) return [];
+    const risk = siteRisk(channel, voters, sites);
+    return risk === null
+      ? finding('sites', channel, 'ok', 'A majority of its voters survives the loss of any site.')
+      : finding('sites', channel, 'warning', risk, remedy);
+  });
 }
 
 interface ClockReading {

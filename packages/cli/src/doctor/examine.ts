@@ -20,7 +20,14 @@ import { CairnError } from '@cairn/transport';
 import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';
-import { examineLogin, examineNatsServer, examineOwnExpiry, loginRemedy } from './nats.ts';
+import {
+  checkRoutes,
+  examineLogin,
+  examineNatsServer,
+  examineOwnExpiry,
+  type Greeting,
+  loginRemedy,
+} from './nats.ts';
 import { examineData, examineListeners, examineOrdererFiles, genesisIn } from './orderer.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
 import { ordererEnvironment } from './systemd-unit.ts';
@@ -177,8 +184,11 @@ async function examineServers(
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
   const handshakeFirst = input.tlsHandshakeFirst;
   const tls = { caFile, certFile, keyFile, handshakeFirst, ...configs[0]?.nats.tls };
-  const found = await Promise.all(servers.map((server) => examineNatsServer(server, remedy, tls)));
-  return [...found.flat(), ...configs.flatMap(examineOwnExpiry)];
+  const greetings = new Map<string, Greeting>();
+  const found = await Promise.all(
+    servers.map((server) => examineNatsServer(server, remedy, tls, greetings)),
+  );
+  return [...found.flat(), ...checkRoutes(greetings), ...configs.flatMap(examineOwnExpiry)];
 }
 
 async function* examineLogins(

@@ -27,6 +27,8 @@ export type CheckName =
   | 'readiness'
   | 'access'
   | 'nats'
+  | 'routes'
+  | 'sites'
   | 'login'
   | 'expiry'
   | 'permissions'

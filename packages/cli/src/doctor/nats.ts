@@ -4,6 +4,7 @@
  * that opens it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { remedies } from '@cairn/client';
 import { natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { classifyError } from '@cairn/platform';
@@ -30,22 +31,30 @@ import { isAtLeast } from './programs.ts';
 
 const HEADER_BYTES = 16 * 1024;
 const OLDEST_TESTED = '2.9.0';
+/** Older servers postpone their pings on a route for as long as they send messages on it. */
+const OLDEST_CLUSTERED = '2.9.16';
 
 const greetingSchema = z.object({
   version: z.string(),
   max_payload: z.number(),
   headers: z.boolean().default(false),
+  server_id: z.string().optional(),
+  cluster: z.string().optional(),
+  /** The client addresses of this server, and of every server to which it has a route. */
+  connect_urls: z.array(z.string()).optional(),
 });
 
 export type Greeting = z.output<typeof greetingSchema>;
 
 /**
- * Checks one server. `server` may include a password. `remedy` is the advice if it is unreachable.
+ * Checks one server, and adds its greeting to `greetings`. `server` may include a password.
+ * `remedy` is the advice if it is unreachable.
  */
 export async function examineNatsServer(
   server: string,
   remedy: string,
   tls: NatsTls = {},
+  greetings = new Map<string, Greeting>(),
 ): Promise<Finding[]> {
   const address = withoutSecrets(server);
   const { host, port } = natsPlaceOf(address);
@@ -55,6 +64,7 @@ export async function examineNatsServer(
     const text = line.startsWith('INFO ') ? line.slice('INFO '.length) : 'null';
     const greeting = greetingSchema.safeParse(JSON.parse(text)).data;
     if (greeting === undefined) return fault(`The server at ${host}:${port} is not a NATS server.`);
+    greetings.set(address, greeting);
     const served = certificate && {
       ...certificate,
       subject: address,
@@ -96,6 +106,29 @@ export function checkServerInfo(address: string, greeting: Greeting): Finding {
     ],
     [true, 'ok', `Version ${version}, messages up to ${limit}.`],
   );
+}
+
+/** Compares the greetings of clustered servers, by address, to find missing routes. */
+export function checkRoutes(greetings: ReadonlyMap<string, Greeting>): Finding[] {
+  return [...greetings.keys()].sort().flatMap((address) => {
+    const { server_id: id, cluster, version, connect_urls: own } = greetings.get(address)!;
+    const others = [...greetings.values()].filter(
+      (other) => cluster !== undefined && other.cluster === cluster && other.server_id !== id,
+    );
+    const known = new Set(others.flatMap((other) => other.connect_urls ?? []));
+    const missing = [...known].filter((url) => !own?.includes(url)).sort();
+    const found: Finding[] = [];
+    if (missing.length > 0) {
+      const text = `It has no route to ${missing.join(', ')}${own ? '' : ', or sets no_advertise'}. Every server needs a direct route to every other server.`;
+      found.push(finding('routes', address, 'warning', text, remedies.ROUTE_DOWN));
+    }
+    if ((own !== undefined || others.length > 0) && !isAtLeast(version, OLDEST_CLUSTERED)) {
+      const text = `Version ${version} can keep sending requests to a lost server for half a minute or more.`;
+      const remedy = `Install nats-server ${OLDEST_CLUSTERED} or newer on all clustered servers.`;
+      found.push(finding('nats', address, 'warning', text, remedy));
+    }
+    return found;
+  });
 }
 
 const DAY_MS = 86_400_000;

@@ -268,6 +268,7 @@ const remedies: Readonly<Record<ReadinessCode, string>> = {
   NOT_FOUNDED:
     'If the channel has a leader, wait a few seconds for it to send the genesis block. Otherwise, see the findings about the channel.',
   DISK_FULL: 'Free up space or enlarge the disk. The orderer resumes automatically.',
+  NOT_MEMBER: 'Add it to the channel with "cairn member add".',
   NOT_OPEN: 'Wait a moment. If the problem persists, check the end of its log.',
   CHANNEL_FAILED: 'Keep its "evidence" directory and compare the members with "cairn verify".',
   CHANNEL_FORKED:

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { checkOldBlocks } from '../../src/doctor/archives.ts';
 import { checkChannel, checkClocks, checkDisks } from '../../src/doctor/cluster.ts';
 import { collapseSimilar } from '../../src/doctor/finding.ts';
-import { checkServerInfo } from '../../src/doctor/nats.ts';
+import { checkRoutes, checkServerInfo } from '../../src/doctor/nats.ts';
 import { checkFreeSpace } from '../../src/doctor/orderer.ts';
 import { examineNatsProgram, isAtLeast } from '../../src/doctor/programs.ts';
 
@@ -74,6 +74,45 @@ describe('a NATS server', () => {
     expect(judged({ max_payload: 65_536 }).message).toContain('up to 64.0 KiB');
     expect(judged({ headers: false })).toMatchObject({ state: 'problem' });
     expect(judged({ version: '2.8.1' })).toMatchObject({ state: 'warning' });
+  });
+});
+
+describe('a NATS cluster', () => {
+  const common = { version: '2.10.4', max_payload: 1_048_576, headers: true, cluster: 'cairn' };
+  /** Servers are named a, b and c. Each string lists the servers in one greeting. */
+  const judged = (routes: readonly (string | null)[], changes: object = {}) => {
+    const greetings = routes.map((urls, at) => {
+      const own = { server_id: 'abc'[at]!, ...(urls !== null && { connect_urls: [...urls] }) };
+      return [own.server_id, { ...common, ...own, ...changes }] as const;
+    });
+    return checkRoutes(new Map(greetings)).map(({ subject, message }) => `${subject}: ${message}`);
+  };
+
+  test('passes with a full mesh, or if no server advertises addresses', () => {
+    expect(judged(['abc', 'bca', 'cab'])).toEqual([]);
+    expect(judged([null, null, null])).toEqual([]);
+  });
+
+  test('causes a warning at both ends of a missing route', () => {
+    expect(judged(['ab', 'abc', 'bc'])).toEqual([
+      expect.stringContaining('a: It has no route to c.'),
+      expect.stringContaining('c: It has no route to a.'),
+    ]);
+  });
+
+  test('causes a warning for a server that has never had a route', () => {
+    expect(judged(['ab', 'ab', null])).toEqual([
+      expect.stringContaining('c: It has no route to a, b, or sets no_advertise.'),
+    ]);
+  });
+
+  test('causes a warning before version 2.9.16, unlike a single server', () => {
+    const old = { version: '2.9.15' };
+    expect(judged(['ab'], old)).toEqual([expect.stringContaining('a: Version 2.9.15 can keep')]);
+    expect(judged([null, null], old)).toHaveLength(2);
+    expect(judged([null], old)).toEqual([]);
+    expect(judged([null, null], { ...old, server_id: 'a' })).toEqual([]);
+    expect(judged(['ab'], { version: '2.9.16' })).toEqual([]);
   });
 });
 

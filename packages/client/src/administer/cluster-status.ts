@@ -11,6 +11,7 @@ import {
   type InfoReply,
   type InfoVoter,
   medianClock,
+  type NetworkView,
   type RaftState,
   spanText,
   withoutSecrets,
@@ -68,6 +69,10 @@ export interface OrdererStatus {
    * `cairn orderer undrain` or a restart.
    */
   readonly drained?: true;
+  /** Omitted if the orderer declares no site, or does not respond. */
+  readonly site?: string;
+  /** The name of the orderer's NATS server. Omitted if unknown. */
+  readonly natsServer?: string;
   /** Null if the orderer does not respond. */
   readonly disk: DiskStatus | null;
 }
@@ -93,6 +98,7 @@ export interface InfoAnswer {
   readonly clockMs?: number | undefined;
   readonly isDrained?: boolean;
   readonly disk?: DiskOutlook | null;
+  readonly network?: NetworkView;
 }
 
 export interface ChannelAnswers {
@@ -211,10 +217,13 @@ function ordererStatus(name: string, channels: readonly ChannelAnswers[]): Order
   const own = channels.flatMap(({ answers }) => answers.filter(({ orderer }) => orderer === name));
   const disk = own.find((answer) => answer.disk != null)?.disk;
   const daysLeft = disk == null ? null : diskDaysLeft(disk);
+  const { site, natsServer } = own[0]?.network ?? {};
   return {
     name,
     up: own.length > 0 || channels.some(({ without }) => without?.includes(name)),
     ...(own.some(({ isDrained }) => isDrained) && { drained: true }),
+    ...(site && { site }),
+    ...(natsServer && { natsServer }),
     disk: disk == null ? null : { ...disk, daysLeft: daysLeft === Infinity ? null : daysLeft },
   };
 }
@@ -290,6 +299,7 @@ function problemsOf(
     ...majorityProblems(summary, voters),
     ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters)),
     ...apartProblems(voters, answers),
+    ...routeProblems(answers),
     ...certificationProblems(summary, answers),
     ...answers.flatMap(({ orderer, info }) =>
       found({
@@ -415,6 +425,32 @@ function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[])
       }),
     ),
   ];
+}
+
+/** Members exchange a message every second or two. */
+const HEARD_SECONDS_MAX = 2;
+const SILENT_SECONDS_MIN = 6;
+
+/**
+ * Reports each pair of running members that cannot reach each other. If one of them does not respond
+ * here either, a third member that still hears it proves that it is running.
+ */
+function routeProblems(answers: readonly InfoAnswer[]): Problem[] {
+  const views = new Map(answers.map(({ orderer, network }) => [orderer, network?.peerSilence]));
+  const isSilent = (peer: string, at: string) =>
+    (views.get(at)?.get(peer) ?? 0) >= SILENT_SECONDS_MIN;
+  const isHeard = (peer: string) =>
+    [...views.values()].some((view) => (view?.get(peer) ?? Infinity) <= HEARD_SECONDS_MAX);
+  return [...views].flatMap(([name, view]) =>
+    [...(view?.keys() ?? [])].flatMap((peer) =>
+      found({
+        ROUTE_DOWN:
+          isSilent(peer, name) &&
+          (views.get(peer)?.has(name) ? name < peer && isSilent(name, peer) : isHeard(peer)) &&
+          `${name} receives nothing from ${peer}, although both are running: the route between their NATS servers is probably down.`,
+      }),
+    ),
+  );
 }
 
 /**

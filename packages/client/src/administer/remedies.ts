@@ -13,6 +13,7 @@ export const remedies = {
     "If the channel has a leader, wait. Otherwise, mount or restore the orderer's data directory.",
   MEMBER_DOWN: "Check the orderer's log for the cause, then start the orderer.",
   MEMBER_APART: 'Check its disk, the NATS permissions of its user, and the end of its log.',
+  ROUTE_DOWN: 'Read CairnPeerSilent in docs/operations/alerts.md.',
   RELEASES_APART: 'Read docs/operations/upgrade.md.',
   NOT_CERTIFIED: 'Read CairnNotCertified in docs/operations/alerts.md.',
   EXCHANGE_UNPROVED:

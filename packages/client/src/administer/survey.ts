@@ -6,6 +6,7 @@ import {
   type InfoReply,
   isDrainedIn,
   parseDiskOutlook,
+  parseNetworkView,
   refusalIn,
   type Subjects,
 } from '@cairn/transport';
@@ -207,6 +208,7 @@ async function askInfo(ports: SurveyPorts, channel: string, subject: string): Pr
       clockMs: clockIn(message),
       isDrained: isDrainedIn(message),
       disk: parseDiskOutlook(message),
+      network: parseNetworkView(message),
     };
   } catch {
     return null;

@@ -373,3 +373,30 @@ describe('the time check of a channel', () => {
     expect(seenWith([0, -3 * DAY_MS, 0])).toEqual(['The clock of orderer2 is 3 days behind.']);
   });
 });
+
+describe('a broken route', () => {
+  const hearing = (orderer: string, seconds: Record<string, number>): InfoAnswer => ({
+    ...answer(orderer),
+    network: { peerSilence: new Map(Object.entries(seconds)) },
+  });
+  const routesIn = (...answers: InfoAnswer[]) =>
+    statusOf(answers).problems.filter(({ code }) => code === 'ROUTE_DOWN');
+  const first = hearing('orderer1', { orderer2: 0, orderer3: 9 });
+  const second = hearing('orderer2', { orderer1: 0, orderer3: 1 });
+  const broken = [{ message: expect.stringMatching(/^orderer1 receives nothing from orderer3/) }];
+
+  test('is reported once if both ends respond', () => {
+    const third = hearing('orderer3', { orderer1: 9, orderer2: 0 });
+    expect(routesIn(first, second, third)).toMatchObject(broken);
+  });
+
+  test('is reported if only a third member hears the far end, or the far end runs 0.7', () => {
+    expect(routesIn(first, second)).toMatchObject(broken);
+    expect(routesIn(first, second, answer('orderer3'))).toMatchObject(broken);
+  });
+
+  test('is not reported for a member that is down or has just restarted', () => {
+    expect(routesIn(first, hearing('orderer2', { orderer1: 0, orderer3: 8 }))).toEqual([]);
+    expect(routesIn(first, second, hearing('orderer3', { orderer1: 0, orderer2: 0 }))).toEqual([]);
+  });
+});

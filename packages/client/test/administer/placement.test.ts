@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { placeChannel } from '../../src/administer/placement.ts';
+import { placeChannel, siteRisk } from '../../src/administer/placement.ts';
 
 const orderersOf = (counts: readonly number[]): Map<string, number> =>
   new Map(counts.map((count, at) => [`orderer${at + 1}`, count]));
@@ -24,4 +24,43 @@ test('new channels go to the orderers with the fewest channels until all have th
   const held = orderersOf([20, 20, 20, 0, 0]);
   for (let channel = 0; channel < 100; channel++) placeChannel(held, 3);
   expect([...held.values()]).toEqual([72, 72, 72, 72, 72]);
+});
+
+const sitesOf = (sites: readonly (string | undefined)[]) =>
+  new Map(sites.map((site, at) => [`orderer${at + 1}`, site]));
+
+test('a channel survives the loss of any site whenever some placement does', () => {
+  const orderer = fc.record({ site: fc.constantFrom('a', 'b', 'c', 'd'), count: fc.nat(3) });
+  const orderers = fc.array(orderer, { minLength: 7, maxLength: 10 });
+  fc.assert(
+    fc.property(orderers, fc.integer({ min: 3, max: 7 }), (all, replicas) => {
+      const sites = sitesOf(all.map(({ site }) => site));
+      const chosen = placeChannel(orderersOf(all.map(({ count }) => count)), replicas, sites);
+      const spare = replicas - (Math.floor(replicas / 2) + 1);
+      const counts = (names: readonly string[]) =>
+        [...'abcd'].map((site) => names.filter((name) => sites.get(name) === site).length);
+      const room = counts([...sites.keys()]).reduce((sum, each) => sum + Math.min(each, spare), 0);
+      const survives = Math.max(...counts(chosen)) <= spare;
+      expect(new Set(chosen).size).toBe(replicas);
+      expect(survives).toBe(room >= replicas);
+      expect(siteRisk('a', chosen, sites) === null).toBe(survives);
+    }),
+  );
+});
+
+test('channels are spread evenly over the orderers within each site', () => {
+  const held = orderersOf([0, 0, 0, 0, 0, 0]);
+  for (let channel = 0; channel < 10; channel++) placeChannel(held, 3, sitesOf([...'aabbcc']));
+  expect([...held.values()]).toEqual([5, 5, 5, 5, 5, 5]);
+});
+
+test('an unknown site is used before a full one, and is never reported as safe', () => {
+  const sites = sitesOf(['a', 'a', undefined, 'b']);
+  const chosen = placeChannel(orderersOf([0, 0, 9, 9]), 3, sites);
+  expect(chosen).toEqual(['orderer1', 'orderer3', 'orderer4']);
+  expect(siteRisk('c', chosen, sites)).toContain('the site of orderer3 is unknown');
+  expect(siteRisk('c', ['orderer1', 'orderer2', 'orderer3'], sites)).toBe(
+    'c stops if site a is lost, because that site has 2 of its 3 voters: orderer1, orderer2.',
+  );
+  expect(siteRisk('c', chosen, new Map())).toBeNull();
 });

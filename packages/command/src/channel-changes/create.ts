@@ -7,6 +7,7 @@ import {
   channelStatus,
   type FoundingReport,
   placeChannel,
+  siteRisk,
   surveyChannel,
 } from '@cairn/client';
 import {
@@ -69,12 +70,13 @@ export function readDefinitions(path: string): readonly ChannelFile[] {
 async function planChannels(
   { file: path, replicas, members }: CreateInput,
   connection: Connection,
+  session: Session,
 ): Promise<ChannelPlan[]> {
   const { clusterDir } = connection;
   const files = readDefinitions(path);
   if (replicas !== undefined) {
     if (members !== undefined) throw usageError('--members cannot be combined with --replicas.');
-    const places = await assignMembers(files, replicas, connection);
+    const places = await assignMembers(files, replicas, connection, session);
     return places.map((file) => ({
       ...resolveDefinition(clusterDir, file, []),
       acceptsAnyMembers: true,
@@ -91,18 +93,20 @@ async function planChannels(
 }
 
 /**
- * Assigns members to channels whose definitions list none, choosing the orderers with the fewest
- * channels. An existing channel keeps its members, so the command is idempotent.
+ * Assigns members to channels whose definitions list none, spreading them over sites and
+ * orderers. An existing channel keeps its members, so the command is idempotent.
  */
 async function assignMembers(
   files: readonly ChannelFile[],
   replicas: number,
   connection: Connection,
+  { terminal }: Session,
 ): Promise<ChannelFile[]> {
   const orderers = await ordererNames(connection);
   const open = files.filter(({ members }) => members === 'all');
   const first = open.length === 0 ? [] : await askOrderers(orderers, open[0]!.channel, connection);
   const held = new Map(first.map(({ orderer, channels }) => [orderer, channels]));
+  const sites = new Map(first.map(({ orderer, site }) => [orderer, site]));
   const names = [...held.keys()];
   /** Returns null if the channel does not exist. */
   const presentMembers = async (channel: string) => {
@@ -120,7 +124,12 @@ async function assignMembers(
     if (members != null) {
       return { ...file, members: members.map(({ name, role, key }) => ({ name, role, key })) };
     }
-    if (names.length >= replicas) return { ...file, members: placeChannel(held, replicas) };
+    if (names.length >= replicas) {
+      const voters = placeChannel(held, replicas, sites);
+      const risk = siteRisk(file.channel, voters, sites);
+      if (risk !== null) terminal.note(warningLine(risk));
+      return { ...file, members: voters };
+    }
     const who = names.length === 0 ? 'No orderer responded' : `Only ${names.join(', ')} responded`;
     const message = `${who}, but --replicas requires ${replicas}. Start more orderers or lower --replicas.`;
     throw cairnError('NO_ANSWER', { message });
@@ -209,7 +218,7 @@ async function warnAboutState(
 export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
   withAdministration(input, session, async (connection) => {
     const { terminal } = session;
-    const wishes = await planChannels(input, connection);
+    const wishes = await planChannels(input, connection, session);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
     const reports = new Map<ChannelPlan, FoundingReport>();
     let hasFailed = false;

@@ -31,6 +31,8 @@ export interface EndpointServices {
   /** The limit on unfinished pages of key versions across all channels. */
   readonly keyPages: SoftQuota;
   readonly diskOutlook: () => DiskOutlook;
+  readonly site: string | undefined;
+  readonly peerSilence: (channel: Channel) => ReadonlyMap<string, number>;
 }
 
 /** The services that the orderer provides to one channel's endpoints. */

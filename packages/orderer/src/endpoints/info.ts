@@ -8,6 +8,7 @@ import {
   type InfoMember,
   type InfoProblem,
   type InfoReply,
+  networkHeaders,
   type RaftState,
   type ServiceRequest,
 } from '@cairn/transport';
@@ -60,14 +61,16 @@ function respondInfo(
 }
 
 /**
- * Returns headers that describe this orderer, its clock and its disk. The body describes the
+ * Returns headers that describe this orderer, its clock, disk and network. The body describes the
  * channel.
  */
-function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderRecord {
+function headersOf(context: EndpointContext): HeaderRecord {
+  const { channel, clock, diskOutlook, site, peerSilence } = context;
   const leaderForMs = channel.leader.knownForMs;
   return {
     [headerNames.timeMs]: String(clock.wallMs()),
     ...diskHeaders(diskOutlook()),
+    ...networkHeaders({ site, peerSilence: peerSilence(channel) }),
     [headerNames.logHeight]: String(channel.log.newest.state.number + 1),
     ...(channel.isDrained && { [headerNames.drained]: 'true' }),
     ...(leaderForMs !== null && { [headerNames.leaderForMs]: String(leaderForMs) }),

@@ -45,7 +45,7 @@ export type BackupOutcome = { readonly path: string } | { readonly fault: string
 interface AdminContext {
   readonly orderer: Pick<
     OrdererRecord,
-    'ordererName' | 'version' | 'subjects' | 'ports' | 'bootstrap'
+    'ordererName' | 'site' | 'version' | 'subjects' | 'ports' | 'bootstrap'
   > &
     Survivor;
   readonly peers: Peers;
@@ -116,7 +116,8 @@ const usage = {
 };
 
 export function serveOrderer(admin: AdminContext): Subscription {
-  const { bootstrap, ports, subjects, ordererName: orderer, version } = admin.orderer;
+  const { bootstrap, ports, subjects, ordererName: orderer, site, version } = admin.orderer;
+  const place = site === undefined ? {} : { site };
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
     name,
     subject: subjects.admin(orderer, name),
@@ -140,9 +141,11 @@ export function serveOrderer(admin: AdminContext): Subscription {
   return ports.bus.serve({
     version,
     description: 'Cairn: an orderer, independent of its channels',
-    metadata: { orderer },
+    metadata: { orderer, ...place },
     endpoints: [
-      jsonEndpoint('join', joinSchema, (body, request) => join(bootstrap, body, answerTo(request))),
+      jsonEndpoint('join', joinSchema, (body, request) =>
+        join(bootstrap, body, (outcome) => answerTo(request)({ ...outcome, ...place })),
+      ),
       jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>
         bootstrap.leave(channel, ended ?? null, answerTo(request)),
       ),

@@ -370,6 +370,12 @@ export const metricTable = {
   cairn_transport_connected: once('1 while connected to NATS.', ({ bus, orderer }) =>
     bus.connected && orderer.connected ? 1 : 0,
   ),
+  cairn_transport_peer_silent_seconds: reading(
+    ['peer'],
+    'Time since the last message from another member of any channel, normally 2 or less. It is 0 while this orderer is disconnected from NATS.',
+    ({ orderer }) =>
+      Array.from(orderer.peerSilence(), ([peer, value]) => ({ labels: { peer }, value })),
+  ),
   cairn_transport_credentials_expire_timestamp_seconds: once(
     'Unix time when the NATS credentials of this orderer expire; +Inf for credentials without expiry, such as nkeys.',
     ({ surroundings }) => surroundings.credentialsExpireSeconds,

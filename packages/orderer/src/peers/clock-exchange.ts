@@ -4,6 +4,7 @@
  * Clock readings travel in heartbeat frames. Orderers that have no heartbeats for each other send
  * an empty frame once a second. These frames also advertise the frame versions that an orderer
  * reads, and carry the challenge and response that protect against replays (`arrivals.ts`).
+ * Because every pair of members exchanges them, their absence reveals a broken route.
  */
 import type { Channel } from '../channel/channel.ts';
 import type { HeartbeatSender } from './heartbeat-sender.ts';
@@ -11,7 +12,7 @@ import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
 import type { PeerTable } from './peer-table.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'turns' | 'channels'>;
+type OrdererFields = Pick<OrdererRecord, 'turns' | 'channels' | 'ports'>;
 
 const EVERY_TICKS = 10;
 const OFFER_EVERY_TICKS = 100;
@@ -45,6 +46,7 @@ export class ClockExchange {
 
   received(from: Peer, wallMs: number, asksForClock: boolean): void {
     from.clock.received(wallMs);
+    from.silentSeconds = 0;
     if (asksForClock) this.#send(from, false);
   }
 
@@ -54,6 +56,8 @@ export class ClockExchange {
     const reached = this.#heartbeats.takeReached();
     this.#asked.clear();
     for (const peer of this.#peersIn(this.#orderer.channels())) {
+      // Without a connection, silence says nothing about the peer or the route to it.
+      peer.silentSeconds = this.#orderer.ports.memberBus.connected ? peer.silentSeconds + 1 : 0;
       const isKnown = peer.clock.wallMs !== null;
       if (!isKnown || !reached.has(peer)) this.#send(peer, !isKnown);
       if (this.#ticks % OFFER_EVERY_TICKS === 0) this.#heartbeats.offerNewest(peer);

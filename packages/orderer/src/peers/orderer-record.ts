@@ -17,6 +17,7 @@ import type { Traffic } from './traffic.ts';
 
 export interface OrdererRecord extends OrdererServices {
   readonly ordererName: string;
+  readonly site?: string | undefined;
   readonly identity: Identity;
   readonly version: string;
   readonly release: Release;

@@ -47,6 +47,8 @@ export class Peer {
   directory: number | null = null;
   /** Whether the peer has recorded on its disk that this process started (`starts.ts`). */
   hasStoredStart = false;
+  /** Seconds without a heartbeat frame from the peer, while this orderer was connected to NATS. */
+  silentSeconds = 0;
   readonly #needs: PeerNeeds;
   #macKeys: MacKeys | null = null;
 

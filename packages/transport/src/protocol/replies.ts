@@ -447,6 +447,7 @@ export interface JoinReply {
   readonly left: readonly string[];
   /** The height of the orderer's longest copy, even a damaged one. Releases up to 0.7 omit it. */
   readonly storedHeight?: number;
+  readonly site?: string;
   readonly height: number | null;
   readonly channelId: string | null;
   /** The genesis block in base64, or null if the orderer has none. */
@@ -466,6 +467,7 @@ export const joinReplyShape = object<JoinReply>({
   removed: boolean,
   left: list(hash.unchecked()),
   storedHeight: count.optional(),
+  site: text.optional(),
   height: count.nullable().unchecked(),
   channelId: hash.nullable(),
   genesis: text.nullable(),

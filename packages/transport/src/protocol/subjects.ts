@@ -53,6 +53,9 @@ export const headerNames = {
   logHeight: 'Cairn-Log-Height',
   diskRoomBytes: 'Cairn-Disk-Room-Bytes',
   diskBytesPerDay: 'Cairn-Disk-Bytes-Per-Day',
+  site: 'Cairn-Site',
+  natsServer: 'Cairn-Nats-Server',
+  peerSilence: 'Cairn-Peer-Silence',
   /** The orderers that forwarded the request because their copy of the data is damaged. */
   damagedOn: 'Cairn-Damaged-On',
   traceparent: 'traceparent',
