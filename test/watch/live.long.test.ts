@@ -223,7 +223,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     expect(timesSeen('lease is not expired (remaining ticks: #)')).toBeGreaterThan(0);
     expect(troubles).toEqual(expect.arrayContaining(ofOneDown));
     // These can fire during the election, or because other tests keep the machine busy.
-    const passing = ['CairnNoLeader', 'CairnEventLoopLag', 'CairnSlowDisk'];
+    const passing = ['CairnNoLeader', 'CairnEventLoopLag', 'CairnSlowDisk', 'CairnPeerSilent'];
     expect([...ofOneDown, ...passing]).toEqual(expect.arrayContaining(troubles));
   });
 

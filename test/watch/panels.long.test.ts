@@ -219,6 +219,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
       'Oldest waiting row',
       'Days left',
       'Incompatible releases',
+      'Silent peers',
     ];
     const allowed = titles.map((title) => `${title} (timeseries)`);
     expect((await checkAllPanels()).filter((key) => !allowed.includes(key))).toEqual([]);
@@ -240,6 +241,9 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     }));
     await expectPanels('orderer', () => ({
       'Connected to NATS (stat)': expect.stringContaining(`${stopped} no [red]`),
+      'Silent peers (timeseries)': cluster.names
+        .filter((name) => name !== stopped)
+        .map((name) => `${name} does not hear ${stopped}`),
     }));
     await expectPanels('overview', () => ({
       'Without a leader (stat)': '0 [green]',
