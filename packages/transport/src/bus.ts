@@ -80,10 +80,19 @@ export interface ServiceDefinition {
   readonly endpoints: readonly ServiceEndpoint[];
 }
 
+export interface BusServer {
+  /** The `server_name`, which defaults to the server's random id. */
+  readonly name: string;
+  /** The `host:port` that was dialed, which may be a load balancer. */
+  readonly address: string;
+}
+
 export interface Bus {
   readonly connected: boolean;
   /** A sentence that explains why the bus is disconnected, or null if the reason is unknown. */
   readonly problem?: string | null;
+  /** The NATS server in use, or null while disconnected. The in-memory bus omits it. */
+  readonly server?: BusServer | null;
   /** The server's max_payload or, while disconnected, its last known value. */
   readonly payloadBytesMax: number;
   /**

@@ -42,6 +42,7 @@ import { startService } from '../bus/services.ts';
 import type {
   Bus,
   BusMessage,
+  BusServer,
   PublishOptions,
   ServiceDefinition,
   SubscribeOptions,
@@ -255,6 +256,11 @@ class NatsBus implements Bus, BusCore {
 
   get connected(): boolean {
     return this.announced && !this.closing && this.protocol.connected;
+  }
+
+  get server(): BusServer | null {
+    const { info, server } = this.protocol;
+    return this.connected && info ? { name: info.server_name, address: server.listen } : null;
   }
 
   get payloadBytesMax(): number {
