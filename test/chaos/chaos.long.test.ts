@@ -1,7 +1,7 @@
 /** A short chaos run, and tests that the checker detects each kind of violation. */
 import { generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { check, type Evidence, readChain } from './checker.ts';
+import { check, type Evidence, type NetworkEvidence, readChain } from './checker.ts';
 import { History, type Outcome, payloadOf } from './history.ts';
 import { runKills } from './kills.ts';
 import { sampleChain } from './sample-chain.ts';
@@ -148,6 +148,22 @@ describe('The checker', () => {
     Object.assign(earlier!, { submittedMs: 1, endedMs: 2 });
     Object.assign(later!, { submittedMs: 3, endedMs: 4 });
     expect(checksOf(evidence)).toContain('C6');
+  });
+
+  test('detects a stalled client, and a consumer that skips, repeats or fails', () => {
+    const evidence = soundEvidence();
+    const { hashes } = readChain(evidence.chains.get('orderer1')!);
+    const followed = hashes.map((hash, number) => ({ by: 'the consumer', number, hash }));
+    const recoveries = [{ fault: 'cut', ms: 10 }];
+    const sound = { recoveries, recoveryMsMax: 10, followed, followError: null };
+    const checksWith = (changes: Partial<NetworkEvidence>) =>
+      checksOf({ ...evidence, network: { ...sound, ...changes } });
+    expect(checksWith({})).toEqual([]);
+    expect(checksWith({ recoveryMsMax: 9 })).toEqual(['C11']);
+    expect(checksWith({ followed: followed.toSpliced(1, 1) })).toEqual(['C12']);
+    expect(checksWith({ followed: followed.slice(0, -1) })).toEqual(['C12']);
+    expect(checksWith({ followed: [...followed, followed.at(-1)!] })).toEqual(['C12']);
+    expect(checksWith({ followError: new Error('NO_ANSWER') })).toEqual(['C12']);
   });
 
   test('detects two leaders in one term', () => {

@@ -9,13 +9,29 @@
  *   C6 If one submission ended before another began, it comes first in the chain.
  *   C8 No term has two leaders.
  *
- * `kills.ts` adds C7 and C9, which apply only to some runs. `read-checker.ts` adds C10.
+ * `kills.ts` adds C7 and C9, which apply only to some runs. `read-checker.ts` adds C10. Runs with
+ * network faults add:
+ *
+ *   C11 A client and a consumer continue soon after a route closes, without waiting for the repair.
+ *   C12 The consumer receives every block once and in order, and its stream never fails.
  */
 import { createHash } from 'node:crypto';
 import { ChainFault, IndependentVerifier } from '../support/independent-verifier.ts';
 import { type Attempt, type History, type Place, payloadOf } from './history.ts';
 
-export type Check = 'C1' | 'C2' | 'C3' | 'C4' | 'C5' | 'C6' | 'C7' | 'C8' | 'C9' | 'C10';
+export type Check =
+  | 'C1'
+  | 'C2'
+  | 'C3'
+  | 'C4'
+  | 'C5'
+  | 'C6'
+  | 'C7'
+  | 'C8'
+  | 'C9'
+  | 'C10'
+  | 'C11'
+  | 'C12';
 
 export interface Fault {
   readonly check: Check;
@@ -32,12 +48,28 @@ export interface Served {
   readonly hash: string;
 }
 
+/** The time from the closing of a route until a new transaction reached the consumer. */
+export interface Recovery {
+  readonly fault: string;
+  readonly ms: number;
+}
+
+export interface NetworkEvidence {
+  readonly recoveries: readonly Recovery[];
+  readonly recoveryMsMax: number;
+  /** The blocks that the consumer received, in order. */
+  readonly followed: readonly Served[];
+  /** The error that ended the consumer's stream, or null. */
+  readonly followError: unknown;
+}
+
 export interface Evidence {
   readonly history: History;
   readonly chains: Chains;
   readonly served: readonly Served[];
   /** The "became leader" lines from all logs. */
   readonly leaders: readonly { readonly orderer: string; readonly term: number }[];
+  readonly network?: NetworkEvidence;
   /** Allows unknown ids, for a channel that was in use before the history began. */
   readonly strangersAllowed?: boolean;
 }
@@ -66,6 +98,7 @@ export function check(evidence: Evidence): Fault[] {
     ...(evidence.strangersAllowed === true ? [] : checkUnknownIds(history, content)),
     ...checkOrder(history, content),
     ...checkLeaders(leaders),
+    ...(evidence.network === undefined ? [] : checkNetwork(evidence.network, content)),
     ...history.contradictions.map(
       ({ id, sentence }): Fault => ({ check: 'C1', sentence: `${id}: ${sentence}` }),
     ),
@@ -195,6 +228,26 @@ function checkLeaders(leaders: Evidence['leaders']): Fault[] {
     if (other !== orderer) {
       faults.push({ check: 'C8', sentence: `${other} and ${orderer} both led in term ${term}` });
     }
+  }
+  return faults;
+}
+
+function checkNetwork(network: NetworkEvidence, { hashes }: ChainContent): Fault[] {
+  const { recoveries, recoveryMsMax, followed, followError } = network;
+  const faults = recoveries
+    .filter(({ ms }) => ms > recoveryMsMax)
+    .map(
+      ({ fault, ms }): Fault => ({
+        check: 'C11',
+        sentence: `"${fault}" stalled clients for ${Math.round(ms)} ms`,
+      }),
+    );
+  const wrong = hashes.findIndex((hash, at) => followed[at]?.hash !== hash);
+  if (followError !== null) {
+    faults.push({ check: 'C12', sentence: `the consumer's stream failed: ${followError}` });
+  } else if (wrong >= 0 || followed.length > hashes.length) {
+    const at = wrong >= 0 ? wrong : hashes.length;
+    faults.push({ check: 'C12', sentence: `the consumer's blocks differ from the chain at ${at}` });
   }
   return faults;
 }

@@ -9,6 +9,7 @@
  *   restarts  Restarts the leader, draining it first every other time, and waits until it is ready.
  *   upgrade   Upgrades each orderer from another release, wipes one, and continues with restarts.
  *   members   Replaces three members at once, and kills the leader during every other change.
+ *   network   Cuts links, isolates sites, and freezes or restarts NATS servers, in turn.
  *
  * Each fault is undone shortly afterward, so that the cluster can recover before the next one.
  */
@@ -19,6 +20,7 @@ import type { TestCluster } from '../support/cluster.ts';
 import { cairn } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
 import { until } from '../support/until.ts';
+import { type NetworkFault, type NetworkFaults, networkFaults } from './network-faults.ts';
 
 const disturbances = [
   'kill the leader',
@@ -33,6 +35,7 @@ const disturbances = [
 
 export type InjectedFault =
   | (typeof disturbances)[number]
+  | NetworkFault
   | 'wipe a member'
   | 'wipe a member and pause it'
   | 'put an old copy back'
@@ -51,6 +54,7 @@ export const plans = [
   'members',
   'restarts',
   'upgrade',
+  'network',
 ] as const;
 export type Plan = (typeof plans)[number];
 
@@ -78,6 +82,7 @@ export class FaultInjector {
   readonly #channel: ChannelClient;
   readonly #everyMs: number;
   readonly #plan: Plan;
+  readonly #network: NetworkFaults | null;
   readonly #pendingUndos: Promise<void>[] = [];
   /** Orderers whose data directory was copied but not yet restored. */
   #copied: string[] = [];
@@ -86,12 +91,13 @@ export class FaultInjector {
   constructor(
     cluster: TestCluster,
     channel: ChannelClient,
-    options: { everyMs: number; plan: Plan },
+    options: { everyMs: number; plan: Plan; network?: NetworkFaults | null },
   ) {
     this.#cluster = cluster;
     this.#channel = channel;
     this.#everyMs = options.everyMs;
     this.#plan = options.plan;
+    this.#network = options.network ?? null;
   }
 
   /** Injects faults until stopped. Resolves when all of them are undone. */
@@ -137,6 +143,8 @@ export class FaultInjector {
         if (left > 0) return 'upgrade an orderer';
         return left === 0 ? 'wipe a member' : 'restart an orderer';
       }
+      case 'network':
+        return networkFaults[this.done.length % networkFaults.length]!;
       case 'members':
         return this.done.length % 2 === 0
           ? 'replace three members'
@@ -188,6 +196,8 @@ export class FaultInjector {
         return this.#later(async () => {
           await cluster.startNats();
         });
+      default:
+        return await this.#network!.inject(which, leader);
     }
   }
 

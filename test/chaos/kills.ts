@@ -1,9 +1,20 @@
 /** Submits transactions while injecting faults, and then checks all guarantees. */
+import { type Client, connect } from '@cairn/client';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
-import { type Chains, check, digestOf, type Evidence, type Fault } from './checker.ts';
+import { type Sites, startSites } from '../support/sites.ts';
+import { until } from '../support/until.ts';
+import {
+  type Chains,
+  check,
+  digestOf,
+  type Evidence,
+  type Fault,
+  type Recovery,
+} from './checker.ts';
 import { collectChains, errorsInLogs, handoversInLogs, leadersInLogs, Reader } from './collect.ts';
 import { FaultInjector, type InjectedFault, type Plan, REPLACED } from './fault-injector.ts';
 import { History } from './history.ts';
+import { NetworkFaults } from './network-faults.ts';
 import { ReadChecker, type ReadCounts } from './read-checker.ts';
 import { LAST_ID, settle } from './settle.ts';
 import { Workload } from './workload.ts';
@@ -24,6 +35,8 @@ export interface KillRunOptions {
   readonly apartMs: number;
   /** For "upgrade": the `bin/cairn.js` of the release that the orderers start with. */
   readonly program?: string;
+  /** For "network": the limit of check C11. Defaults to 10 s. */
+  readonly recoveryMsMax?: number;
 }
 
 export interface KillRunResult {
@@ -35,6 +48,7 @@ export interface KillRunResult {
   readonly unknown: number;
   readonly disturbances: readonly InjectedFault[];
   readonly healedMs: readonly number[];
+  readonly recoveries: readonly Recovery[];
   /** The time without a leader during each leadership transfer. */
   readonly handoversMs: readonly number[];
   readonly height: number;
@@ -53,6 +67,7 @@ export interface KillRunResult {
 
 const CHANNEL = 'mychannel';
 const GAP_MS_MAX = 1_000;
+const RECOVERY_MS_MAX = 10_000;
 
 export async function runKills(
   options: KillRunOptions,
@@ -64,34 +79,58 @@ export async function runKills(
   const batch =
     options.blocksBefore > 0 ? `batch: { maxTransactions: ${perBlock(options.plan)} }\n` : '';
   const definition = `channel: ${CHANNEL}\nmembers: [${members.join(', ')}]\n${batch}`;
-  const cluster = await startCluster({
+  const setup = {
     orderers: options.orderers + (isOfMembers ? REPLACED : 0),
     channels: { [CHANNEL]: definition },
     apartMs: options.apartMs,
     ...(options.program !== undefined && { program: options.program }),
-  });
+  };
+  const sites = options.plan === 'network' ? await startSites(setup) : null;
+  const cluster = sites?.cluster ?? (await startCluster(setup));
+  const clients = sites
+    ? await Promise.all([connectToSites(sites), connectToSites(sites)])
+    : [await cluster.sdk()];
   try {
     say(`${options.orderers} orderers in ${cluster.directory}`);
-    return await disturb(cluster, options, say);
+    return await disturb({ cluster, sites, clients }, options, say);
   } finally {
-    await cluster.close();
+    await Promise.all(clients.map((client) => client.close()));
+    await (sites ?? cluster).close();
   }
 }
 
+/** Connects from outside the sites, so that losing a site also cuts the connection to its server. */
+function connectToSites(sites: Sites): Promise<Client> {
+  const { cluster } = sites;
+  const servers = cluster.names.map((name) => sites.url(name));
+  return connect({ servers, credentials: { nkeySeed: cluster.seed('client') }, user: 'client' });
+}
+
+interface Stage {
+  readonly cluster: TestCluster;
+  readonly sites: Sites | null;
+  /** The client that submits and, with sites, a second client that consumes. */
+  readonly clients: readonly Client[];
+}
+
 async function disturb(
-  cluster: TestCluster,
+  { cluster, sites, clients }: Stage,
   options: KillRunOptions,
   say: (line: string) => void,
 ): Promise<KillRunResult> {
   const bare = await cluster.bare();
-  const sdk = (await cluster.sdk()).channel(CHANNEL, { genesis: cluster.genesis() });
+  const channels = clients.map((each) => each.channel(CHANNEL, { genesis: cluster.genesis() }));
+  const sdk = channels[0]!;
   const history = new History();
+  const network = sites && new NetworkFaults(sites, sdk, history);
+  const consumer = new AbortController();
+  const following = network?.follow(channels[1]!, consumer.signal);
   const { transactions, seconds, blocksBefore } = options;
   const workload = new Workload(CHANNEL, { sdk, bare }, history);
   const reader = new Reader(bare, cluster, CHANNEL);
   const everyMs = options.everySeconds * 1000;
   const before = blocksBefore * perBlock(options.plan);
-  const injector = new FaultInjector(cluster, sdk, { everyMs, plan: options.plan });
+  const injector = new FaultInjector(cluster, sdk, { everyMs, plan: options.plan, network });
   const progress = setInterval(() => {
     const { submitted } = workload;
     const open = history.openCount;
@@ -117,6 +156,11 @@ async function disturb(
   const { config } = await sdk.configuration();
   const members = config.members.map(({ name }) => `${name}`);
   const height = await settle(cluster, sdk, history, members);
+  // C12 reports a consumer that does not reach the end.
+  const hasAll = () => (network?.followed.length ?? height) >= height;
+  await until('the consumer has every block', hasAll).catch(() => {});
+  consumer.abort();
+  const followError = await following;
   say(`height ${height}; reading every chain from every member and every directory`);
   const chains = await collectChains(cluster, CHANNEL, height, members);
   const evidence: Evidence = {
@@ -124,6 +168,14 @@ async function disturb(
     chains,
     served: reader.served,
     leaders: leadersInLogs(cluster, CHANNEL),
+    ...(network && {
+      network: {
+        recoveries: network.recoveries,
+        recoveryMsMax: options.recoveryMsMax ?? RECOVERY_MS_MAX,
+        followed: network.followed,
+        followError,
+      },
+    }),
   };
   const longestGapMs = longestGap(history, startMs);
   return summary(evidence, {
@@ -166,6 +218,7 @@ function summary(evidence: Evidence, measured: Measured): KillRunResult {
   const { history, chains, served, leaders } = evidence;
   return {
     ...measured,
+    recoveries: evidence.network?.recoveries ?? [],
     submitted: history.attempts.size,
     acknowledged: history.count('acknowledged'),
     refused: history.count('refused'),

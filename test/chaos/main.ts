@@ -13,6 +13,9 @@
  *   npm run chaos -- --faults upgrade --from CLONE --kill-every 5 --seconds 120
  *                                       perform a rolling upgrade from the release built in CLONE
  *   npm run chaos -- --faults members   replace three members at once, and kill the leader meanwhile
+ *   npm run chaos -- --faults network --orderers 3 --seconds 300
+ *                                       run each orderer in its own site, then cut links, isolate
+ *                                       sites, and freeze or restart NATS servers
  *   npm run chaos -- --failover 20      measure the delay after a leader fails, 20 times
  *   npm run chaos -- --apart 160        add this round-trip time in ms between orderers
  *   npm run chaos -- --newcomer 1000000 add an orderer to a channel with this many transactions, and
@@ -74,6 +77,11 @@ if (plan === undefined) {
 
 if (!values.wallet && !values.transfers && (plan === 'upgrade') !== (values.from !== undefined)) {
   process.stderr.write('--faults upgrade and --from CLONE belong together.\n');
+  process.exit(2);
+}
+
+if (plan === 'network' && (Number(values.orderers) < 3 || Number(values.apart) > 0)) {
+  process.stderr.write('--faults network needs three or more orderers, and rejects --apart.\n');
   process.exit(2);
 }
 

@@ -27,6 +27,9 @@ export function killTable(result: KillRunResult): string {
     ['height', result.height],
     ['disturbances', countsOf(result.disturbances)],
     ...(result.healedMs.length > 0 ? [['  finished after', spread(result.healedMs)] as const] : []),
+    ...result.recoveries.map(
+      ({ fault, ms }) => [`  ${fault}`, `continued after ${Math.round(ms)} ms`] as const,
+    ),
     ['leaders elected', result.leaders],
     ...(result.handoversMs.length > 0
       ? [['  without a leader at planned changes', spread(result.handoversMs)] as const]
