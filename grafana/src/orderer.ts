@@ -1,8 +1,8 @@
 /** The orderer dashboard: leadership, event loop, memory, disk and NATS connection. */
-import { always, bad, good, neverMapping, plain, warning, yesOrNo } from './colors.ts';
+import { always, bad, good, neverMapping, plain, warning, words, yesOrNo } from './colors.ts';
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
-import { graph, stat } from './panels.ts';
+import { graph, stat, timeline } from './panels.ts';
 import { labeled, maxBy, ofAny, ofOrderer, quantileOf, rateOf, sumBy } from './selectors.ts';
 
 const each = '{{instance}}';
@@ -212,11 +212,28 @@ const network: Section = {
   title: 'Network',
   height: 8,
   panels: [
+    timeline({
+      title: 'NATS server',
+      description:
+        'The server through which each orderer reaches the other members. An orderer leaves its preferred server only while that server is unavailable.',
+      width: 10,
+      unit: 'short',
+      queries: [
+        [
+          maxBy(
+            ['instance', 'server'],
+            ofOrderer('cairn_transport_server_info', 'connection="members"'),
+          ),
+          '{{instance}} on {{server}}',
+        ],
+      ],
+      mappings: [words({ '1': { text: 'connected', color: good } })],
+    }),
     graph({
       title: 'Silent peers',
       description:
         'Time since each orderer last heard from another member. Empty while all members are heard. Two running orderers that report each other have lost the route between their NATS servers.',
-      width: 24,
+      width: 14,
       unit: 's',
       queries: [
         [

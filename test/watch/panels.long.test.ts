@@ -178,6 +178,9 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
     await expectPanels('overview', () => ({ 'Alerts (table)': 'No alerts.' }), { job: 'none' });
     await expectPanels('orderer', () => ({
       'Connected to NATS (stat)': cluster.names.map((name) => `${name} yes [green]`).join(', '),
+      'NATS server (state-timeline)': Object.fromEntries(
+        cluster.names.map((name) => [`${name} on cairn-local`, 'connected [green]']),
+      ),
       'Credentials expire in (stat)': 'credentials never [green]',
     }));
   });

@@ -266,8 +266,11 @@ export class Orderer {
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
         diskOutlook: () => this.diskOutlook,
-        site: record.site,
-        peerSilence: (channel) => this.peerSilence([channel]),
+        networkView: (channel) => ({
+          site: record.site,
+          natsServer: ports.memberBus.server?.name,
+          peerSilence: this.peerSilence([channel]),
+        }),
       },
     };
   }
@@ -337,6 +340,12 @@ export class Orderer {
   get connected(): boolean {
     const { bus, memberBus } = this.#record.ports;
     return bus.connected && memberBus.connected;
+  }
+
+  /** The NATS server of each of the two connections, or null while it is disconnected. */
+  get natsServers() {
+    const { bus, memberBus } = this.#record.ports;
+    return { clients: bus.server ?? null, members: memberBus.server ?? null };
   }
 
   /** True once the channels on disk are open and the administrative endpoints are being served. */

@@ -152,7 +152,9 @@ describe('a scrape', () => {
     // release.
     const missing = metricNames.filter((name) => !shown.has(name));
     const withoutArchives = missing.filter((name) => !name.startsWith('cairn_archive_'));
-    expect(withoutArchives).toEqual(['cairn_raft_unread_peer_version']);
+    // The in-memory bus has no NATS server.
+    const ofNats = ['cairn_transport_server_info'];
+    expect(withoutArchives).toEqual(['cairn_raft_unread_peer_version', ...ofNats]);
     const value = (metric: string) => readingOf(samples, metric, 'mychannel');
     expect(value('cairn_raft_is_leader')).toBe(1);
     const sinceMs = value('cairn_raft_leader_since_timestamp_seconds') * 1000;

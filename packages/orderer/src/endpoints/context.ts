@@ -3,6 +3,7 @@ import {
   type Bus,
   type DiskOutlook,
   type InfoReply,
+  type NetworkView,
   type ServiceRequest,
   type SoftQuota,
   type Subjects,
@@ -31,8 +32,7 @@ export interface EndpointServices {
   /** The limit on unfinished pages of key versions across all channels. */
   readonly keyPages: SoftQuota;
   readonly diskOutlook: () => DiskOutlook;
-  readonly site: string | undefined;
-  readonly peerSilence: (channel: Channel) => ReadonlyMap<string, number>;
+  readonly networkView: (channel: Channel) => NetworkView;
 }
 
 /** The services that the orderer provides to one channel's endpoints. */

@@ -64,13 +64,12 @@ function respondInfo(
  * Returns headers that describe this orderer, its clock, disk and network. The body describes the
  * channel.
  */
-function headersOf(context: EndpointContext): HeaderRecord {
-  const { channel, clock, diskOutlook, site, peerSilence } = context;
+function headersOf({ channel, clock, diskOutlook, networkView }: EndpointContext): HeaderRecord {
   const leaderForMs = channel.leader.knownForMs;
   return {
     [headerNames.timeMs]: String(clock.wallMs()),
     ...diskHeaders(diskOutlook()),
-    ...networkHeaders({ site, peerSilence: peerSilence(channel) }),
+    ...networkHeaders(networkView(channel)),
     [headerNames.logHeight]: String(channel.log.newest.state.number + 1),
     ...(channel.isDrained && { [headerNames.drained]: 'true' }),
     ...(leaderForMs !== null && { [headerNames.leaderForMs]: String(leaderForMs) }),

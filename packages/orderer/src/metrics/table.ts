@@ -370,6 +370,14 @@ export const metricTable = {
   cairn_transport_connected: once('1 while connected to NATS.', ({ bus, orderer }) =>
     bus.connected && orderer.connected ? 1 : 0,
   ),
+  cairn_transport_server_info: reading(
+    ['connection', 'server'],
+    'Always 1. The server label names the NATS server of each connection (clients, members). Absent while disconnected.',
+    ({ orderer }) =>
+      Object.entries(orderer.natsServers).flatMap(([connection, server]) =>
+        server === null ? [] : { labels: { connection, server: server.name }, value: 1 },
+      ),
+  ),
   cairn_transport_peer_silent_seconds: reading(
     ['peer'],
     'Time since the last message from another member of any channel, normally 2 or less. It is 0 while this orderer is disconnected from NATS.',
