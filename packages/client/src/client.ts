@@ -21,6 +21,7 @@ import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
 import { Connection } from './connect/connection.ts';
 import { signingSeedBeside } from './connect/login.ts';
+import { ServerSearch } from './connect/server-search.ts';
 import { findTarget } from './connect/target.ts';
 import type { Author, ChannelChoice, ConnectOptions, ReadOptions } from './options.ts';
 import { ChannelPin } from './pin.ts';
@@ -91,7 +92,11 @@ export class Client {
   constructor(bus: Bus, ports: ClientPorts) {
     this.#bus = bus;
     this.#ports = ports;
-    this.#connection = new Connection(bus);
+    const { roaming: pool } = bus;
+    const subjects = subjectsOf(ports.prefix, ports.user);
+    const search =
+      pool && new ServerSearch({ ...ports, bus, pool, subjects, closed: this.#closed.signal });
+    this.#connection = new Connection(bus, search);
     this.#ids = new TransactionIds(ports.clock, ports.random);
     withManyListeners(this.#closed.signal);
   }

@@ -43,10 +43,10 @@ import {
   StoreError,
 } from '@cairn/store';
 import {
-  type Bus,
   CLOCK_OFF_MS_MAX,
   connectNatsBus,
   inboxPrefixOf,
+  type PooledBus,
   warnOfEndings,
 } from '@cairn/transport';
 import { backupsOf } from './backups.ts';
@@ -57,6 +57,7 @@ import { HttpArchive } from './http-archive.ts';
 import { type ProcessContext, startGateway, startOperations } from './listeners.ts';
 import { createLog, type ProcessLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
+import { orderServers, returnToServer } from './preferred-server.ts';
 import { Progress } from './progress.ts';
 import { SignatureThreads } from './signature-threads.ts';
 import { killSoon } from './stuck-process.ts';
@@ -110,8 +111,8 @@ export async function runOrderer(
       options.fatal(error);
     });
   };
-  let bus: Bus | null = null;
-  let memberBus: Bus | null = null;
+  let bus: PooledBus | null = null;
+  let memberBus: PooledBus | null = null;
   let orderer: Orderer | null = null;
   let disk: FileDisk | null = null;
   let operations: RunningServer | null = null;
@@ -144,8 +145,9 @@ export async function runOrderer(
     };
     disk = await openDisk(context, signer, { fatal, onLocked, signal: options.signal });
     const onFailure = handlerFailures({ log: logger, fatal, clock: realClock });
-    bus = await connect(context, 'doors', onFailure);
-    memberBus = await connect(context, 'members', onFailure);
+    const servers = await orderServers(config.nats.servers);
+    bus = await connect(context, servers, 'doors', onFailure);
+    memberBus = await connect(context, servers, 'members', onFailure);
     orderer = createOrderer(context, {
       disk,
       bus,
@@ -156,6 +158,7 @@ export async function runOrderer(
     });
     gateway = await startGateway(context, orderer, bus, disk);
     openChannels(config, orderer, logger);
+    returnToServer(servers[0]!, [bus, memberBus], orderer, logger).catch(onFailure);
   } catch (error) {
     await close();
     throw error;
@@ -239,11 +242,13 @@ const KEEP_FILE =
 
 function connect(
   { config, metrics, log, nats }: ProcessContext,
+  servers: readonly string[],
   purpose: 'doors' | 'members',
   onFailure: (error: unknown) => void,
-): Promise<Bus> {
+): Promise<PooledBus> {
   return connectNatsBus({
-    servers: config.nats.servers,
+    servers,
+    keepsOrder: true,
     credentials: natsLoginOf(config),
     name: `cairn-${config.name}-${purpose}`,
     inboxPrefix: inboxPrefixOf(config.name),

@@ -87,12 +87,24 @@ export interface BusServer {
   readonly address: string;
 }
 
+/** The NATS servers that a connection knows. */
+export interface ServerPool {
+  /** The `host:port` of each listed or discovered server. Empty if there is only one server. */
+  readonly addresses: readonly string[];
+  /** Runs `ask` on a temporary connection to an address. Resolves to null if it cannot connect. */
+  probe<T>(address: string, ask: (bus: Bus) => Promise<T>): Promise<T | null>;
+  /** Moves the connection. As in any reconnection, pending requests fail. */
+  moveTo(address: string): Promise<void>;
+}
+
 export interface Bus {
   readonly connected: boolean;
   /** A sentence that explains why the bus is disconnected, or null if the reason is unknown. */
   readonly problem?: string | null;
   /** The NATS server in use, or null while disconnected. The in-memory bus omits it. */
   readonly server?: BusServer | null;
+  /** Set if the connection's owner lets the client library move it to another server. */
+  readonly roaming?: ServerPool | undefined;
   /** The server's max_payload or, while disconnected, its last known value. */
   readonly payloadBytesMax: number;
   /**

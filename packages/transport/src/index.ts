@@ -10,6 +10,8 @@ export * from './fairness.ts';
 export * from './nats/connect.ts';
 export * from './nats/credentials.ts';
 export * from './nats/expiry.ts';
+export { parseServer } from './nats/known-servers.ts';
+export { lookUp } from './nats/name-lookup.ts';
 export * from './nats/nats-bus.ts';
 export * from './nats/tls-settings.ts';
 export * from './pieces.ts';

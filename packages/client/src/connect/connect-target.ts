@@ -55,6 +55,7 @@ function connectOnce(
     name,
     connectTimeoutMs,
     requiresInbox: true,
+    mayRoam: true,
     ...(signal !== undefined && { signal }),
     ...(inboxPrefix !== undefined && { inboxPrefix }),
     ...(tls !== undefined && { tls }),

@@ -4,14 +4,18 @@
  */
 
 import type { Cancellable } from '@cairn/platform/clock';
-import type { Bus } from '@cairn/transport';
+import type { Bus, ErrorCode } from '@cairn/transport';
+import type { ChannelPin } from '../pin.ts';
+import type { ServerSearch } from './server-search.ts';
 
 export class Connection {
   readonly #bus: Bus;
+  readonly #search: ServerSearch | undefined;
   readonly #waiting = new Set<() => void>();
   readonly #watching = new Set<(connected: boolean) => void>();
 
-  constructor(bus: Bus) {
+  constructor(bus: Bus, search?: ServerSearch) {
+    this.#search = search;
     this.#bus = bus;
     bus.onConnectionChange((connected) => this.#changed(connected));
   }
@@ -31,6 +35,11 @@ export class Connection {
     if (this.#bus.connected) callback();
     else this.#waiting.add(callback);
     return { cancel: () => this.#waiting.delete(callback) };
+  }
+
+  /** Records a failed attempt. Some failures suggest that this server has lost a route. */
+  noteFailure(pin: ChannelPin, code: ErrorCode): void {
+    if (code === 'NO_LEADER' || code === 'NO_ANSWER') this.#search?.suspect(pin);
   }
 
   onChange(callback: (connected: boolean) => void): Cancellable {

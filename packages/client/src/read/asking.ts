@@ -92,6 +92,7 @@ export async function ask<T>(ports: AskingPorts, question: Question<T>): Promise
     const result = await attemptOnce(ports, question, remainingMs, longestMs);
     question.signals.forEach(throwIfAborted);
     if (result.kind === 'answer') return result.value;
+    ports.connection.noteFailure(question.pin, result.refusal.error.code);
     if (result.kind === 'unexpected' && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
     const { error } = result.refusal;
     const pauseMs = backoffMs(random, attempt, error.retryAfterMs ?? null);

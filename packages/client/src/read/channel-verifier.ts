@@ -150,8 +150,12 @@ export class ChannelVerifier {
         const checkSignature = () => signatures.checkSignature(before, block);
         return { after: state, certified: true, checkSignature };
       }
-      state = before === null ? await signatures.verify(block) : signatures.advance(before, block);
-      return { after: state, certified: await tree.check(block) };
+      const after =
+        before === null ? await signatures.verify(block) : signatures.advance(before, block);
+      const certified = await tree.check(block);
+      // Advance only now, because the block is verified again if a request for a tile has failed.
+      state = after;
+      return { after, certified };
     };
   }
 
@@ -202,8 +206,8 @@ class CertifiedStream {
     const height = await this.#blocks.height.heightFor(number);
     if (height === null) return false;
     if (number >= height) {
-      this.#addPending(block);
       await this.#checkPending(height);
+      this.#addPending(block);
       return false;
     }
     if (!this.isInCurrentRange(block)) {
@@ -228,8 +232,8 @@ class CertifiedStream {
     const newest = height - 1;
     const known = hashes[newest - first];
     if (height === this.#checkedHeight || newest < first || known === undefined) return;
-    this.#checkedHeight = height;
     await this.#blocks.height.waitBriefly(this.#blocks.requireHash(newest, known));
+    this.#checkedHeight = height;
     this.#pending = { first: height, hashes: hashes.slice(height - first) };
   }
 }

@@ -55,7 +55,10 @@ export interface StreamOptions {
   readonly signal: AbortSignal;
 }
 
-/** Verifies a block. Returns null if it is not the expected block, which restarts the stream. */
+/**
+ * Verifies a block. Returns null if it is not the expected block, which restarts the stream. After
+ * a retryable error, it is called again for the same block.
+ */
 export type Check<T> = (bytes: Uint8Array, number: number) => Promise<T | null>;
 
 interface Progress {
@@ -94,6 +97,7 @@ export async function* streamBlocks<T>(
     }
     const why = yield* readStream(ports, options, progress, check);
     if (why === null) continue;
+    connection.noteFailure(options.pin, why.error.code);
     progress.mismatches = why.error.code === 'CHANNEL_MISMATCH' ? progress.mismatches + 1 : 0;
     throwIfFatal(why, progress, clock.monotonicMs(), options);
     progress.failures++;
@@ -135,7 +139,10 @@ async function* readStream<T>(
         try {
           checked = await check(bytes, progress.next);
         } catch (error) {
-          if (isMismatch(error)) return error.refusal;
+          signal.throwIfAborted();
+          // Verification may need a tile or a config block, and that request can fail in an outage.
+          if (isMismatch(error) || (error instanceof CairnError && error.retryable))
+            return error.refusal;
           throw error;
         }
         if (checked === null)

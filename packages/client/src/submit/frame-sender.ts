@@ -252,6 +252,9 @@ export class FrameSender {
   #handleOutcome(attempt: Attempt, outcome: RequestOutcome): void {
     const { frame, open, shrunk } = attempt;
     for (const pending of open) pending.inFlight = false;
+    if (outcome.kind === 'timeout' || outcome.kind === 'noResponders') {
+      this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
+    }
     switch (outcome.kind) {
       case 'reply':
         this.#replied(attempt, outcome.message);

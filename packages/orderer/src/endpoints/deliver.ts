@@ -6,6 +6,9 @@
  * or 4 MiB may be unacknowledged. An idle stream sends a heartbeat every 2 s. A stream is closed if
  * its reader acknowledges nothing for 30 s or its inbox disappears. The last message of a stream is
  * empty and carries a status.
+ *
+ * An orderer without a leader still sends the blocks that it has. It then ends the stream with
+ * `NO_LEADER`, because the channel may be committing blocks beyond a broken link.
  */
 
 import { utf8, utf8Decode } from '@cairn/ledger';
@@ -42,6 +45,8 @@ export const UNACKNOWLEDGED_OF_USER_MAX = 2_000;
 export const UNACKNOWLEDGED_BYTES_MAX = 4 * 1024 * 1024;
 export const HEARTBEAT_MS = 2_000;
 export const GIVE_UP_MS = 30_000;
+/** Longer than an election, so that an ordinary leader change ends no stream. */
+export const LEADERLESS_MS = 3_000;
 
 const place = z.union([z.enum(['oldest', 'newest', 'next']), z.int().min(0)]);
 
@@ -93,6 +98,8 @@ const USAGE =
   'deliver takes JSON {"start": "oldest" | "newest" | "next" | number, "stop"?: the same, "content"?: "block" | "header" | "bytes"}.';
 const NEWEST_UNKNOWN =
   'The newest block is unknown because no leader is reachable. Retry, or start at a block number.';
+const MAY_BE_BEHIND =
+  'This orderer cannot reach a leader, so it may be missing newer blocks. Resume at the next block.';
 
 interface StreamReader {
   readonly user: string;
@@ -164,7 +171,7 @@ export class DeliverEndpoint {
       },
     });
     this.#streams.add(stream);
-    stream.send();
+    if (!stream.endIfLeaderless()) stream.send();
   }
 
   /** Caches the latest encoded block, because most streams need the same one. */
@@ -370,7 +377,17 @@ class DeliverStream {
     this.send();
   }
 
+  /** Returns whether the stream was ended. */
+  endIfLeaderless(): boolean {
+    const { visible, leader, peers } = this.#context.channel;
+    const isWaiting = !this.#isOver && this.#next >= visible.height;
+    if (!isWaiting || !leader.isMissingFor(LEADERLESS_MS, peers)) return false;
+    this.end('NO_LEADER', MAY_BE_BEHIND);
+    return true;
+  }
+
   #beat(): void {
+    if (this.endIfLeaderless()) return;
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs - this.#lastAckAtMs >= GIVE_UP_MS) {
       this.#close();

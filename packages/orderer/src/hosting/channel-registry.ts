@@ -86,7 +86,7 @@ export class ChannelRegistry {
     this.#channels = [...this.#channels, channel];
     peers.add(channel);
     ticker.add(channel, channel.config.raft.tickMs);
-    if (spread.isDrained) turns.guard(channel, () => applyDrainState(channel));
+    if (spread.actsDrained) turns.guard(channel, () => applyDrainState(channel, true));
     pruner.add(channel, store);
     turns.guard(channel, () => channel.start());
   }

@@ -1,7 +1,7 @@
 /**
- * Decides when this orderer transfers leadership of its channels: while it is drained or its disk
- * is stalled, when another orderer leads fewer channels, at an administrator's request, and before
- * it stops. Each channel's `Leadership` chooses the successor.
+ * Decides when this orderer transfers leadership of its channels: while it is drained, its disk is
+ * stalled or its client connection is down, when another orderer leads fewer channels, at an
+ * administrator's request, and before it stops. Each channel's `Leadership` chooses the successor.
  *
  * Rebalancing starts when this orderer leads at least two more channels than another. To keep it
  * stable:
@@ -21,6 +21,8 @@ type OrdererFields = Pick<
 >;
 
 const PAUSE_MS = 2_000;
+/** One second, which is longer than a move to another NATS server takes. */
+const UNREACHABLE_TICKS = 10;
 const LED_MS_MIN = 5_000;
 /**
  * The minimum imbalance. If a difference of one triggered a transfer, the other orderer would hand
@@ -57,6 +59,7 @@ export class LeaderTransfers {
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
+  #unreachableTicks = 0;
   #nextRebalanceAtMs = 0;
   #isStopping = false;
 
@@ -73,8 +76,26 @@ export class LeaderTransfers {
   tick(): void {
     this.#watchDisk();
     if (this.#isStopping) return;
-    if (this.#orderer.spread.isDrained) this.#each(applyDrainState);
+    this.#watchClientConnection();
+    if (this.#orderer.spread.actsDrained) this.#applyDrainState();
     else this.#rebalance();
+  }
+
+  /** While both connections are down, no transfer is possible, and Raft elects a new leader. */
+  #watchClientConnection(): void {
+    const { ports, spread } = this.#orderer;
+    const isDown = !ports.bus.connected && ports.memberBus.connected;
+    this.#unreachableTicks = isDown ? this.#unreachableTicks + 1 : 0;
+    const isUnreachable = this.#unreachableTicks > UNREACHABLE_TICKS;
+    if (isUnreachable === spread.isUnreachable) return;
+    spread.isUnreachable = isUnreachable;
+    if (isUnreachable)
+      this.#logger.warn({}, 'Clients cannot reach this orderer: transferring leadership');
+    else this.#applyDrainState();
+  }
+
+  #applyDrainState(): void {
+    this.#each((channel) => applyDrainState(channel, this.#orderer.spread.actsDrained));
   }
 
   #watchDisk(): void {
@@ -137,7 +158,7 @@ export class LeaderTransfers {
       );
     }
     spread.isDrained = isDrained;
-    this.#each(applyDrainState);
+    this.#applyDrainState();
     const led = this.#ledChannels();
     const stays = led.filter(
       ({ leadership }) => !leadership.isTransferring && !leadership.hasSuccessor,
@@ -183,7 +204,10 @@ function applyDiskStall(channel: Channel, isStalled: boolean): void {
 }
 
 /** Called every 100 ms while this orderer is drained, and once when draining ends. */
-export function applyDrainState({ state, campaigns, leadership, isDrained }: Channel): void {
+export function applyDrainState(
+  { state, campaigns, leadership }: Channel,
+  isDrained: boolean,
+): void {
   if (state === 'failed') return;
   campaigns.setDrained(isDrained);
   if (isDrained) leadership.transferWhileDrained();

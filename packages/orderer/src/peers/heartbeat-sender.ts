@@ -134,7 +134,7 @@ export class HeartbeatSender {
       wallMs: ports.clock.wallMs(),
       isBelowDiskReserve: diskReserve.isLow,
       leads: leads(),
-      isDrained: spread.isDrained,
+      isDrained: spread.actsDrained,
       ...this.#needs.starts.marksFor(to),
     };
   }

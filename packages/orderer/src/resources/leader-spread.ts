@@ -16,9 +16,15 @@ const ORDERERS_MAX = 1_000;
 const NO_LOAD: OrdererLoad = { leads: 0, isDrained: false };
 
 export class LeaderSpread {
-  /** Whether this orderer is drained. */
+  /** Whether an operator has drained this orderer. */
   isDrained = false;
+  /** Whether this orderer can reach the other orderers, but clients cannot reach it. */
+  isUnreachable = false;
   readonly #others = new Map<string, OrdererLoad>();
+
+  get actsDrained(): boolean {
+    return this.isDrained || this.isUnreachable;
+  }
 
   /** Records another orderer's report. */
   heard(orderer: string, { leads, isDrained }: OrdererLoad): void {

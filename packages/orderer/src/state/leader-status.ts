@@ -2,7 +2,7 @@
 import type { OrdererName } from '@cairn/ledger';
 import { NO_MEMBER, type RaftEvent } from '@cairn/raft';
 import type { ChannelCounters } from '../telemetry.ts';
-import type { RaftGroup } from './peer-activity.ts';
+import type { PeerActivity, RaftGroup } from './peer-activity.ts';
 import type { ChannelState } from './problem.ts';
 
 export class LeaderStatus {
@@ -14,12 +14,14 @@ export class LeaderStatus {
   readonly #state: () => ChannelState;
   /** Uses the monotonic clock, because the wall clock can jump backwards. */
   #knownAtMs: number | null = null;
+  #lostAtMs: number;
   /** Term of the latest leader known since this orderer started, or 0 if none has been known. */
   #term = 0;
 
   constructor(channel: RaftGroup, state: () => ChannelState) {
     this.#channel = channel;
     this.#state = state;
+    this.#lostAtMs = channel.clock.monotonicMs();
   }
 
   /** Whether this orderer leads. Always false for a failed channel, regardless of its Raft role. */
@@ -38,6 +40,13 @@ export class LeaderStatus {
     return atMs === null ? null : Math.floor(this.#channel.clock.monotonicMs() - atMs);
   }
 
+  /** Only voters forget a lost leader, so the leader's silence counts too. */
+  isMissingFor(durationMs: number, peers: PeerActivity): boolean {
+    const { clock, raft } = this.#channel;
+    if (raft.leader === NO_MEMBER) return clock.monotonicMs() - this.#lostAtMs >= durationMs;
+    return !peers.isActive(raft.leader, 1 + durationMs / peers.electionTimeoutMs);
+  }
+
   observe(event: RaftEvent, counters: ChannelCounters): void {
     const { clock, raft } = this.#channel;
     if (event.type === 'electionStarted') counters.elections += 1;
@@ -45,7 +54,10 @@ export class LeaderStatus {
     const isKnown = event.to !== NO_MEMBER;
     this.sinceMs = isKnown ? clock.wallMs() : 0;
     this.#knownAtMs = isKnown ? clock.monotonicMs() : null;
-    if (!isKnown) return;
+    if (!isKnown) {
+      this.#lostAtMs = clock.monotonicMs();
+      return;
+    }
     // Each term has one leader, so rediscovering the leader of the same term is not a change.
     if (this.#term !== 0 && raft.term > this.#term) counters.leaderChanges += 1;
     this.#term = raft.term;

@@ -79,27 +79,37 @@ function provideSocket(
 /**
  * Moves the connection to another server. If no other server responds, the connection stays for as
  * long as the current server keeps it open.
+ */
+export async function moveToAnotherServer(protocol: NatsProtocol): Promise<void> {
+  const { transport, servers, options } = protocol;
+  // A server in lame duck mode refuses connections, so the probe never selects that server, even if
+  // the pool lists it under several names.
+  const probes = servers.getServers().map((server) => probe(server, options));
+  const next = await Promise.any(probes).catch(() => null);
+  if (next !== null && protocol.transport === transport) await moveToServer(protocol, next);
+}
+
+/**
+ * Moves the connection to a server. If that fails, the library tries the others as usual.
  *
  * The old socket stays open until the new server has the subscriptions. Without that overlap, NATS
  * would answer "no responders", which other orderers take as proof that their leader has exited.
  * Messages that arrive during the overlap may be lost, as in any reconnection.
  */
-export async function moveToAnotherServer(protocol: NatsProtocol): Promise<void> {
+export async function moveToServer(protocol: NatsProtocol, next: Server): Promise<void> {
   const { transport, servers, options } = protocol;
-  const pool = servers.getServers();
-  // A server in lame duck mode refuses connections, so the probe never selects that server, even if
-  // the pool lists it under several names.
-  const next = await Promise.any(pool.map((server) => probe(server, options))).catch(() => null);
-  if (next === null || !protocol.connected || protocol.transport !== transport) return;
+  if (!protocol.connected || transport.socket === undefined) return;
+  const pool: Server[] = servers.getServers();
+  if (!pool.includes(next)) pool.push(next);
   pool.sort((one, other) => Number(other === next) - Number(one === next));
   protocol.flushPending();
-  const old = transport.socket?.removeAllListeners().on('error', () => {});
+  const old = transport.socket.removeAllListeners().on('error', () => {});
   Object.assign(transport, { socket: undefined });
   transport.disconnect();
   await transport.closed();
   const moved = protocol.dialLoop().then(() => protocol.flush());
   await Promise.race([moved.catch(() => {}), sleep(options.timeout, null, { ref: false })]);
-  old?.destroy();
+  old.destroy();
 }
 
 /** Resolves if the server sends its greeting in time. */

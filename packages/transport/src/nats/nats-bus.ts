@@ -1,6 +1,6 @@
 /**
- * The NATS implementation of the bus. Only this module, `internals.ts` and `dialing.ts` depend on
- * the NATS client library.
+ * The NATS implementation of the bus. Only the modules in this folder depend on the NATS client
+ * library.
  *
  * Invariants:
  * - A message that is published while disconnected is never sent later.
@@ -12,6 +12,7 @@
  *   reused.
  */
 import { randomUUID } from 'node:crypto';
+import { isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SecureContextOptions } from 'node:tls';
 import { decodeSeed, encodeKey, orThrow, utf8 } from '@cairn/ledger';
@@ -34,6 +35,7 @@ import {
   tokenAuthenticator,
   usernamePasswordAuthenticator,
 } from 'nats';
+import type { Server } from 'nats/lib/nats-base-client/core.js';
 import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
 import { ArrivalGate, assertSubject, type DropReason } from '../bus/arrival-gate.ts';
 import { formatHeaders, ReceivedMessage } from '../bus/headers.ts';
@@ -44,6 +46,7 @@ import type {
   BusMessage,
   BusServer,
   PublishOptions,
+  ServerPool,
   ServiceDefinition,
   SubscribeOptions,
   Subscription,
@@ -60,7 +63,7 @@ import {
   withoutSecrets,
 } from './connect.ts';
 import type { NatsCredentials } from './credentials.ts';
-import { dialingOptions, moveToAnotherServer } from './dialing.ts';
+import { dialingOptions, moveToAnotherServer, moveToServer } from './dialing.ts';
 import {
   followCluster,
   type NatsProtocol,
@@ -69,17 +72,26 @@ import {
   useSocketDirectly,
   watchDials,
 } from './internals.ts';
+import { trackServers } from './known-servers.ts';
 import { tlsOptionsOf } from './tls.ts';
 
 export interface NatsBusOptions extends NatsConnectOptions {
   /** `_INBOX.<user>` if the server's permissions require it. Default `_INBOX`. */
   readonly inboxPrefix?: string;
   readonly noEcho?: boolean;
+  /** Tries the servers in the given order instead of a random one. Default false. */
+  readonly keepsOrder?: boolean;
+  /** Sets `Bus.roaming`. Default false. */
+  readonly mayRoam?: boolean;
   /** Patches the library's parser for floods of messages (`internals.ts`). Default false. */
   readonly patchesLibrary?: boolean;
   readonly onDropped?: (reason: DropReason) => void;
   /** Called with exceptions from handlers, which are bugs. Defaults to a process warning. */
   readonly onFailure?: (error: unknown) => void;
+}
+
+export interface PooledBus extends Bus {
+  readonly pool: ServerPool;
 }
 
 const lineEnd = Uint8Array.of(0x0d, 0x0a);
@@ -100,7 +112,7 @@ const uniqueToken = (): string => randomUUID();
 const closeFlushMs = 500;
 
 /** Throws `NO_NATS` or `NOT_AUTHENTICATED` if there is no connection in `connectTimeoutMs`. */
-export async function connectNatsBus(options: NatsBusOptions): Promise<Bus> {
+export async function connectNatsBus(options: NatsBusOptions): Promise<PooledBus> {
   const natsOptions = natsOptionsOf(options);
   const connection = await dialUntilConnected(options, () => dial(natsOptions), failureOf);
   if (options.requiresInbox === true) await requireInbox(options, connection);
@@ -129,6 +141,23 @@ async function dial(options: ConnectionOptions): Promise<NatsConnection> {
   }
 }
 
+/** Connects to one server, without discovery or reconnects, so that the bus stays on that server. */
+async function connectProbe(options: NatsBusOptions, server: Server): Promise<NatsBus> {
+  const { listen, tlsName: servername, hostname } = server;
+  const natsOptions = natsOptionsOf(options);
+  const connection = await connect({
+    ...natsOptions,
+    ...(servername &&
+      isIP(hostname) !== 0 && { tls: { ...natsOptions.tls, servername } as TlsOptions }),
+    servers: [listen],
+    name: `${options.name}-probe`,
+    reconnect: false,
+    ignoreClusterUpdates: true,
+  });
+  const { name, credentials, inboxPrefix = inboxPrefixDefault } = options;
+  return new NatsBus({ servers: [listen], name, credentials, inboxPrefix }, connection);
+}
+
 /** Probes the inbox. The server reports a denied subscription before it answers the `flush`. */
 async function requireInbox(
   { inboxPrefix = inboxPrefixDefault, servers }: NatsBusOptions,
@@ -155,6 +184,7 @@ function natsOptionsOf(options: NatsBusOptions): ConnectionOptions {
   const tls = tlsOptionsOf(options.servers, options.tls);
   return {
     servers: options.servers.map(withoutSecrets),
+    noRandomize: options.keepsOrder ?? false,
     name: options.name,
     ...(authenticator !== null && { authenticator }),
     ...(options.inboxPrefix !== undefined && { inboxPrefix: options.inboxPrefix }),
@@ -219,7 +249,9 @@ function failureOf(error: unknown): DialFailure {
   return dialFailureOf(error.chainedError ?? error);
 }
 
-class NatsBus implements Bus, BusCore {
+class NatsBus implements PooledBus, ServerPool, BusCore {
+  readonly pool: ServerPool = this;
+  readonly roaming: ServerPool | undefined;
   readonly gate: ArrivalGate;
   readonly createToken = uniqueToken;
   readonly setTimer = realClock.after;
@@ -228,6 +260,8 @@ class NatsBus implements Bus, BusCore {
   private readonly connection: NatsConnection;
   private readonly protocol: NatsProtocol;
   private readonly mux: RequestMux;
+  private readonly knownServers: () => Server[];
+  private readonly probes = new Set<Bus>();
   private readonly listeners: ((connected: boolean) => void)[] = [];
   private announced = true;
   problem: string | null = null;
@@ -238,6 +272,8 @@ class NatsBus implements Bus, BusCore {
     this.options = options;
     this.connection = connection;
     this.protocol = protocolOf(connection);
+    this.knownServers = trackServers(this.protocol, options.servers.map(withoutSecrets));
+    this.roaming = options.mayRoam === true ? this : undefined;
     useSocketDirectly(this.protocol);
     if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
     this.gate = new ArrivalGate({
@@ -261,6 +297,34 @@ class NatsBus implements Bus, BusCore {
   get server(): BusServer | null {
     const { info, server } = this.protocol;
     return this.connected && info ? { name: info.server_name, address: server.listen } : null;
+  }
+
+  get addresses(): readonly string[] {
+    const addresses = this.knownServers().map(({ listen }) => listen);
+    // The only address of a cluster may be a load balancer.
+    return addresses.length > 1 || this.protocol.info?.cluster ? addresses : [];
+  }
+
+  async probe<T>(address: string, ask: (bus: Bus) => Promise<T>): Promise<T | null> {
+    const server = this.serverAt(address);
+    const bus = server && (await connectProbe(this.options, server).catch(() => null));
+    if (!bus) return null;
+    this.probes.add(bus);
+    try {
+      return this.closing ? null : await ask(bus);
+    } finally {
+      this.probes.delete(bus);
+      await bus.close();
+    }
+  }
+
+  async moveTo(address: string): Promise<void> {
+    const server = this.serverAt(address);
+    if (server !== undefined) await moveToServer(this.protocol, server);
+  }
+
+  private serverAt(address: string): Server | undefined {
+    return this.closing ? undefined : this.knownServers().find(({ listen }) => listen === address);
   }
 
   get payloadBytesMax(): number {
@@ -343,6 +407,7 @@ class NatsBus implements Bus, BusCore {
     if (this.closing) return;
     const wasConnected = this.connected;
     this.closing = true;
+    for (const probe of this.probes) void probe.close();
     if (wasConnected) await flushWithin(this.connection, closeFlushMs);
     await this.connection.close();
     this.mux.disconnected();

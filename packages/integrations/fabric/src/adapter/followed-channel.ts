@@ -503,12 +503,26 @@ export class FollowedChannel {
 
   #onConnectionChange(connected: boolean): void {
     clearTimeout(this.#lost);
-    const settle = (): void => {
-      this.#hasContact = connected;
+    this.#lost = undefined;
+    if (!connected) return this.#checkContactSoon();
+    this.#hasContact = true;
+    this.#wake();
+  }
+
+  /**
+   * A channel without a leader interrupts the stream too. The adapter keeps serving for as long as
+   * an orderer responds and has no newer block.
+   */
+  #checkContactSoon(): void {
+    const timeoutMs = DISCONNECT_GRACE_MS / 2;
+    const timer = setTimeout(async () => {
+      const info = await this.#options.orders.info({ timeoutMs }).catch(() => null);
+      if (this.#lost !== timer || this.#stop.signal.aborted) return;
+      this.#hasContact = info !== null && info.height <= this.#cairnHeight;
       this.#wake();
-    };
-    if (connected) settle();
-    else this.#lost = setTimeout(settle, DISCONNECT_GRACE_MS);
+      this.#checkContactSoon();
+    }, timeoutMs);
+    this.#lost = timer;
   }
 
   #fail(error: unknown): void {

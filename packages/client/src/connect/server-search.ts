@@ -1,0 +1,167 @@
+/**
+ * Moves a client to another NATS server if its own server has no route to a channel's leader.
+ *
+ * A move fails all pending requests and restarts all streams, so it needs evidence: a leader that
+ * responds through the other server, and not through this one before or afterward. Members are
+ * asked by name, because any follower can relay the leader's reply to an unaddressed request.
+ *
+ * Invariants:
+ * - One search runs at a time, and only after a request has failed.
+ * - Every move increases the number of reachable leaders among the channels that have had
+ *   failures. A client whose leaders are on opposite sides of a broken link therefore settles.
+ */
+import { isName } from '@cairn/ledger';
+import type { Cancellable, Clock, Random } from '@cairn/platform/clock';
+import {
+  type Bus,
+  type InfoReply,
+  type RequestOutcome,
+  refusalIn,
+  type ServerPool,
+  type Subjects,
+} from '@cairn/transport';
+import type { ChannelPin } from '../pin.ts';
+import { infoIn } from '../read/replies.ts';
+
+/** Longer than an election. */
+const FIRST_DELAY_MS = 2_000;
+const DELAY_MS_MAX = 30_000;
+const ANSWER_TIMEOUT_MS = 1_000;
+/** Only the channels with the latest failures are considered. */
+const CHANNELS_MAX = 32;
+
+interface SearchPorts {
+  readonly bus: Bus;
+  readonly pool: ServerPool;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly closed: AbortSignal;
+}
+
+interface Watched {
+  readonly pin: ChannelPin;
+  readonly members: Set<string>;
+}
+
+/** The leaders and members that respond through one server. */
+interface Reach {
+  leaders: number;
+  members: number;
+  /** Set if a channel has silent members, and no leader among the others. */
+  isIncomplete: boolean;
+}
+
+export class ServerSearch {
+  readonly #ports: SearchPorts;
+  readonly #channels = new Map<string, Watched>();
+  /** The channels that have had failures since the last search. */
+  readonly #failing = new Set<string>();
+  /** Set from when a search is scheduled until it ends. */
+  #timer: Cancellable | null = null;
+  #searches = 0;
+  #searchedAtMs = 0;
+
+  constructor(ports: SearchPorts) {
+    this.#ports = ports;
+    ports.closed.addEventListener('abort', () => this.#timer?.cancel());
+  }
+
+  /** Called when a request to the channel finds no leader or gets no reply. */
+  suspect(pin: ChannelPin): void {
+    const { clock, random, closed } = this.#ports;
+    if (closed.aborted || this.#failing.has(pin.channel)) return;
+    const members = this.#channels.get(pin.channel)?.members ?? new Set();
+    this.#channels.delete(pin.channel);
+    this.#channels.set(pin.channel, { pin, members });
+    if (this.#channels.size > CHANNELS_MAX) this.#channels.delete([...this.#channels.keys()][0]!);
+    this.#failing.add(pin.channel);
+    if (this.#timer !== null) return;
+    if (clock.monotonicMs() - this.#searchedAtMs > DELAY_MS_MAX) this.#searches = 0;
+    const halfMs = Math.min(FIRST_DELAY_MS * 2 ** this.#searches, DELAY_MS_MAX) / 2;
+    const delayMs = this.#searches === 0 ? FIRST_DELAY_MS : halfMs + random.below(halfMs);
+    this.#timer = clock.after(delayMs, async () => {
+      this.#searches = (await this.#search()) ? this.#searches + 1 : 0;
+      this.#searchedAtMs = clock.monotonicMs();
+      this.#failing.clear();
+      this.#timer = null;
+    });
+  }
+
+  /** Resolves to whether other servers were probed. */
+  async #search(): Promise<boolean> {
+    const { bus, pool, random } = this.#ports;
+    const { server } = bus;
+    const all = [...this.#channels.values()];
+    const failing = all.filter(({ pin }) => this.#failing.has(pin.channel));
+    if (!server || !(await this.#survey(bus, failing)).isIncomplete) return false;
+    const probes = pool.addresses.map((address) =>
+      pool.probe(address, async (probe) => {
+        const isSameServer = probe.server?.name === server.name;
+        const rank = random.below(2 ** 30);
+        return { address, isSameServer, rank, ...(await this.#survey(probe, all)) };
+      }),
+    );
+    const found = (await Promise.all(probes)).filter((each) => each !== null);
+    const [best] = found.sort(
+      (one, other) =>
+        other.leaders - one.leaders || other.members - one.members || other.rank - one.rank,
+    );
+    // If a new connection to the same server does as well, this connection is merely congested.
+    const toBeat = Math.max(0, ...found.map((each) => (each.isSameServer ? each.leaders : 0)));
+    if (best === undefined || best.leaders <= toBeat) return true;
+    // An election may have ended since the first survey.
+    const { leaders } = await this.#survey(bus, all);
+    if (leaders < best.leaders && bus.server?.name === server.name) await pool.moveTo(best.address);
+    return true;
+  }
+
+  async #survey(bus: Bus, channels: readonly Watched[]): Promise<Reach> {
+    const reach = { leaders: 0, members: 0, isIncomplete: false };
+    await Promise.all(channels.map((channel) => this.#surveyChannel(bus, channel, reach)));
+    return reach;
+  }
+
+  async #surveyChannel(bus: Bus, { pin, members }: Watched, reach: Reach): Promise<void> {
+    const { subjects } = this.#ports;
+    const asked = new Set<string>();
+    let [responding, hasLeader] = [0, false];
+    const ask = async (name: string | null): Promise<void> => {
+      if (name !== null) asked.add(name);
+      const subject =
+        name === null ? subjects.info(pin.channel) : subjects.infoFrom(pin.channel, name);
+      const info = await askInfo(bus, subject, pin);
+      // A login that may not ask has no evidence, so it stays.
+      if (info === 'denied') hasLeader = true;
+      if (info === null || info === 'denied') return;
+      if (name !== null) responding++;
+      if (name !== null && info.leader === name) hasLeader = true;
+      for (const member of info.members) members.add(member.name);
+      await askOthers();
+    };
+    const askOthers = () => Promise.all([...members].filter((name) => !asked.has(name)).map(ask));
+    await Promise.all([ask(null), askOthers()]);
+    reach.leaders += Number(hasLeader);
+    reach.members += responding;
+    reach.isIncomplete ||= !hasLeader && responding < Math.max(1, asked.size);
+  }
+}
+
+async function askInfo(
+  bus: Bus,
+  subject: string,
+  pin: ChannelPin,
+): Promise<InfoReply | 'denied' | null> {
+  const outcome = await new Promise<RequestOutcome>((resolve) => {
+    bus.request(subject, new Uint8Array(0), { timeoutMs: ANSWER_TIMEOUT_MS }, resolve);
+  });
+  if (outcome.kind !== 'reply') return null;
+  if (refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED') return 'denied';
+  try {
+    const info = infoIn(outcome.message, pin);
+    // The names become subjects.
+    return info.members.every(({ name }) => isName(name)) ? info : null;
+  } catch {
+    return null;
+  }
+}
