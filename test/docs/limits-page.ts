@@ -136,6 +136,10 @@ const sections: readonly Section[] = [
           ['UNACKNOWLEDGED_BYTES_MAX', 'Maximum unacknowledged data per stream.'],
           ['HEARTBEAT_MS', 'Interval between heartbeats on an idle stream.'],
           [
+            'LEADERLESS_MS',
+            'Time without a leader after which an orderer ends a stream that has caught up.',
+          ],
+          [
             'GIVE_UP_MS',
             'Time after which a stream is closed if the client sends no acknowledgements.',
           ],

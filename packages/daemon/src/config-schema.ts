@@ -107,7 +107,9 @@ const ordererFields = z.strictObject({
     servers: z
       .array(z.string().min(1))
       .min(1)
-      .describe('NATS server URLs, such as nats://127.0.0.1:4222. Use tls:// to require TLS.'),
+      .describe(
+        'NATS server URLs, such as nats://127.0.0.1:4222. Use tls:// to require TLS. The orderer prefers the first server on its own machine, or else a random one.',
+      ),
     credentialsFile: path()
       .optional()
       .describe('Path of a NATS .creds file, which is used instead of the login seed.'),

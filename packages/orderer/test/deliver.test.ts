@@ -4,6 +4,7 @@ import type { BusMessage } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { UNACKNOWLEDGED_OF_USER_MAX } from '../src/endpoints/deliver.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './support/memory-cluster.ts';
+import { demote, followerIn, started } from './support/removal.ts';
 
 interface Reader {
   readonly messages: BusMessage[];
@@ -187,5 +188,42 @@ describe('a stream of blocks', () => {
     cluster.stop('orderer1');
     cluster.world.runFor(3_000);
     expect(reader.status).toEqual(['503']);
+  });
+});
+
+describe('an orderer that has lost its leader', () => {
+  const lastRefusal = ({ messages }: Reader) => messages.at(-1)?.header('Cairn-Refusal');
+
+  test.each(['voter', 'learner'])('ends its streams after the known blocks, as a %s', (role) => {
+    const cluster = started(5, ['mychannel']);
+    const name = followerIn(cluster);
+    if (role === 'learner') demote(cluster, name);
+    const readers = range(1, 8).map(() => deliver(cluster, { start: 0 }));
+    // An idle channel sends fewer heartbeats, which must not look like a missing leader.
+    cluster.world.runFor(60_000);
+    expect(readers.filter(lastRefusal)).toEqual([]);
+
+    const isPeer = (each: string) => each !== name && each.startsWith('orderer');
+    cluster.isCut = (from, to) => [from, to].includes(name) && [from, to].some(isPeer);
+    cluster.world.runFor(3_000);
+    expect(readers.filter(lastRefusal)).toEqual([]);
+    cluster.world.runFor(5_000);
+    expect(readers.map(lastRefusal).filter(Boolean)).toEqual(['NO_LEADER', 'NO_LEADER']);
+  });
+
+  test('serves its blocks to new streams, and never sends them a heartbeat', () => {
+    const cluster = clusterOf(2, { orderers: 3 });
+    cluster.awaitHeight(3);
+    for (const name of ['orderer1', 'orderer2']) cluster.kill(name);
+    cluster.world.runFor(6_000);
+    const caughtUp = deliver(cluster, { start: 3 });
+    const bounded = deliver(cluster, { start: 0, stop: 2 });
+    const open = deliver(cluster, { start: 0 });
+    cluster.world.runFor(100);
+    expect(lastRefusal(caughtUp)).toBe('NO_LEADER');
+    cluster.world.runFor(2_500);
+    expect([bounded.numbers, bounded.status.at(-1)]).toEqual([[0, 1, 2], '200']);
+    expect([open.numbers, lastRefusal(open)]).toEqual([[0, 1, 2], 'NO_LEADER']);
+    expect(open.status).not.toContain('100');
   });
 });

@@ -6,7 +6,10 @@
 import type { Cancellable } from '@cairn/platform/clock';
 import type { Bus, ErrorCode } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import type { ServerSearch } from './server-search.ts';
+
+interface ServerSearch {
+  suspect(pin: ChannelPin): void;
+}
 
 export class Connection {
   readonly #bus: Bus;

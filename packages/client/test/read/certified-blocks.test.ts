@@ -1,5 +1,5 @@
 /** What the library trusts: blocks, streams and receipts certified by a majority of the voters. */
-import { transactionAt } from '@cairn/ledger';
+import { TILE_WIDTH, transactionAt } from '@cairn/ledger';
 import { ModelChannel } from '@cairn/test/support/model-channel';
 import { describe, expect, test } from 'vitest';
 import type { LightClient } from '../../src/read/light-client.ts';
@@ -342,4 +342,34 @@ describe('a submission', () => {
     const certified = client.submit('x', { id, certified: true });
     expect(codeOf(await settled(world, certified))).toBe('FALSE_RECEIPT');
   });
+});
+
+test('follow() survives a long outage that begins while it verifies received blocks', async () => {
+  const channel = new ModelChannel(firstVoters, CHANNEL);
+  channel.grow(3 * TILE_WIDTH);
+  const world = stage();
+  const script: Script = { channel, certified: channel.blocks.length };
+  serve(world, script);
+  serveInfo(world, channel);
+  serveDeliver(world, channel);
+  const numbers: number[] = [];
+  const reasons: unknown[] = [];
+  const following = (async () => {
+    const blocks = world.client.channel(CHANNEL).follow({
+      from: 'oldest',
+      onConnectionChange: (_, reason) => reasons.push(reason?.code),
+    });
+    for await (const { number } of blocks) {
+      numbers.push(number);
+      if (number === 1) script.hangs = true;
+      if (number === channel.blocks.length - 1) return 'done';
+    }
+    return 'ended';
+  })().catch(codeOf);
+  await world.time.pass(60_000);
+  expect(numbers.length).toBeLessThan(channel.blocks.length);
+  expect(reasons[0]).toBe('NO_ANSWER');
+  script.hangs = false;
+  expect(await settled(world, following)).toBe('done');
+  expect(numbers).toEqual(channel.blocks.map((_, number) => number));
 });

@@ -435,6 +435,19 @@ describe('an adapter', () => {
     expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
   });
 
+  test('keeps serving while an orderer without a leader responds and has no newer block', async () => {
+    const adapter = await startJoined();
+    const isServing = () => adapter.adapter.channels.get('trial')?.isServing;
+    const before = log.infoRequests;
+    log.interrupt();
+    await expect.poll(() => log.infoRequests).toBeGreaterThanOrEqual(before + 3);
+    expect(isServing()).toBe(true);
+    expect(await deliver(adapter, seek(peer, 0n, 0n))).toMatchObject({ status: 200 });
+    log.isStalled = true;
+    log.configure();
+    await expect.poll(isServing).toBe(false);
+  });
+
   test('refuses a transaction above AbsoluteMaxBytes', async () => {
     const adapter = await startJoined();
     const change = update([orderers.members.admin], limited(1, 3_000)(root));

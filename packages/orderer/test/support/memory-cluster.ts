@@ -79,6 +79,8 @@ export class MemoryCluster {
   readonly archive: MemoryArchive;
   /** Overrides the cluster's archives for individual orderers. */
   readonly archivesOf = new Map<string, readonly string[]>();
+  /** Gives orderers that start from now on a second connection for Raft, which `kill` ignores. */
+  hasMemberBus = false;
   /** Returns true for a pair that is partitioned. */
   isCut: (from: string, to: string) => boolean = () => false;
   /** The percentages of messages that are lost and duplicated. */
@@ -242,7 +244,7 @@ export class MemoryCluster {
         clock,
         random: this.world.random,
         bus,
-        memberBus: bus,
+        memberBus: this.hasMemberBus ? this.broker.connect({ name: node.name }) : bus,
         disk,
         archive: this.archive,
         ...(this.signatures !== null && { signatures: this.signatures(node.name) }),

@@ -39,7 +39,10 @@ import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
 import { Pacer } from './pacer.ts';
 
-export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'height' | 'transaction' | 'block'>;
+export type Orders = Pick<
+  ChannelClient,
+  'submit' | 'follow' | 'height' | 'transaction' | 'block' | 'info'
+>;
 
 export interface FollowedChannelOptions {
   readonly channelId: string;

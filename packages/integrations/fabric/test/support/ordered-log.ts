@@ -6,7 +6,7 @@ import {
   type Receipt,
   type VerifiedBlock,
 } from '@cairn/client';
-import { LINGER } from '@cairn/transport';
+import { cairnError, LINGER } from '@cairn/transport';
 import type { Cairn } from '../../src/adapter/adapter.ts';
 
 interface Ordered {
@@ -24,6 +24,8 @@ export class OrderedLog {
   readonly #blocks: (readonly Ordered[] | Document)[] = [{}];
   readonly #places = new Map<string, number>();
   readonly #listeners: ConnectionListener[] = [];
+  #isLost = false;
+  infoRequests = 0;
   /** Makes submissions fail as if there were no leader. */
   isDown = false;
   /** Withholds new blocks from followers. */
@@ -41,13 +43,24 @@ export class OrderedLog {
     this.#blocks.push(document);
   }
 
+  /** Interrupts the streams, and fails all further `info` requests. */
   lose(): void {
+    this.#isLost = true;
+    this.interrupt();
+  }
+
+  /** Interrupts the streams, as an orderer without a leader does. */
+  interrupt(): void {
     for (const tell of this.#listeners) tell(false, null);
   }
 
   client(): Cairn {
     const channel = {
-      info: async () => ({ height: this.#blocks.length, channelId: 'ab'.repeat(32) }),
+      info: async () => {
+        this.infoRequests++;
+        if (this.#isLost) throw cairnError('NO_ANSWER');
+        return { height: this.#blocks.length, channelId: 'ab'.repeat(32) };
+      },
       height: async () => this.#blocks.length,
       submit: async (
         payload: Uint8Array | string,

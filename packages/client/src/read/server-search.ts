@@ -21,7 +21,7 @@ import {
   type Subjects,
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { infoIn } from '../read/replies.ts';
+import { infoIn } from './replies.ts';
 
 /** Longer than an election. */
 const FIRST_DELAY_MS = 2_000;
