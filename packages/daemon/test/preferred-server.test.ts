@@ -9,13 +9,16 @@ const own = Object.values(networkInterfaces())
   .filter(({ family }) => family === 'IPv4')
   .map(({ address }) => address);
 
-test.each([...own, '127.0.1.1', 'localhost'])('an orderer prefers the server at %s', async (host) => {
-  const url = `nats://${host}:4222`;
-  for (let round = 0; round < 10; round++) {
-    const [first, ...others] = await orderServers([...remote, url, 'nats://127.0.0.1:4223']);
-    expect([first, others.length]).toEqual([url, 3]);
-  }
-});
+test.each([...own, '127.0.1.1', 'localhost'])(
+  'an orderer prefers the server at %s',
+  async (host) => {
+    const url = `nats://${host}:4222`;
+    for (let round = 0; round < 10; round++) {
+      const [first, ...others] = await orderServers([...remote, url, 'nats://127.0.0.1:4223']);
+      expect([first, others.length]).toEqual([url, 3]);
+    }
+  },
+);
 
 test('an orderer without a local server prefers a random one', async () => {
   const orders = await Promise.all(Array.from({ length: 50 }, () => orderServers(remote)));
