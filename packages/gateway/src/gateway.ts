@@ -18,7 +18,6 @@ import {
   type Refusal,
   refusal,
   type Subjects,
-  type UserAccess,
   unknownBecauseOf,
 } from '@cairn/transport';
 import { type Context, Hono, type HonoRequest } from 'hono';
@@ -27,7 +26,8 @@ import { batchRoute } from './batch-route.ts';
 import { blockRoutes } from './block-routes.ts';
 import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
 import { consolePaths, serveConsole } from './console.ts';
-import { HttpUsers, refusalFor } from './http-users.ts';
+import { HttpUsers } from './http-users.ts';
+import { type Identity, refusalFor } from './identity.ts';
 import { checkIgnoredInput, IGNORED_HEADER } from './ignored-input.ts';
 import { infoRoutes } from './info-routes.ts';
 import { keyRoutes } from './key-routes.ts';
@@ -39,6 +39,7 @@ import { soleValueOf } from './parameters.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import { streamRoutes } from './stream-routes.ts';
 import { submitRoute } from './submit-route.ts';
+import { whoamiRoute } from './whoami-route.ts';
 
 export interface GatewayOptions {
   /** Closing the gateway does not close the bus. */
@@ -68,18 +69,21 @@ export const routes: readonly Route[] = [
   ...blockRoutes,
   ...logRoutes,
   ...streamRoutes,
+  whoamiRoute,
 ];
 
 const SURVEY_TIMEOUT_MS = 1_000;
 
 /**
- * The maximum time for which a removed user keeps receiving events. New requests fail immediately.
+ * The maximum time for which a removed user or an expired token keeps receiving events. New
+ * requests fail immediately.
  */
 const USERS_CHECKED_EVERY_MS = 500;
 
 export class Gateway {
   readonly app: Hono<ServerEnvironment>;
-  readonly #streams = new Set<() => void>();
+  readonly #streams = new Map<() => void, string | undefined>();
+  readonly #users: HttpUsers;
   readonly #liveStates: LiveStates;
   readonly #usersTimer: NodeJS.Timeout;
 
@@ -88,13 +92,19 @@ export class Gateway {
     const users = new HttpUsers(usersFile, {
       // Clients that are still authorized will reconnect.
       changed: () => this.#endStreams(),
-      unusable: (reason) =>
+      unusable: (reason, file) =>
         log.error(
-          { code: 'NOT_AUTHENTICATED', file: usersFile },
-          `REST API: rejecting all requests because the users file is unusable: ${reason}`,
+          { code: 'NOT_AUTHENTICATED', file },
+          `REST API: rejecting all requests because the ${file === usersFile ? 'users' : 'access'} file is unusable: ${reason}`,
+        ),
+      keysUnavailable: (issuer, reason) =>
+        log.error(
+          { code: 'ISSUER_UNAVAILABLE', issuer },
+          `REST API: cannot refresh the keys of ${issuer} from ${reason}`,
         ),
     });
-    this.#usersTimer = setInterval(() => users.refresh(), USERS_CHECKED_EVERY_MS).unref();
+    this.#users = users;
+    this.#usersTimer = setInterval(() => this.#checkUsers(), USERS_CHECKED_EVERY_MS).unref();
     const { prefix, user } = subjects;
     const ports = { clock: realClock, random: realRandom, crypto: fastestCrypto() };
     const client = createClient(bus, { ...ports, prefix, user: user ?? undefined });
@@ -111,14 +121,30 @@ export class Gateway {
     });
   }
 
+  /** The number of identity providers whose latest key refresh failed. */
+  get failingKeyRefreshes(): number {
+    return this.#users.failingKeyRefreshes;
+  }
+
   close(): void {
     clearInterval(this.#usersTimer);
     this.#endStreams();
     this.#liveStates.close();
   }
 
+  /** Ends the streams whose token has expired, or whose signing key was withdrawn. */
+  #checkUsers(): void {
+    const startedMs = performance.now();
+    this.#users.poll();
+    for (const [end, authorization] of this.#streams) {
+      void Promise.resolve(this.#users.identify(authorization, startedMs)).then((identity) => {
+        if ('error' in identity) end();
+      });
+    }
+  }
+
   #endStreams(): void {
-    for (const end of [...this.#streams]) end();
+    for (const end of [...this.#streams.keys()]) end();
   }
 }
 
@@ -218,19 +244,23 @@ function routerPath(path: string): string {
 }
 
 function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteContext): void {
-  const authorize = (req: HonoRequest, sinceMs: number): UserAccess | Response => {
-    const access = context.users.accessOf(req.header('Authorization'), sinceMs);
-    if ('error' in access) return refuse(access, { 'WWW-Authenticate': 'Bearer' });
-    const refusal = refusalFor(access, route.method, req.param('channel'));
-    return refusal === null ? access : refuse(refusal);
+  const authorize = (req: HonoRequest, identity: Identity | Refusal): Identity | Response => {
+    if ('error' in identity) {
+      return refuse(identity, identity.status === 401 ? { 'WWW-Authenticate': 'Bearer' } : {});
+    }
+    const refusal = refusalFor(identity, route.method, req.param('channel'));
+    return refusal === null ? identity : refuse(refusal);
   };
   app.on(route.method, routerPath(route.path), async ({ req, env }) => {
-    const access = authorize(req, env.caller.arrivedAtMs);
-    if ('status' in access) return access;
-    const response = await handleRoute(route, context, routeRequest(req, env, access), req.method);
+    const authorization = req.header('Authorization');
+    const found = context.users.identify(authorization, env.caller.arrivedAtMs);
+    const identity = authorize(req, found instanceof Promise ? await found : found);
+    if ('status' in identity) return identity;
+    const request = routeRequest(req, env, identity);
+    const response = await handleRoute(route, context, request, req.method);
     if (route.method !== 'GET') return response;
     // A read can wait for a block that is committed after its user was removed.
-    const current = authorize(req, performance.now());
+    const current = authorize(req, await context.users.identify(authorization));
     if (!('status' in current)) return response;
     await response.body?.cancel();
     return current;
@@ -272,7 +302,7 @@ const CALLER_GONE = 499;
 function routeRequest(
   req: HonoRequest,
   { caller, incoming }: ServerEnvironment['Bindings'],
-  access: UserAccess,
+  identity: Identity,
 ): RouteRequest {
   const { signal } = caller;
   // Use the headers that Node.js has parsed, because building web `Headers` validates them again.
@@ -286,7 +316,7 @@ function routeRequest(
     headerNames: () => Object.keys(headers),
     body: (bytesMax, copies) => readBody({ caller, incoming }, bytesMax, copies),
     caller,
-    access,
+    identity,
     signal,
     reading: { timeoutMs: READ_TIMEOUT_MS, signal },
   };

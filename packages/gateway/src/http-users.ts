@@ -1,165 +1,140 @@
 /**
- * REST API users. A bearer token identifies the caller, and a file lists each user's permissions.
+ * Authenticates REST API callers by their bearer token. The users file lists permanent tokens. The
+ * optional access file beside it lists identity providers, and tokens that expire or have mixed
+ * rights.
  *
- * The file is checked for changes after each request has arrived, so removing a user takes effect
- * immediately. While the file is unusable, every request is rejected.
+ * Both files are checked for changes after each request has arrived, so removing a user takes effect
+ * immediately. While either file is unusable, every request is rejected.
  */
 import { createHash } from 'node:crypto';
-import { statSync } from 'node:fs';
-import { readTextFile } from '@cairn/platform';
-import { parseEditedJson } from '@cairn/platform/edited-json';
-import { describeIssues, validateSettings } from '@cairn/settings';
-import { fullAccess, type Refusal, refusal, type UserAccess } from '@cairn/transport';
-import { httpUsersSchema } from './settings.ts';
-
-/** A longer header cannot hold a valid token, so it is rejected without being hashed. */
-const HEADER_LENGTH_MAX = 200;
-
-/**
- * File timestamps can be this coarse, so a second change within the same interval might not change
- * the timestamp.
- */
-const MTIME_RESOLUTION_MS = 2_000;
+import { dirname } from 'node:path';
+import { fullAccess, type Refusal } from '@cairn/transport';
+import { expired, type Identity, unauthenticated } from './identity.ts';
+import { Issuers } from './issuers.ts';
+import { accessFileBeside, type HttpToken, httpAccessSchema, httpUsersSchema } from './settings.ts';
+import { WatchedFile } from './watched-file.ts';
 
 export interface HttpUsersEvents {
   readonly changed: () => void;
-  /** Called when the file becomes unusable. All requests are rejected until it is fixed. */
-  readonly unusable: (reason: string) => void;
+  /** Called when a file becomes unusable. All requests are rejected until it is fixed. */
+  readonly unusable: (reason: string, file: string) => void;
+  readonly keysUnavailable: (issuer: string, reason: string) => void;
 }
 
-type UsersByToken = ReadonlyMap<string, UserAccess>;
+interface Files {
+  readonly users: WatchedFile<typeof httpUsersSchema>;
+  readonly access: WatchedFile<typeof httpAccessSchema>;
+}
+
+const anonymous: Identity = { principal: null, access: fullAccess, expiresAtMs: null };
+
+const NO_TOKEN = 'This API requires a token: send "Authorization: Bearer TOKEN".';
+const CLOSED =
+  'This API rejects all requests, because its users file or access file is unusable. The log of the server has the cause.';
 
 export class HttpUsers {
-  readonly #path: string | null;
+  readonly #files: Files | null;
   readonly #events: HttpUsersEvents;
-  /**
-   * The version and text of the file when it was last read. The text is null if it was unusable.
-   */
-  #version = '';
-  #text: string | null = null;
-  #wasLinked = false;
+  readonly #issuers: Issuers;
   /** The value of `performance.now()` before the last check began. */
   #checkedAtMs = 0;
-  /** Null if tokens are not required. */
-  #byToken: UsersByToken | null = null;
+  #byToken: ReadonlyMap<string, Identity> | 'open' | 'closed' = 'open';
+  #hasIssuers = false;
 
   constructor(path: string | null, events: HttpUsersEvents) {
-    this.#path = path;
+    this.#files =
+      path === null
+        ? null
+        : {
+            users: new WatchedFile(path, httpUsersSchema),
+            access: new WatchedFile(accessFileBeside(path), httpAccessSchema),
+          };
     this.#events = events;
+    this.#issuers = new Issuers(events.keysUnavailable);
     this.refresh();
   }
 
+  /** The number of issuers whose latest key refresh failed. */
+  get failingKeyRefreshes(): number {
+    return this.#issuers.failingCount;
+  }
+
+  /** Call this regularly. It also refreshes the keys of issuers when they are due. */
+  poll(): void {
+    this.refresh();
+    this.#issuers.refreshIfDue();
+  }
+
   refresh(): void {
-    if (this.#path === null) return;
+    if (this.#files === null) return;
     this.#checkedAtMs = performance.now();
-    const { version, isRecent, isLinked } = stateOf(this.#path);
-    const isChanged = version !== this.#version;
-    if (!isChanged && !isRecent) return;
-    this.#version = version;
-    try {
-      if (this.#wasLinked && !isLinked) throw new Error(replaced(this.#path));
-      this.#wasLinked = isLinked;
-      const text = readStable(this.#path);
-      if (text === this.#text) return;
-      this.#byToken = parseUsers(this.#path, text);
-      this.#text = text;
-    } catch (error) {
-      if (!isChanged && this.#text === null) return;
-      this.#text = null;
-      this.#byToken = new Map();
-      this.#events.unusable((error as Error).message.replace(/\s+/g, ' '));
-    }
+    // A rotation adds a token to the access file before it removes the token from the users file.
+    // Reading in the opposite order therefore never misses the token.
+    const isUsersChanged = this.#files.users.refresh();
+    if (!this.#files.access.refresh() && !isUsersChanged) return;
+    this.#byToken = this.#load(this.#files);
     this.#events.changed();
   }
 
+  #load({ users, access }: Files): ReadonlyMap<string, Identity> | 'open' | 'closed' {
+    const close = (reason: string, file: string) => {
+      this.#events.unusable(reason.replace(/\s+/g, ' '), file);
+      return 'closed' as const;
+    };
+    const added = access.isMissing ? { users: [], issuers: [] } : access.content;
+    if (users.content instanceof Error) return close(users.content.message, users.path);
+    if (added instanceof Error) return close(added.message, access.path);
+    if (!users.content.tokensRequired && !access.isMissing) {
+      const reason = `${access.path} exists, but "tokensRequired" is false in ${users.path}. Set it to true, or delete the access file to open the API to everyone.`;
+      return close(reason, access.path);
+    }
+    this.#issuers.configure(added.issuers, dirname(access.path));
+    this.#hasIssuers = added.issuers.length > 0;
+    if (!users.content.tokensRequired) return 'open';
+    // For a token in both files, the users file takes precedence, as it would after a rollback.
+    const tokens: HttpToken[] = [...added.users, ...users.content.users];
+    return new Map(tokens.map((token) => [token.tokenSha256, identityOf(token)]));
+  }
+
   /**
-   * A check costs a system call, so requests that arrived before a check began share its result.
+   * A check costs system calls, so requests that arrived before a check began share its result.
    * That check has seen every change that was complete when those requests were sent.
+   *
+   * The result is a promise only if a signature must be verified. The promise never rejects.
    */
-  accessOf(
+  identify(
     authorization: string | undefined,
     arrivedAtMs = performance.now(),
-  ): UserAccess | Refusal {
+  ): Identity | Refusal | Promise<Identity | Refusal> {
     if (arrivedAtMs >= this.#checkedAtMs) this.refresh();
-    if (this.#byToken === null) return fullAccess;
-    const token = parseBearerToken(authorization);
-    if (token === null) {
-      const message = 'This API requires a token: send "Authorization: Bearer TOKEN".';
-      return refusal('NOT_AUTHENTICATED', { message });
+    if (this.#byToken === 'open') return anonymous;
+    if (this.#byToken === 'closed') return unauthenticated(CLOSED);
+    const token = /^Bearer +([\w.~+/=-]+) *$/i.exec(authorization ?? '')?.[1];
+    if (token === undefined) return unauthenticated(NO_TOKEN);
+    const hash = createHash('sha256').update(token).digest('hex');
+    const user = this.#byToken.get(hash);
+    if (user !== undefined) {
+      const { expiresAtMs } = user;
+      return expiresAtMs !== null && Date.now() >= expiresAtMs ? expired(expiresAtMs) : user;
     }
-    const user = this.#byToken.get(createHash('sha256').update(token).digest('hex'));
-    return (
-      user ?? refusal('NOT_AUTHENTICATED', { message: 'The token does not belong to any user.' })
-    );
+    if (!this.#hasIssuers || !token.includes('.')) {
+      return unauthenticated('The token does not belong to any user.');
+    }
+    return this.#issuers.cached(hash) ?? this.#verify(token, hash);
+  }
+
+  async #verify(token: string, hash: string): Promise<Identity | Refusal> {
+    const result = await this.#issuers.verify(token, hash);
+    // The files may have changed while the keys were being fetched.
+    if (result !== null && this.#byToken !== 'closed') return result;
+    return await this.identify(`Bearer ${token}`);
   }
 }
 
-/**
- * `isRecent` is true if the file could change again without changing its version. `isLinked` is
- * false once the file has been deleted or replaced, even though a container that mounts only this
- * file still sees it.
- */
-function stateOf(path: string) {
-  try {
-    const { ino, mtimeMs, size, nlink } = statSync(path);
-    const isRecent = Math.abs(Date.now() - mtimeMs) < MTIME_RESOLUTION_MS;
-    return { version: `${ino} ${mtimeMs} ${size} ${nlink}`, isRecent, isLinked: nlink > 0 };
-  } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    return { version: code, isRecent: false, isLinked: true };
-  }
-}
-
-const replaced = (path: string): string =>
-  `${path} is mounted as a single file and was replaced on the host, so the new version is not visible here: restart, and mount a directory that contains only this file`;
-
-/** `cairn user` rewrites the file in place, so read until two consecutive reads match. */
-function readStable(path: string): string {
-  for (let text = readTextFile(path); ; ) {
-    const again = readTextFile(path);
-    if (again === text) return text;
-    text = again;
-  }
-}
-
-function parseUsers(path: string, text: string): UsersByToken | null {
-  const parsed = validateSettings(httpUsersSchema, decodeUsersFile(path, text));
-  if (!parsed.success) throw new Error(describeIssues(path, parsed.error.issues));
-  const { tokensRequired, users } = parsed.data;
-  return tokensRequired ? new Map(users.map((user) => [user.tokenSha256, user])) : null;
-}
-
-function decodeUsersFile(path: string, text: string): unknown {
-  try {
-    return parseEditedJson(text);
-  } catch (error) {
-    throw new Error(`${path} ${(error as SyntaxError).message}.`);
-  }
-}
-
-function parseBearerToken(authorization = ''): string | null {
-  if (authorization.length > HEADER_LENGTH_MAX) return null;
-  return /^Bearer +([\w.~+/=-]+) *$/i.exec(authorization)?.[1] ?? null;
-}
-
-export function mayUse({ channels }: UserAccess, channel: string): boolean {
-  return channels === null || channels.includes(channel);
-}
-
-/**
- * Authorizes a request. `channel` is the channel in the path, if any. The error is the same whether
- * or not that channel exists.
- */
-export function refusalFor(
-  access: UserAccess,
-  method: 'GET' | 'POST',
-  channel: string | undefined,
-): Refusal | null {
-  if (channel !== undefined && !mayUse(access, channel)) {
-    return refusal('NOT_ALLOWED', { message: 'This user does not have access to this channel.' });
-  }
-  if (method === 'POST' && !access.maySubmit) {
-    return refusal('NOT_ALLOWED', { message: 'This user has read-only access.' });
-  }
-  return null;
+function identityOf({ name, maySubmit, channels, readChannels, expiresAt }: HttpToken): Identity {
+  return {
+    principal: { user: name },
+    access: { maySubmit, channels, readChannels },
+    expiresAtMs: expiresAt === undefined ? null : Date.parse(expiresAt),
+  };
 }

@@ -2,9 +2,9 @@
 import { type ChannelClient, jsonOfCommitted } from '@cairn/client';
 import { json } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
-import { cairnError, contentTypes, type InfoReply } from '@cairn/transport';
+import { cairnError, contentTypes, type InfoReply, readableChannels } from '@cairn/transport';
 import { z } from 'zod';
-import { mayUse } from './http-users.ts';
+import { mayRead } from './identity.ts';
 import {
   channelParameters,
   idParameter,
@@ -84,9 +84,9 @@ function transactionRoute(path: string, operationId: string, place: 'path' | 'qu
 
 async function getChannels(
   { listChannels }: RouteContext,
-  { access }: RouteRequest,
+  { identity }: RouteRequest,
 ): Promise<Response> {
-  const infos = (await listChannels()).filter(({ channel }) => mayUse(access, channel));
+  const infos = (await listChannels()).filter(({ channel }) => mayRead(identity.access, channel));
   const channels = infos.map(({ channel, channelId, height, leader, term }) => ({
     channel,
     channelId,
@@ -124,9 +124,9 @@ async function membersOf(
 
 async function getCluster(
   { surveyCluster }: RouteContext,
-  { access }: RouteRequest,
+  { identity }: RouteRequest,
 ): Promise<Response> {
-  if (access.channels === null) return json(200, await surveyCluster());
+  if (readableChannels(identity.access) === null) return json(200, await surveyCluster());
   throw cairnError('NOT_ALLOWED', {
     message: 'Cluster status requires a user with access to all channels.',
   });

@@ -55,7 +55,7 @@ const keyParameter = parameter('header', keyHeader, keyText, z.string());
  * user who is restricted to some channels is rejected. The caller must also send the secret key,
  * which keeps out other users of this machine.
  */
-function requireKey(key: string, { access, header }: RouteRequest): void {
+function requireKey(key: string, { identity: { access }, header }: RouteRequest): void {
   if (!access.maySubmit || access.channels !== null) {
     throw cairnError('NOT_ALLOWED', {
       message: 'This user is not allowed to control the cluster.',

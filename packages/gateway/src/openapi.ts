@@ -68,7 +68,10 @@ function contentOf(schemas: Route['content']): Json {
 }
 
 /** The statuses that `server.ts` and `http-users.ts` can return for any route. */
-const guardStatuses = { GET: [400, 401, 403, 412, 421, 429], POST: [400, 401, 403, 415, 421, 429] };
+const guardStatuses = {
+  GET: [400, 401, 403, 412, 421, 429, 503],
+  POST: [400, 401, 403, 415, 421, 429, 503],
+};
 
 function responsesOf({ method, answer, content, hasEtag, refusals }: Route): Json {
   const refusal = {

@@ -1,10 +1,11 @@
 /** Types for REST API routes: their OpenAPI description and the arguments that handlers receive. */
 import type { Client, ClusterStatus } from '@cairn/client';
 import type { Caller } from '@cairn/http';
-import type { HardQuota, InfoReply, UserAccess } from '@cairn/transport';
+import type { HardQuota, InfoReply } from '@cairn/transport';
 import type { z } from 'zod';
 import type { Channels } from './channels.ts';
 import type { HttpUsers } from './http-users.ts';
+import type { Identity } from './identity.ts';
 import type { LiveStates } from './live-states.ts';
 
 export interface RouteParameter {
@@ -24,7 +25,7 @@ export interface RouteRequest {
   /** See `readBody` in `@cairn/http`. */
   body(bytesMax: number, copies?: number): Promise<Uint8Array | null>;
   readonly caller: Caller;
-  readonly access: UserAccess;
+  readonly identity: Identity;
   /** Aborted when the caller has disconnected. It outlives the request, see `Caller.signal`. */
   readonly signal: AbortSignal;
   readonly reading: { readonly timeoutMs: number; readonly signal: AbortSignal };
@@ -44,8 +45,8 @@ export interface RouteContext {
   readonly listChannels: () => Promise<readonly InfoReply[]>;
   readonly surveyCluster: () => Promise<ClusterStatus>;
   readonly liveStates: LiveStates;
-  /** One function per open event stream, which closes that stream. */
-  readonly streams: Set<() => void>;
+  /** For each open event stream, the function that closes it and its Authorization header. */
+  readonly streams: Map<() => void, string | undefined>;
   readonly streamShares: HardQuota;
   readonly users: HttpUsers;
   readonly log: Log;

@@ -110,7 +110,7 @@ async function stream(
     streams.delete(end);
     streamShares.giveBack(name);
   };
-  streams.add(end);
+  streams.set(end, request.header('Authorization'));
   try {
     const { reading } = request;
     const { channel, last } = await channels.use(selector, async (channel) => {

@@ -10,11 +10,12 @@ const folder = temporaryFolder(afterAll);
 
 const tokenSha256 = createHash('sha256').update('secret').digest('hex');
 const web = { name: 'web', tokenSha256, maySubmit: true, channels: null };
+const ignored = { changed: () => {}, unusable: () => {}, keysUnavailable: () => {} };
 
 test('an invalid value in the file is reported', () => {
   const path = join(folder, 'wrong.json');
   const reasons: string[] = [];
-  const events = { changed: () => {}, unusable: (reason: string) => void reasons.push(reason) };
+  const events = { ...ignored, unusable: (reason: string) => void reasons.push(reason) };
   const user = { ...web, maySubmit: 'maybe', colour: 'red' };
   writeFileSync(path, JSON.stringify({ tokensRequired: true, users: [user] }));
   new HttpUsers(path, events).refresh();
@@ -26,12 +27,12 @@ test('an invalid value in the file is reported', () => {
 test('a hand-edited file is read as intended', () => {
   const path = join(folder, 'edited.json');
   const reasons: string[] = [];
-  const events = { changed: () => {}, unusable: (reason: string) => void reasons.push(reason) };
+  const events = { ...ignored, unusable: (reason: string) => void reasons.push(reason) };
   const text = JSON.stringify({ tokensRequired: true, users: [{ ...web, name: 'Web' }] }, null, 2);
   writeFileSync(path, `\ufeff// the website\r\n${text.replace(/\n\}$/, ',$&')}`);
   const users = new HttpUsers(path, events);
   expect(reasons).toEqual([]);
-  expect(users.accessOf(undefined)).toMatchObject({ error: { code: 'NOT_AUTHENTICATED' } });
+  expect(users.identify(undefined)).toMatchObject({ error: { code: 'NOT_AUTHENTICATED' } });
   writeFileSync(path, text.replace('"users"', 'users'));
   users.refresh();
   expect(reasons).toEqual([`${path} is not JSON: see line 3, column 3.`]);
@@ -40,10 +41,10 @@ test('a hand-edited file is read as intended', () => {
 test('a missing, damaged or replaced file takes effect on the next request', () => {
   const path = join(folder, 'users.json');
   const reasons: string[] = [];
-  const events = { changed: () => {}, unusable: (reason: string) => void reasons.push(reason) };
+  const events = { ...ignored, unusable: (reason: string) => void reasons.push(reason) };
   const users = new HttpUsers(path, events);
   const answer = (header?: string) => {
-    const access = users.accessOf(header);
+    const access = users.identify(header);
     return 'error' in access ? access.error.code : 'allowed';
   };
   expect(answer('Bearer secret')).toBe('NOT_AUTHENTICATED');
@@ -63,7 +64,6 @@ test('a missing, damaged or replaced file takes effect on the next request', () 
 
 const usersWith = (...users: readonly object[]): string =>
   JSON.stringify({ tokensRequired: true, users });
-const events = { changed: () => {}, unusable: () => {} };
 
 test("a change takes effect even if the file's time and size stay the same", () => {
   const path = join(folder, 'same.json');
@@ -74,23 +74,23 @@ test("a change takes effect even if the file's time and size stay the same", () 
     utimesSync(path, now, now);
   };
   write(web);
-  const users = new HttpUsers(path, events);
-  expect(users.accessOf('Bearer secret')).not.toHaveProperty('error');
+  const users = new HttpUsers(path, ignored);
+  expect(users.identify('Bearer secret')).not.toHaveProperty('error');
   write(other);
-  expect(users.accessOf('Bearer secret')).toHaveProperty('error');
-  expect(users.accessOf('Bearer other')).not.toHaveProperty('error');
+  expect(users.identify('Bearer secret')).toHaveProperty('error');
+  expect(users.identify('Bearer other')).not.toHaveProperty('error');
 });
 
 test('a request shares only a check that began after the request arrived', () => {
   const path = join(folder, 'shared.json');
   writeFileSync(path, usersWith(web));
-  const users = new HttpUsers(path, events);
+  const users = new HttpUsers(path, ignored);
   const beforeCheckMs = performance.now();
-  expect(users.accessOf('Bearer secret', beforeCheckMs)).not.toHaveProperty('error');
+  expect(users.identify('Bearer secret', beforeCheckMs)).not.toHaveProperty('error');
   writeFileSync(path, usersWith());
   const afterRemovalMs = performance.now();
-  expect(users.accessOf('Bearer secret', beforeCheckMs)).not.toHaveProperty('error');
-  expect(users.accessOf('Bearer secret', afterRemovalMs)).toHaveProperty('error');
+  expect(users.identify('Bearer secret', beforeCheckMs)).not.toHaveProperty('error');
+  expect(users.identify('Bearer secret', afterRemovalMs)).toHaveProperty('error');
 });
 
 test('a busy gateway rejects the first request that is sent after a user was removed', async () => {
@@ -150,12 +150,12 @@ test.skipIf(process.platform !== 'linux')(
     const file = openSync(path, 'r');
     const reasons: string[] = [];
     const unusable = (reason: string) => void reasons.push(reason);
-    const users = new HttpUsers(`/proc/self/fd/${file}`, { ...events, unusable });
-    expect(users.accessOf('Bearer secret')).not.toHaveProperty('error');
+    const users = new HttpUsers(`/proc/self/fd/${file}`, { ...ignored, unusable });
+    expect(users.identify('Bearer secret')).not.toHaveProperty('error');
     writeFileSync(`${path}.new`, usersWith());
     renameSync(`${path}.new`, path);
     for (let count = 0; count < 2; count++) {
-      expect(users.accessOf('Bearer secret')).toHaveProperty('error');
+      expect(users.identify('Bearer secret')).toHaveProperty('error');
     }
     expect(reasons).toEqual([expect.stringContaining('was replaced on the host')]);
     closeSync(file);

@@ -392,6 +392,13 @@ const errorTable = {
     meaning: 'The connection to NATS is down.',
     whatToDo: 'Retry under the same id. The client reconnects automatically.',
   },
+  ISSUER_UNAVAILABLE: {
+    status: 503,
+    retryAfterMs: 5000,
+    meaning: "The token cannot be verified, because the identity provider's keys are unavailable.",
+    whatToDo:
+      'Retry later. If the error persists, check the log of the server, and `jwksUri` or `jwksFile` in http-access.json.',
+  },
   NO_NATS: {
     status: 503,
     retryAfterMs: 1000,

@@ -35,6 +35,18 @@ export interface UserAccess {
   readonly maySubmit: boolean;
   /** Null grants access to all channels, including future ones. */
   readonly channels: readonly string[] | null;
+  /**
+   * Further channels that the user may only read, or null for all. This field only adds rights, so a
+   * release that ignores it grants less access, never more.
+   */
+  readonly readChannels?: readonly string[] | null | undefined;
+}
+
+/** Returns null if the user may read all channels. */
+export function readableChannels(access: UserAccess): readonly string[] | null {
+  const { channels, readChannels = [] } = access;
+  if (channels === null || readChannels === null) return null;
+  return readChannels.length === 0 ? channels : [...new Set([...channels, ...readChannels])];
 }
 
 export const fullAccess: UserAccess = { maySubmit: true, channels: null };
@@ -110,11 +122,14 @@ export function clientPermissions(
   user: string,
   access = fullAccess,
 ): SubjectPermissions {
-  const discovery = access.channels === null ? ['$SRV.>'] : [];
+  const readable = readableChannels(access);
+  const discovery = readable === null ? ['$SRV.>'] : [];
+  const reads = requestsOf(prefix, user, { maySubmit: false, channels: readable });
+  const requests = new Set([...requestsOf(prefix, user, access), ...reads]);
   const onChannels = (verb: string): string[] =>
-    (access.channels ?? ['*']).map((channel) => `${prefix}.${channel}.${verb}`);
+    (readable ?? ['*']).map((channel) => `${prefix}.${channel}.${verb}`);
   return {
-    publish: [...requestsOf(prefix, user, access), ...onChannels('watch'), ...discovery],
+    publish: [...requests, ...onChannels('watch'), ...discovery],
     subscribe: [...onChannels('events'), ...onChannels('state.*'), `${inboxPrefixOf(user)}.>`],
     allowResponses: true,
   };
