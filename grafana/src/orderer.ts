@@ -230,10 +230,20 @@ const network: Section = {
       mappings: [words({ '1': { text: 'connected', color: good } })],
     }),
     graph({
+      title: 'Reachable NATS servers',
+      description:
+        "Number of servers that each orderer's server reaches, including itself. It drops when a server or a route fails.",
+      width: 7,
+      unit: 'short',
+      decimals: 0,
+      steps: true,
+      queries: [[perOrderer(ofOrderer('cairn_transport_reachable_servers')), each]],
+    }),
+    graph({
       title: 'Silent peers',
       description:
         'Time since each orderer last heard from another member. Empty while all members are heard. Two running orderers that report each other have lost the route between their NATS servers.',
-      width: 14,
+      width: 7,
       unit: 's',
       queries: [
         [

@@ -80,3 +80,15 @@ test('--replicas and doctor warn if one site has a majority', async () => {
   expect(stdout).toContain(`! sites risky: ${risk}`);
   expect(stdout).toContain('the site of orderer4 is unknown');
 });
+
+test('/readyz?channel= fails on a learner that has lost its leader', async () => {
+  const file = join(cluster.definitions, 'watched.yaml');
+  writeFileSync(file, 'channel: watched\nmembers: [orderer1, { name: orderer2, role: learner }]\n');
+  expect(await run('channel', 'create', '-f', file)).toMatchObject({ exitCode: 0 });
+  const check = () => readyz('orderer2', 'channel=watched');
+  await until('the learner is ready', async () => (await check()).status === 200);
+  await cluster.kill('orderer1');
+  await expect
+    .poll(check, { timeout: 30_000 })
+    .toMatchObject({ status: 503, body: { channels: [{ code: 'NO_LEADER' }] } });
+});

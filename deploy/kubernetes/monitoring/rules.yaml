@@ -254,6 +254,15 @@ spec:
             summary: "{{ $labels.instance }} receives nothing from {{ $labels.peer }}"
             description: "{{ $labels.peer }} has been silent for {{ $value | humanizeDuration }}. If it is running, the route between the NATS servers of the two orderers is down."
             runbook_url: docs/operations/alerts.md#cairnpeersilent
+        - alert: CairnNatsServerMissing
+          expr: cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])
+          for: 3m
+          labels:
+            severity: warning
+          annotations:
+            summary: The NATS server of {{ $labels.instance }} has lost another server
+            description: The NATS server that {{ $labels.instance }} uses reaches fewer servers than it did within the last day ({{ $value }}, including itself). A server is down or frozen, or a route is broken.
+            runbook_url: docs/operations/alerts.md#cairnnatsservermissing
         - alert: CairnMessagesDropped
           expr: rate(cairn_transport_dropped_total[2m]) > 1
           for: 5m

@@ -160,6 +160,8 @@ tests:
       - eval_time: 50m
         alertname: CairnPeerSilent
       - eval_time: 50m
+        alertname: CairnNatsServerMissing
+      - eval_time: 50m
         alertname: CairnMessagesDropped
       - eval_time: 50m
         alertname: CairnForgedMessages
@@ -932,6 +934,25 @@ tests:
               summary: "orderer1 receives nothing from orderer3"
               runbook_url: docs/operations/alerts.md#cairnpeersilent
               description: "orderer3 has been silent for 4m 0s. If it is running, the route between the NATS servers of the two orderers is down."
+  - name: "a rolling restart of NATS, and then a frozen server"
+    interval: 15s
+    input_series:
+      - series: 'cairn_transport_reachable_servers{job="cairn",instance="orderer1"}'
+        values: "3x3 2x8 3x6 2x20"
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: CairnNatsServerMissing
+      - eval_time: 9m
+        alertname: CairnNatsServerMissing
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: orderer1
+              severity: warning
+            exp_annotations:
+              summary: "The NATS server of orderer1 has lost another server"
+              runbook_url: docs/operations/alerts.md#cairnnatsservermissing
+              description: "The NATS server that orderer1 uses reaches fewer servers than it did within the last day (2, including itself). A server is down or frozen, or a route is broken."
   - name: "messages are dropped"
     interval: 15s
     input_series:

@@ -70,7 +70,11 @@ export type ChannelFacts = Readonly<ReturnType<typeof channelFacts>>;
 
 /** `blocksBehind` is the number of committed blocks that this orderer has yet to receive. */
 export function channelFacts(channel: Channel, blocksBehind: number) {
-  const { state, problem, leaderName, log, membership, unreadMembers } = channel;
+  const { state, problem, log, membership, unreadMembers } = channel;
+  // A learner starts no elections, so Raft never makes it forget a lost leader.
+  const isLost = channel.leader.isMissingFor(0, channel.peers);
+  const leaderName =
+    isLost && channel.status.conf.learners.includes(channel.nodeId) ? null : channel.leaderName;
   const { hasBegun } = log;
   // Members have reported that this orderer was removed.
   const { isOutdated } = membership;

@@ -153,7 +153,7 @@ describe('a scrape', () => {
     const missing = metricNames.filter((name) => !shown.has(name));
     const withoutArchives = missing.filter((name) => !name.startsWith('cairn_archive_'));
     // The in-memory bus has no NATS server.
-    const ofNats = ['cairn_transport_server_info'];
+    const ofNats = ['cairn_transport_server_info', 'cairn_transport_reachable_servers'];
     expect(withoutArchives).toEqual(['cairn_raft_unread_peer_version', ...ofNats]);
     const value = (metric: string) => readingOf(samples, metric, 'mychannel');
     expect(value('cairn_raft_is_leader')).toBe(1);

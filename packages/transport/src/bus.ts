@@ -85,6 +85,8 @@ export interface BusServer {
   readonly name: string;
   /** The `host:port` that was dialed, which may be a load balancer. */
   readonly address: string;
+  /** The number of addresses that it advertises: its own, and those of its routed peers. */
+  readonly reachable: number;
 }
 
 /** The NATS servers that a connection knows. */

@@ -378,6 +378,12 @@ export const metricTable = {
         server === null ? [] : { labels: { connection, server: server.name }, value: 1 },
       ),
   ),
+  cairn_transport_reachable_servers: reading(
+    [],
+    "Number of client addresses that this orderer's NATS server advertises: its own, and those of the servers to which it has a route. Absent while disconnected.",
+    ({ orderer: { natsServers } }) =>
+      natsServers.members === null ? [] : [{ labels: {}, value: natsServers.members.reachable }],
+  ),
   cairn_transport_peer_silent_seconds: reading(
     ['peer'],
     'Time since the last message from another member of any channel, normally 2 or less. It is 0 while this orderer is disconnected from NATS.',

@@ -296,7 +296,9 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
 
   get server(): BusServer | null {
     const { info, server } = this.protocol;
-    return this.connected && info ? { name: info.server_name, address: server.listen } : null;
+    if (!this.connected || !info) return null;
+    const reachable = info.connect_urls?.length ?? 1;
+    return { name: info.server_name, address: server.listen, reachable };
   }
 
   get addresses(): readonly string[] {
