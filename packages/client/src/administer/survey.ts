@@ -132,6 +132,12 @@ export async function surveyChannel(
   const answers: InfoAnswer[] = [];
   const without: string[] = [];
   let names = [...new Set([...members.map(({ name }) => name), ...orderers])];
+  // The first request reaches one random orderer, which may have lost its data or be waiting for an
+  // election. That is no evidence about the others.
+  if (names.length === 0) {
+    const serving = (await discover(ports)).filter((place) => place.channel === channel);
+    names = [...new Set(serving.map(({ orderer }) => orderer))];
+  }
   for (let round = 0; round < ROUNDS_MAX && names.length > 0; round++) {
     for (const [at, result] of (await Promise.all(names.map(askOrderer))).entries()) {
       const orderer = names[at]!;

@@ -74,3 +74,22 @@ test('a new member is counted even if the first orderer to reply does not know i
   const answers = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
   expect(channelStatus(answers)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
 });
+
+test('the members are found even if the first orderer to be asked does not reply', async () => {
+  const broker = createMemoryBroker();
+  for (const { id, name } of members) {
+    const reply = utf8(
+      JSON.stringify({ ...info, node: id, state: id === 3 ? 'leader' : 'follower' }),
+    );
+    const subject = subjects.infoFrom('mychannel', name);
+    broker.connect({ name }).serve({
+      version: '0.1.0',
+      description: '',
+      metadata: { orderer: name, channel: 'mychannel' },
+      endpoints: [{ name: 'info', subject, handle: (request) => request.respond(reply) }],
+    });
+  }
+  const ports = { bus: broker.connect({ name: 'client' }), clock: realClock, subjects };
+  const answers = await surveyChannel({ ...ports, timeoutMs: 10_000 }, 'mychannel', []);
+  expect(channelStatus(answers)).toMatchObject({ leader: 'orderer3', voters: 3, up: 3 });
+});

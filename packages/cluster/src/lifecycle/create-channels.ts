@@ -127,7 +127,11 @@ export async function assessChannel(
 ) {
   if (outcome === 'founded') return { isAble: true, losses: [] };
   const { channel } = genesis.config;
-  const asked = await surveyChannel(connection, channel, []);
+  const founders = genesis.config.members.map(({ name }) => name);
+  const survey = () => surveyChannel(connection, channel, founders);
+  // Before telling the operator to restore a backup, give a busy orderer a second chance to reply.
+  const first = await survey();
+  const asked = lost.length === 0 || canFormQuorum(first) ? first : await survey();
   const { members } = channelStatus(asked);
   const isAble = canFormQuorum(asked);
   const remedy = isAble
