@@ -20,6 +20,8 @@ function writersIn(text: string): string[] {
 const allowed = {
   // Probes whether standard output is still open.
   'packages/command/src/output-reader.ts': ['writeSync'],
+  // Appends to the access log, which must not wait for the disk and may be a pipe.
+  'packages/gateway/src/access-log-file.ts': ['write'],
   // Creates a short alias for a socket in a private temporary directory.
   'packages/platform/src/folder-lock.ts': ['mkdtempSync', 'rmSync', 'symlinkSync'],
   // Extends LMDB's own file.

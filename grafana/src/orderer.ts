@@ -1,15 +1,30 @@
-/** The orderer dashboard: leadership, event loop, memory, disk and NATS connection. */
+/** The orderer dashboard: leadership, event loop, memory, disk, NATS connection and REST API. */
 import { always, bad, good, neverMapping, plain, warning, words, yesOrNo } from './colors.ts';
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
 import { graph, stat, timeline } from './panels.ts';
-import { labeled, maxBy, ofAny, ofOrderer, quantileOf, rateOf, sumBy } from './selectors.ts';
+import {
+  labeled,
+  type MetricName,
+  maxBy,
+  ofAny,
+  ofOrderer,
+  quantileOf,
+  rateOf,
+  sumBy,
+} from './selectors.ts';
 
 const each = '{{instance}}';
 const perOrderer = (expression: string): string => maxBy(['instance'], expression);
 
 /** A zero for each orderer that was scraped within the last day, but cannot be scraped now. */
 const stopped = `(${perOrderer(`${ofAny('up')} == 0`)} and on (instance) last_over_time(${ofOrderer('cairn_transport_connected')}[1d]))`;
+
+const expiryThresholds = [
+  { from: null, color: bad },
+  { from: 86_400, color: warning },
+  { from: 1_209_600, color: good },
+];
 
 const now: Section = {
   title: 'Now',
@@ -78,11 +93,7 @@ const now: Section = {
       ],
       shows: 'both',
       mappings: [neverMapping],
-      thresholds: [
-        { from: null, color: bad },
-        { from: 86_400, color: warning },
-        { from: 1_209_600, color: good },
-      ],
+      thresholds: expiryThresholds,
     }),
   ],
 };
@@ -255,10 +266,77 @@ const network: Section = {
   ],
 };
 
+/** Ignores the selected orderers, because standalone gateways are not among them. */
+const ofHttp: (metric: MetricName, more?: string) => string = ofAny;
+const responses = (more = ''): string => rateOf(ofHttp('cairn_http_requests_total', more));
+/** Every REST API exports this metric, so a default that is based on it is empty without a scrape. */
+const failingIssuers = `max(${ofHttp('cairn_http_failing_issuers')})`;
+
+const rest: Section = {
+  title: 'REST API',
+  height: 8,
+  panels: [
+    graph({
+      title: 'HTTP responses',
+      description: 'Responses per second from all orderers and gateways, by status.',
+      width: 8,
+      unit: 'reqps',
+      queries: [[sumBy(['status'], responses()), '{{status}}']],
+    }),
+    graph({
+      title: 'Failed HTTP requests',
+      description:
+        'Error responses per second, by operation and status. 401 is a missing or invalid token, 403 a missing permission, and 429 a limit.',
+      width: 8,
+      unit: 'reqps',
+      queries: [
+        [
+          `${sumBy(['operation', 'status'], responses('status=~"[45].."'))} > 0`,
+          '{{status}} {{operation}}',
+        ],
+      ],
+    }),
+    stat({
+      title: 'HTTPS expires in',
+      description: 'Time until the earliest HTTPS certificate expires. "never" without HTTPS.',
+      width: 4,
+      unit: 's',
+      queries: [
+        [
+          `min(${ofHttp('cairn_http_certificate_expire_timestamp_seconds')}) - time() or ${failingIssuers} + 1 / 0`,
+          'certificate',
+        ],
+      ],
+      mappings: [neverMapping],
+      thresholds: expiryThresholds,
+    }),
+    stat({
+      title: 'Access problems',
+      description:
+        'Access log lines that were dropped in the last hour, and identity providers whose keys cannot be refreshed.',
+      width: 4,
+      unit: 'short',
+      decimals: 0,
+      queries: [
+        [
+          `sum(increase(${ofHttp('cairn_http_access_log_dropped_total')}[1h])) or 0 * ${failingIssuers}`,
+          'dropped lines',
+        ],
+        [failingIssuers, 'failing issuers'],
+      ],
+      shows: 'both',
+      thresholds: [
+        { from: null, color: good },
+        { from: 1, color: bad },
+      ],
+    }),
+  ],
+};
+
 export const orderer: Frame = {
   uid: 'cairn-orderer',
   title: 'Cairn: orderer',
   description: 'One or several orderer processes.',
   variables: ['instance'],
-  sections: [now, work, disk, nats, network],
+  sections: [now, work, disk, nats, network, rest],
 };

@@ -1,4 +1,5 @@
 /** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
+import { accessBench } from './access.ts';
 import { type Bench, say } from './bench.ts';
 import { callsBench } from './calls/calls.ts';
 import { certifiedBench } from './certified.ts';
@@ -23,6 +24,7 @@ import { transfersBench } from './transfers.ts';
 
 const benches: readonly Bench[] = [
   callsBench,
+  accessBench,
   peersBench,
   lightBench,
   distanceBench,

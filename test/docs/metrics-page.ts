@@ -11,6 +11,8 @@ label of the scrape target, such as \`instance\`.
 
 Orderers also export the standard process (\`process_*\`) and Node.js (\`nodejs_*\`) metrics. The most useful of these for
 alerting are \`nodejs_eventloop_lag_p99_seconds\` and \`process_resident_memory_bytes\`.
+
+\`cairn gateway --operations-port PORT\` exports the standard metrics and those of the [REST API](#rest-api).
 `;
 
 const partTitles: Readonly<Record<string, string>> = {
@@ -21,6 +23,7 @@ const partTitles: Readonly<Record<string, string>> = {
   index: 'Id index',
   archive: 'Archives',
   transport: 'Messages between orderers',
+  http: 'REST API',
   channel: 'Channels',
   build: 'Build',
 };

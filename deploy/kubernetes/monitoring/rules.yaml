@@ -305,6 +305,33 @@ spec:
             summary: The {{ $labels.certificate }} certificate between {{ $labels.instance }} and NATS {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
             description: After the certificate expires, {{ $labels.instance }} keeps its NATS connection but cannot open a new one. The next restart of the orderer or NATS disconnects it from all channels.
             runbook_url: docs/operations/alerts.md#cairncertificateexpires
+    - name: cairn-rest-api
+      rules:
+        - alert: CairnHttpsCertificateExpires
+          expr: cairn_http_certificate_expire_timestamp_seconds - time() < 14 * 86400
+          labels:
+            severity: warning
+          annotations:
+            summary: The HTTPS certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
+            description: After the certificate expires, browsers and applications cannot connect to the REST API of {{ $labels.instance }}.
+            runbook_url: docs/operations/alerts.md#cairnhttpscertificateexpires
+        - alert: CairnKeyRefreshFailing
+          expr: cairn_http_failing_issuers > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} cannot refresh the keys of an identity provider"
+            description: "{{ $labels.instance }} keeps the last keys for 24 hours, and cannot verify tokens that are signed with a new key."
+            runbook_url: docs/operations/alerts.md#cairnkeyrefreshfailing
+        - alert: CairnAccessLogDropping
+          expr: increase(cairn_http_access_log_dropped_total[10m]) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} is dropping lines of its access log"
+            description: "{{ $labels.instance }} still serves requests, but its access log is incomplete."
+            runbook_url: docs/operations/alerts.md#cairnaccesslogdropping
     - name: cairn-disks
       rules:
         - alert: CairnSlowDisk

@@ -172,6 +172,12 @@ tests:
       - eval_time: 50m
         alertname: CairnCertificateExpires
       - eval_time: 50m
+        alertname: CairnHttpsCertificateExpires
+      - eval_time: 50m
+        alertname: CairnKeyRefreshFailing
+      - eval_time: 50m
+        alertname: CairnAccessLogDropping
+      - eval_time: 50m
         alertname: CairnSlowDisk
       - eval_time: 50m
         alertname: CairnDiskFilling
@@ -1338,3 +1344,52 @@ tests:
               summary: "The tls certificate of the Fabric adapter adapter1 expires in 5d 0h 0m 0s"
               runbook_url: docs/operations/alerts.md#cairnfabriccertificateexpires
               description: "Renew the certificate and restart adapter1. Peers cannot connect to an adapter whose TLS certificate has expired."
+  - name: the REST API has an expiring certificate, a failing issuer and a full log disk
+    interval: 1m
+    input_series:
+      - series: 'cairn_http_certificate_expire_timestamp_seconds{job="cairn",instance="gateway1"}'
+        values: "432000x20"
+      - series: 'cairn_http_certificate_expire_timestamp_seconds{job="cairn",instance="healthy"}'
+        values: "7776000x20"
+      - series: 'cairn_http_failing_issuers{job="cairn",instance="gateway1"}'
+        values: "1x20"
+      - series: 'cairn_http_failing_issuers{job="cairn",instance="healthy"}'
+        values: "0x20"
+      - series: 'cairn_http_access_log_dropped_total{job="cairn",instance="gateway1"}'
+        values: "0+5x20"
+      - series: 'cairn_http_access_log_dropped_total{job="cairn",instance="healthy"}'
+        values: "0x20"
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: CairnHttpsCertificateExpires
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: gateway1
+              severity: warning
+            exp_annotations:
+              summary: "The HTTPS certificate of gateway1 expires in 5d 0h 0m 0s"
+              runbook_url: docs/operations/alerts.md#cairnhttpscertificateexpires
+              description: "After the certificate expires, browsers and applications cannot connect to the REST API of gateway1."
+      - eval_time: 11m
+        alertname: CairnKeyRefreshFailing
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: gateway1
+              severity: warning
+            exp_annotations:
+              summary: "gateway1 cannot refresh the keys of an identity provider"
+              runbook_url: docs/operations/alerts.md#cairnkeyrefreshfailing
+              description: "gateway1 keeps the last keys for 24 hours, and cannot verify tokens that are signed with a new key."
+      - eval_time: 3m
+        alertname: CairnAccessLogDropping
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: gateway1
+              severity: warning
+            exp_annotations:
+              summary: "gateway1 is dropping lines of its access log"
+              runbook_url: docs/operations/alerts.md#cairnaccesslogdropping
+              description: "gateway1 still serves requests, but its access log is incomplete."

@@ -40,9 +40,9 @@ const wrapped = (text: string, width: number): string =>
 export const factTable = (rows: readonly (readonly string[])[]): string =>
   columns(rows.map(([name = '', value = '']) => [paint('dim', name), value]));
 
-/** Returns the HTTP URL of a listener. */
-export const urlOf = (host: string, port: number): string =>
-  `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
+/** Returns the URL of a listener. */
+export const urlOf = (host: string, port: number, isSecure = false): string =>
+  `${isSecure ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 
 export function clip(text: string, width: number): string {
   return text.length <= width ? text : `${text.slice(0, Math.max(1, width - 1))}…`;

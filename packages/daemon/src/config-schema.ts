@@ -177,6 +177,22 @@ const ordererFields = z.strictObject({
         .describe(
           'Path of the REST API users file written by `cairn user add --http`. Changes to the file take effect immediately. Default: no token is required.',
         ),
+      tls: z
+        .strictObject({
+          certFile: path().describe(
+            'Path of the certificate chain (PEM). The REST API and the console then use HTTPS only. A renewed certificate is served within 10 seconds.',
+          ),
+          keyFile: path().describe('Path of the private key of the HTTPS certificate (PEM).'),
+        })
+        .optional(),
+      accessLog: z
+        .strictObject({
+          file: path().describe(
+            'Path of the access log, which records submissions and denied requests. SIGHUP reopens the file. Default: no access log.',
+          ),
+          reads: z.boolean().optional().describe('Also record reads in the access log.'),
+        })
+        .optional(),
     })
     .prefault({}),
   operations: listenerSchema(9100).prefault({}),

@@ -1,7 +1,7 @@
 /** Starts an orderer's two HTTP listeners: the REST API and the operations listener. */
 
 import { permittedUser } from '@cairn/client';
-import { Gateway } from '@cairn/gateway';
+import { type RunningGateway, serveGateway } from '@cairn/gateway';
 import { AllowedHosts, type RunningServer, startServer } from '@cairn/http';
 import { channelFacts, Health, type Orderer, type ReadinessFacts } from '@cairn/orderer';
 import type { Metrics } from '@cairn/orderer/metrics';
@@ -43,11 +43,11 @@ export async function startGateway(
   orderer: Orderer,
   bus: Bus,
   disk: FileDisk,
-): Promise<RunningServer> {
+): Promise<RunningGateway> {
   const { config, log } = context;
   const health = new Health(() => factsOf(context, orderer, disk));
   const user = await permittedUser(bus, config.prefix, config.name);
-  const gateway = new Gateway({
+  const options = {
     bus,
     subjects: subjectsOf(config.prefix, user),
     name: orderer.name,
@@ -56,27 +56,22 @@ export async function startGateway(
     orderer: {
       name: orderer.name,
       channelNames: () => orderer.channels.map(({ name }) => name),
-      channelIdOf: (name) => orderer.channel(name)?.identity.channelId ?? null,
+      channelIdOf: (name: string) => orderer.channel(name)?.identity.channelId ?? null,
     },
     problem: () => health.problem,
     streamsMax: config.limits.deliverStreamsMax,
     usersFile: config.http.usersFile ?? null,
     log: log.channelLog(null),
-  });
-  const http = await startServer(gateway.app, {
+  };
+  const gateway = await serveGateway(options, {
     ...config.http,
     setting: 'http.',
     hosts: new AllowedHosts(hostsOf(config)),
     isStopping: () => orderer.stopping,
   });
   context.state.running = { health, isStopping: () => orderer.stopping };
-  return {
-    port: http.port,
-    close: () => {
-      gateway.close();
-      return http.close();
-    },
-  };
+  context.metrics.watchHttp(gateway.readings);
+  return gateway;
 }
 
 /**

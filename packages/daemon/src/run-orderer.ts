@@ -8,6 +8,7 @@
  */
 
 import { join } from 'node:path';
+import type { RunningGateway } from '@cairn/gateway';
 import type { RunningServer } from '@cairn/http';
 import {
   decodeSeed,
@@ -67,7 +68,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
 export interface RunningOrderer {
   readonly httpPort: number;
   readonly operationsPort: number;
-  /** Reopens the log file after an external rotation. */
+  /** Reopens the log file and the access log after an external rotation. */
   reopenLog(): void;
   /** Shuts down gracefully, and resolves when everything is closed. */
   stop(): Promise<void>;
@@ -116,7 +117,7 @@ export async function runOrderer(
   let orderer: Orderer | null = null;
   let disk: FileDisk | null = null;
   let operations: RunningServer | null = null;
-  let gateway: RunningServer | null = null;
+  let gateway: RunningGateway | null = null;
   const signatures = new SignatureThreads();
   const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
   const signer = fastestCrypto().createSigner(seed);
@@ -168,7 +169,7 @@ export async function runOrderer(
 
 /** `close` shuts every component down gracefully. */
 function runningOrderer(
-  gateway: RunningServer,
+  gateway: RunningGateway,
   operations: RunningServer,
   log: ProcessLog,
   close: () => Promise<void>,
@@ -183,7 +184,10 @@ function runningOrderer(
   return {
     httpPort: gateway.port,
     operationsPort: operations.port,
-    reopenLog: () => log.reopen(),
+    reopenLog: () => {
+      log.reopen();
+      gateway.reopenAccessLog();
+    },
     stop: () => {
       stopped ??= stop();
       return stopped;

@@ -96,6 +96,8 @@ export function parseAtomicBatch(body: Uint8Array, source?: string): AtomicItem[
 
 async function submitAtomic(context: RouteContext, request: RouteRequest): Promise<Response> {
   const items = parseAtomicBatch(await readBody(request));
+  const ids = items.map(({ id, key, after = 0 }) => id ?? `${key}@${after + 1}`);
+  request.ids = ids;
   if (idempotencyKeyOf(request) !== undefined) {
     throw badHeader(
       'An atomic batch takes no Idempotency-Key. Add a transaction with that id to the batch.',
@@ -114,12 +116,11 @@ async function submitAtomic(context: RouteContext, request: RouteRequest): Promi
     return json(200, { status: 200, receipts });
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    const { id, key, after = 0 } = items[0]!;
     // An earlier request with the same batch may have been ordered.
     const reported =
       hasStarted || !isInconclusive(error, selector.name)
         ? error.refusal
-        : unknownBecauseOf(error.refusal, selector.name, id ?? `${key}@${after + 1}`);
+        : unknownBecauseOf(error.refusal, selector.name, ids[0]!);
     logTraced(context, options, reported, `rejected with ${reported.error.code}`);
     return refuse(reported);
   }

@@ -66,6 +66,7 @@ async function submitAll(
 async function submitBatch({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
   const { transactions } = parseBody(await readBody(request), batchSchema, EXAMPLE);
   const submissions = transactions.map((each) => ({ id: each.id, payload: payloadOf(each) }));
+  request.ids = submissions.map(({ id }) => id);
   const selector = parseChannel(request);
   const timeoutMs = parseTimeoutMs(request);
   const options = { timeoutMs, trace: traceOf(request), ordered: true, [ONE_DEADLINE]: true };

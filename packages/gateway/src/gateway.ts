@@ -27,7 +27,7 @@ import { blockRoutes } from './block-routes.ts';
 import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { HttpUsers } from './http-users.ts';
-import { type Identity, refusalFor } from './identity.ts';
+import { type Identity, nobody, refusalFor } from './identity.ts';
 import { checkIgnoredInput, IGNORED_HEADER } from './ignored-input.ts';
 import { infoRoutes } from './info-routes.ts';
 import { keyRoutes } from './key-routes.ts';
@@ -36,6 +36,7 @@ import { type LocalControls, localRoutes } from './local-routes.ts';
 import { logRoutes, proofRoutes } from './log-routes.ts';
 import { openapiOf } from './openapi.ts';
 import { soleValueOf } from './parameters.ts';
+import { CALLER_GONE, RequestRecorder } from './request-recorder.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import { streamRoutes } from './stream-routes.ts';
 import { submitRoute } from './submit-route.ts';
@@ -56,6 +57,9 @@ export interface GatewayOptions {
   /** The path of the users file, or null to give every caller full access. */
   readonly usersFile: string | null;
   readonly log: Log;
+  readonly recorder?: RequestRecorder;
+  /** True if the API is served over HTTPS. */
+  readonly isSecure?: boolean;
 }
 
 export const routes: readonly Route[] = [
@@ -117,6 +121,7 @@ export class Gateway {
       streams: this.#streams,
       streamShares: new HardQuota(streamsMax),
       users,
+      hasAccessLog: options.recorder?.isLogging === true,
       log,
     });
   }
@@ -171,25 +176,23 @@ function createSurveys({ bus, subjects, orderer, natsServers }: GatewayOptions) 
 }
 
 function createApp(
-  { name, version, local, problem, log }: GatewayOptions,
+  { name, version, local, problem, log, isSecure = false, ...options }: GatewayOptions,
   context: RouteContext,
 ): Hono<ServerEnvironment> {
   const app = new Hono<ServerEnvironment>();
+  const { recorder = new RequestRecorder(routes, null, false) } = options;
   const disconnected = () => (context.client.connected ? null : 'There is no connection to NATS.');
   // Health checks work without a token or a NATS connection.
   app.get('/livez', () => json(200, { live: true }));
   app.get('/healthz', () => healthResponse((problem ?? disconnected)()));
   const served = local === undefined ? routes : [...routes, ...localRoutes(local)];
-  for (const route of served) addRoute(app, route, context);
+  for (const route of served) addRoute(app, route, context, recorder);
   const openapi = openapiOf(served, version);
   app.get('/openapi.json', () => json(200, openapi));
-  serveConsole(app, frontPage(name, version));
+  serveConsole(app, frontPage(name, version, isSecure));
   const fallback = createFallback(served);
-  app.notFound(({ req, env }) => fallback.fetch(req.raw, env));
-  app.onError((error) => {
-    log.error({ code: 'INTERNAL', stack: error.stack }, `REST API: ${error.message}`);
-    return refuseWith('INTERNAL');
-  });
+  app.notFound(async ({ req, env }) => recorder.answered(env, await fallback.fetch(req.raw, env)));
+  app.onError((error, { env }) => recorder.answered(env, internalError(log, error)));
   return app;
 }
 
@@ -243,27 +246,32 @@ function routerPath(path: string): string {
     .replace(/:(id|tile)$/, ':$1{.+}');
 }
 
-function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteContext): void {
-  const authorize = (req: HonoRequest, identity: Identity | Refusal): Identity | Response => {
-    if ('error' in identity) {
-      return refuse(identity, identity.status === 401 ? { 'WWW-Authenticate': 'Bearer' } : {});
-    }
-    const refusal = refusalFor(identity, route.method, req.param('channel'));
-    return refusal === null ? identity : refuse(refusal);
+function addRoute(
+  app: Hono<ServerEnvironment>,
+  route: Route,
+  context: RouteContext,
+  recorder: RequestRecorder,
+): void {
+  const { users } = context;
+  const denialOf = (identity: Identity | Refusal, channel?: string): Response | null => {
+    const denial = 'error' in identity ? identity : refusalFor(identity, route.method, channel);
+    return denial && refuse(denial, denial.status === 401 ? { 'WWW-Authenticate': 'Bearer' } : {});
   };
   app.on(route.method, routerPath(route.path), async ({ req, env }) => {
     const authorization = req.header('Authorization');
-    const found = context.users.identify(authorization, env.caller.arrivedAtMs);
-    const identity = authorize(req, found instanceof Promise ? await found : found);
-    if ('status' in identity) return identity;
-    const request = routeRequest(req, env, identity);
-    const response = await handleRoute(route, context, request, req.method);
-    if (route.method !== 'GET') return response;
+    const channel = req.param('channel');
+    const found = users.identify(authorization, env.caller.arrivedAtMs);
+    const identity = found instanceof Promise ? await found : found;
+    const request = routeRequest(req, env, 'error' in identity ? nobody : identity);
+    const denial = denialOf(identity, channel);
+    let response = denial ?? (await handleRoute(route, context, request, req.method));
     // A read can wait for a block that is committed after its user was removed.
-    const current = authorize(req, await context.users.identify(authorization));
-    if (!('status' in current)) return response;
-    await response.body?.cancel();
-    return current;
+    if (denial === null && route.method === 'GET') {
+      const lateDenial = denialOf(await users.identify(authorization), channel);
+      if (lateDenial !== null) await response.body?.cancel();
+      response = lateDenial ?? response;
+    }
+    return recorder.answered(env, response, route, request);
   });
 }
 
@@ -284,9 +292,15 @@ async function handleRoute(
     return response;
   } catch (error) {
     if (request.signal.aborted) return new Response(null, { status: CALLER_GONE });
-    if (!(error instanceof CairnError)) throw error;
-    return refuse(error.refusal);
+    return error instanceof CairnError
+      ? refuse(error.refusal)
+      : internalError(context.log, error as Error);
   }
+}
+
+function internalError(log: Log, { stack, message }: Error): Response {
+  log.error({ code: 'INTERNAL', stack }, `REST API: ${message}`);
+  return refuseWith('INTERNAL');
 }
 
 /** If the caller chose the id, the outcome is unknown: an earlier attempt may have committed. */
@@ -295,9 +309,6 @@ function disconnected(route: Route, request: RouteRequest): Refusal {
   const key = route.transactionIdOf?.(request);
   return key === undefined ? refused : unknownBecauseOf(refused, request.path('channel'), key);
 }
-
-/** The status that nginx logs when the client disconnects. No client ever receives it. */
-const CALLER_GONE = 499;
 
 function routeRequest(
   req: HonoRequest,
@@ -327,8 +338,8 @@ function notFoundMessage({ req }: Context): string {
   return `No route matches ${shown}. /openapi.json lists the routes.`;
 }
 
-function frontPage(name: string, version: string): string {
+function frontPage(name: string, version: string, isSecure: boolean): string {
   const lines = routes.map(({ method, path, summary }) => `${method.padEnd(5)}${path}  ${summary}`);
-  const example = "curl --data 'hello' http://HOST/v1/channels/CHANNEL/transactions";
+  const example = `curl --data 'hello' ${isSecure ? 'https' : 'http'}://HOST/v1/channels/CHANNEL/transactions`;
   return [`Cairn ${version}, ${name}`, '', ...lines, '', example, ''].join('\n');
 }

@@ -12,6 +12,13 @@ export interface Identity {
   readonly expiresAtMs: number | null;
 }
 
+/** Stands in for a caller whose token was rejected. */
+export const nobody: Identity = {
+  principal: null,
+  access: { maySubmit: false, channels: [] },
+  expiresAtMs: null,
+};
+
 export const unauthenticated = (message: string): Refusal =>
   refusal('NOT_AUTHENTICATED', { message });
 

@@ -4,3 +4,4 @@ export { Gateway } from './gateway.ts';
 export { historySchema, keyReceiptSchema } from './key-routes.ts';
 export type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from './local-routes.ts';
 export * as schemas from './schemas.ts';
+export { type RunningGateway, serveGateway } from './serve.ts';

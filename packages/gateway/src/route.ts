@@ -26,6 +26,8 @@ export interface RouteRequest {
   body(bytesMax: number, copies?: number): Promise<Uint8Array | null>;
   readonly caller: Caller;
   readonly identity: Identity;
+  /** A route sets the ids that it finds in the body, for the access log. */
+  ids?: readonly string[];
   /** Aborted when the caller has disconnected. It outlives the request, see `Caller.signal`. */
   readonly signal: AbortSignal;
   readonly reading: { readonly timeoutMs: number; readonly signal: AbortSignal };
@@ -49,6 +51,7 @@ export interface RouteContext {
   readonly streams: Map<() => void, string | undefined>;
   readonly streamShares: HardQuota;
   readonly users: HttpUsers;
+  readonly hasAccessLog: boolean;
   readonly log: Log;
 }
 

@@ -108,10 +108,12 @@ export function isInconclusive(error: CairnError, channel: string): boolean {
 
 async function submit(context: RouteContext, request: RouteRequest): Promise<Response> {
   const payload = await readPayload(request);
-  const given = optionsOf(request);
+  const key = idempotencyKeyOf(request);
+  // Only the outcome reveals a generated id, so the access log needs it even if the caller leaves.
+  const isDetached = key === undefined && context.hasAccessLog;
+  const given = isDetached ? { ...optionsOf(request), signal: undefined } : optionsOf(request);
   const { channels } = context;
   const selector = parseChannel(request);
-  const key = idempotencyKeyOf(request);
   let isSubmitted = false;
   try {
     const { timeoutMs } = given;

@@ -52,7 +52,7 @@ describe.each(routes.map((route) => [route.operationId, route] as const))('%s', 
     const headers = [...added, 'If-Modified-Since', 'If-None-Match', 'Expect', 'Cairn-Channel-Id']
       .concat(own.map(({ name }) => name))
       .map((name) => [name, '1']);
-    const ignored = route.operationId === 'submitAtomicBatch' ? [] : names;
+    const ignored = ['submitAtomicBatch', 'whoami'].includes(route.operationId) ? [] : names;
     expect(check(route, ignored.join('&'), Object.fromEntries(headers))).toBe(ignored.join(', '));
   });
 });

@@ -26,6 +26,8 @@ export const PIPELINED_MAX = 32;
 export interface Caller {
   /** Callers with the same name share one quota. */
   readonly name: string;
+  /** The socket's remote address. No header can change it. */
+  readonly address: string;
   /**
    * Aborted when the connection closes, which is the only way to cancel an HTTP/1.1 request. Signals
    * are expensive to create, so all requests of a connection share one: remove your listeners.

@@ -7,6 +7,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
+import { Server as TlsServer } from 'node:tls';
 import { CairnError, HardQuota, type Refusal } from '@cairn/transport';
 import { type Caller, type CallerLimits, callerName, PIPELINED_MAX, throttled } from './callers.ts';
 import { MemoryQuota } from './memory-quota.ts';
@@ -19,7 +20,17 @@ const IDLE_GRACE_MS = 250;
 /** A response is abandoned if the client reads none of it for this long. */
 const UNREAD_TIMEOUT_MS = 30_000;
 
+/** A request that was answered before it reached the application. */
+export interface EarlyRejection {
+  readonly address: string;
+  readonly status: number;
+  /** Absent if the request could not be parsed. */
+  readonly request?: IncomingMessage;
+  readonly refusal?: Refusal;
+}
+
 export interface ConnectionOptions {
+  readonly onRejected: (rejection: EarlyRejection) => void;
   readonly callerLimits: CallerLimits;
   readonly idleTimeoutMs: number;
   readonly isStopping: () => boolean;
@@ -27,7 +38,10 @@ export interface ConnectionOptions {
 
 interface Connection {
   readonly name: string;
+  readonly address: string;
   readonly closed: AbortController;
+  /** The socket that carries the requests. With TLS, it is replaced after the handshake. */
+  socket: Socket;
   isFirst: boolean;
   /** The in-flight requests, each with a function that releases its resources. */
   readonly requests: Map<ServerResponse, () => void>;
@@ -40,38 +54,63 @@ export class Connections {
   readonly #memory: MemoryQuota;
   readonly #isStopping: () => boolean;
   readonly #open = new Map<Socket, Connection>();
+  /** Connections before the end of their TLS handshake, by their endpoints. */
+  readonly #handshakes = new Map<string, Connection>();
+  readonly #onRejected: ConnectionOptions['onRejected'];
   #isClosing = false;
 
-  constructor(server: Server, { callerLimits, idleTimeoutMs, isStopping }: ConnectionOptions) {
+  constructor(server: Server, options: ConnectionOptions) {
+    const { callerLimits, idleTimeoutMs, isStopping, onRejected } = options;
+    this.#onRejected = onRejected;
     this.#server = server;
     this.#connections = new HardQuota(callerLimits.connections);
     this.#requests = new HardQuota(callerLimits.requests);
     this.#memory = new MemoryQuota(callerLimits.memoryBytes);
     this.#isStopping = isStopping;
     server.on('connection', (socket: Socket) => this.#connected(socket));
+    server.prependListener('secureConnection', (socket: Socket) => this.#secured(socket));
     server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
       const isUnused = error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && socket.bytesRead === 0;
-      if (isUnused) closeUnlessUsed(socket, idleTimeoutMs);
+      // A connection whose handshake failed cannot carry a response.
+      if (!this.#open.has(socket)) socket.destroy();
+      else if (isUnused) closeUnlessUsed(socket, idleTimeoutMs);
       else this.#reject(error, socket);
     });
   }
 
   #connected(socket: Socket): void {
-    const name = callerName(socket.remoteAddress);
+    const address = socket.remoteAddress ?? '';
+    const name = callerName(address);
     if (!this.#connections.take(name)) {
       socket.destroy();
       return;
     }
     const requests = new Map<ServerResponse, () => void>();
     const closed = new AbortController();
-    this.#open.set(socket, { name, closed, requests, isFirst: true });
+    const connection = { name, address, socket, closed, requests, isFirst: true };
+    const endpoints = this.#server instanceof TlsServer ? endpointsOf(socket) : null;
+    if (endpoints === null) this.#open.set(socket, connection);
+    else this.#handshakes.set(endpoints, connection);
     socket.once('close', () => {
-      this.#open.delete(socket);
+      this.#open.delete(connection.socket);
+      if (endpoints !== null && this.#handshakes.get(endpoints) === connection) {
+        this.#handshakes.delete(endpoints);
+      }
       this.#connections.giveBack(name);
       closed.abort('The client closed the connection.');
       // Pipelined requests that are still unanswered never get their own `close` event.
       for (const end of requests.values()) end();
     });
+  }
+
+  /** Node.js has no public link from a TLS socket to its TCP socket, but they share endpoints. */
+  #secured(socket: Socket): void {
+    const endpoints = endpointsOf(socket);
+    const connection = this.#handshakes.get(endpoints);
+    if (connection === undefined) return void socket.destroy();
+    this.#handshakes.delete(endpoints);
+    connection.socket = socket;
+    this.#open.set(socket, connection);
   }
 
   /**
@@ -85,6 +124,13 @@ export class Connections {
     if (socket.writable && !hasStarted) {
       const status = statusLines[code] ?? '400 Bad Request';
       socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
+      // The application reports the requests that it has received. A reset is not a request.
+      if (responses.length === 0 && (code in statusLines || code.startsWith('HPE_'))) {
+        this.#onRejected({
+          address: connection?.address ?? '',
+          status: Number.parseInt(status, 10),
+        });
+      }
     }
     connection?.closed.abort('The client sent a malformed request.');
     socket.destroySoon();
@@ -94,7 +140,7 @@ export class Connections {
   begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Refusal | null {
     const connection = this.#open.get(socket);
     if (connection === undefined || socket.destroyed) return null;
-    const { name, requests, isFirst } = connection;
+    const { name, address, requests, isFirst } = connection;
     const { signal } = connection.closed;
     connection.isFirst = false;
     if (requests.size >= PIPELINED_MAX) {
@@ -121,7 +167,8 @@ export class Connections {
       if (requests.has(response)) reserved += bytes;
       else this.#memory.giveBack(name, bytes);
     };
-    return { name, signal, isFirst, arrivedAtMs: performance.now(), reserve, reserveInTurn };
+    const arrivedAtMs = performance.now();
+    return { name, address, signal, isFirst, arrivedAtMs, reserve, reserveInTurn };
   }
 
   /** Called after the response is written. Buffered bytes count against the caller's quota. */
@@ -152,8 +199,12 @@ export class Connections {
   #closeIdle(): void {
     this.#server.closeIdleConnections();
     for (const socket of this.#open.keys()) if (socket.bytesRead === 0) socket.destroy();
+    for (const { socket } of this.#handshakes.values()) socket.destroy();
   }
 }
+
+const endpointsOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
+  `${localAddress} ${remoteAddress} ${remotePort}`;
 
 function endAfter(response: ServerResponse): void {
   if (!response.headersSent) response.setHeader('Connection', 'close');

@@ -2,6 +2,8 @@
 export * from './body.ts';
 export * from './caching.ts';
 export * from './callers.ts';
+export * from './certificate.ts';
+export type { EarlyRejection } from './connections.ts';
 export * from './forwarded.ts';
 export * from './hosts.ts';
 export { QUOTA_WAIT_MS } from './memory-quota.ts';

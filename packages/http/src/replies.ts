@@ -33,7 +33,14 @@ export function jsonText(status: number, text: string, headers: HeaderFields = {
 }
 
 export function json(status: number, value: unknown, headers: HeaderFields = {}): Response {
-  return jsonText(status, JSON.stringify(value), headers);
+  const response: JsonResponse = jsonText(status, JSON.stringify(value), headers);
+  response.value = value;
+  return response;
+}
+
+/** Keeps the value of its body, so that the access log does not have to parse the body. */
+export interface JsonResponse extends Response {
+  value?: unknown;
 }
 
 /** Builds the response to a health check from a load balancer or container runtime. */

@@ -12,6 +12,7 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http';
+import { createServer as createSecureServer, Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { getOrCreate, realClock } from '@cairn/platform';
 import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
@@ -19,7 +20,8 @@ import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { applyIfMatch } from './caching.ts';
 import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';
-import { Connections } from './connections.ts';
+import type { Certificate } from './certificate.ts';
+import { Connections, type EarlyRejection } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
 import { type AllowedHosts, CACHED_HOSTS_MAX } from './hosts.ts';
 import { refuseWith, retryFields } from './replies.ts';
@@ -60,9 +62,20 @@ export interface ServerOptions {
   readonly idleTimeoutMs?: number;
   /** While this returns true, responses tell clients to close the connection and go elsewhere. */
   readonly isStopping?: () => boolean;
+  /** Makes the listener serve HTTPS instead of HTTP. */
+  readonly certificate?: Certificate | undefined;
+  readonly onRejected?: (rejection: EarlyRejection) => void;
 }
 
-export async function startServer(app: ServedApp, options: ServerOptions): Promise<RunningServer> {
+export interface RenewableServer extends RunningServer {
+  /** Serves the certificate's current pair to new connections. Open connections are unaffected. */
+  renew(): void;
+}
+
+export async function startServer(
+  app: ServedApp,
+  options: ServerOptions,
+): Promise<RenewableServer> {
   const {
     hosts,
     callerLimits = limitsDefault,
@@ -70,22 +83,38 @@ export async function startServer(app: ServedApp, options: ServerOptions): Promi
     bodyTimeoutMs = BODY_TIMEOUT_MS,
     idleTimeoutMs = IDLE_TIMEOUT_MS,
     isStopping = () => false,
+    certificate,
+    onRejected = () => {},
   } = options;
-  const server = createServer({
+  const limits = {
     maxHeaderSize: HEADER_BYTES_MAX,
     headersTimeout: headersTimeoutMs,
     requestTimeout: headersTimeoutMs + bodyTimeoutMs,
     keepAliveTimeout: idleTimeoutMs,
     connectionsCheckingInterval: Math.min(TIMEOUTS_CHECKED_EVERY_MS, headersTimeoutMs),
+  };
+  const server: Server = certificate
+    ? createSecureServer({ ...limits, ...certificate.pair, handshakeTimeout: headersTimeoutMs })
+    : createServer(limits);
+  const connections = new Connections(server, {
+    callerLimits,
+    idleTimeoutMs,
+    isStopping,
+    onRejected,
   });
-  const connections = new Connections(server, { callerLimits, idleTimeoutMs, isStopping });
   // Each listener has its own queue, so that probes on the operations listener never wait behind
   // API requests.
   const turns = new RequestTurns(realClock);
   server.on('connection', () => turns.accepted());
-  server.on('request', guarded(app, hosts, connections, turns));
+  server.on('request', guarded(app, hosts, connections, turns, onRejected));
   await listen(server, options);
-  return { port: (server.address() as AddressInfo).port, close: () => connections.close() };
+  return {
+    port: (server.address() as AddressInfo).port,
+    close: () => connections.close(),
+    renew: () => {
+      if (certificate && server instanceof SecureServer) server.setSecureContext(certificate.pair);
+    },
+  };
 }
 
 export interface ServerEnvironment {
@@ -107,7 +136,13 @@ function guarded(
   hosts: AllowedHosts,
   connections: Connections,
   turns: RequestTurns,
+  onRejected: (rejection: EarlyRejection) => void,
 ): RequestListener {
+  const reject = (request: IncomingMessage, response: ServerResponse, refusal: Refusal): void => {
+    const address = request.socket.remoteAddress ?? '';
+    onRejected({ address, status: refusal.status, request, refusal });
+    rejectEarly(response, refusal);
+  };
   const fetch: Parameters<typeof getRequestListener>[0] = (request, env) => {
     const incoming = env.incoming as AdmittedRequest;
     const response = app.fetch(request, { caller: incoming.caller, incoming });
@@ -136,7 +171,7 @@ function guarded(
       request.method = 'HEAD';
       response.setHeader('Content-Length', 0);
     } else if (refusal !== null) {
-      rejectEarly(response, refusal);
+      reject(request, response, refusal);
       return;
     }
     // The Hono adapter accepts IPv6 addresses only in their canonical form.
@@ -151,7 +186,7 @@ function guarded(
     const caller = connections.begin(request, response);
     if (caller === null) return;
     response.setHeaders(securityHeaders);
-    if ('error' in caller) rejectEarly(response, caller);
+    if ('error' in caller) reject(request, response, caller);
     else turns.run(caller.name, () => void answer(caller, request, response), caller.isFirst);
   };
 }

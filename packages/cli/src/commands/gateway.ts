@@ -2,7 +2,7 @@
  * `cairn gateway`: runs the REST API as a standalone process for any cluster reachable over NATS.
  *
  * The gateway is stateless, so any number can run side by side. SIGTERM and SIGINT close its event
- * streams and stop it.
+ * streams and stop it. SIGHUP reopens the access log.
  */
 import type { Connection } from '@cairn/cluster';
 import { defineCommand, type Result, type Session } from '@cairn/command';
@@ -18,7 +18,7 @@ import {
 } from '@cairn/command/options';
 import { urlOf } from '@cairn/command/present';
 import { logLevels } from '@cairn/daemon/config';
-import type { LocalControls } from '@cairn/gateway';
+import type { LocalControls, RunningGateway } from '@cairn/gateway';
 import { version } from '@cairn/platform/version';
 import { untilInterrupted, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -45,6 +45,27 @@ const schema = z.object({
     'REST API users file, written by "cairn user add --http"; default: the local cluster\'s file, or no authentication without a local cluster',
     variable('USERS_FILE'),
   ),
+  httpsCertFile: text(
+    'Serve HTTPS with this certificate chain (PEM file)',
+    variable('TLS_CERT_FILE'),
+  ),
+  httpsKeyFile: text('Private key for --https-cert-file (PEM file)', variable('TLS_KEY_FILE')),
+  accessLog: text(
+    'Log submissions and denied requests to this file; SIGHUP reopens it',
+    variable('ACCESS_LOG_FILE'),
+  ),
+  accessLogReads: toggle('Also log reads to --access-log', variable('ACCESS_LOG_READS')),
+  operationsHost: option(
+    z.string().min(1).default('127.0.0.1'),
+    'Address to listen on for --operations-port',
+    { variables: ['CAIRN_OPERATIONS_HOST'] },
+  ),
+  // Released deployments may set CAIRN_OPERATIONS_PORT for an orderer in the same environment.
+  operationsPort: option(
+    wholeNumber(0, 65_535).optional(),
+    'Port for /metrics, /healthz and /livez; 0 picks a free port; default: disabled',
+    { variables: ['CAIRN_GATEWAY_OPERATIONS_PORT'] },
+  ),
   logLevel: setting(z.enum(logLevels).default('info'), 'Minimum log level'),
   ...connection,
 });
@@ -56,13 +77,12 @@ const STREAMS_MAX = 1_000;
 
 async function serve(input: Input, session: Session): Promise<Result> {
   // Imported lazily, so that other commands do not load the HTTP server.
-  const [{ AllowedHosts, startServer }, { Gateway }, { createLog }, { tuneEngine }] =
-    await Promise.all([
-      import('@cairn/http'),
-      import('@cairn/gateway'),
-      import('@cairn/daemon/log'),
-      import('@cairn/daemon/engine'),
-    ]);
+  const [{ AllowedHosts }, { serveGateway }, { createLog }, { tuneEngine }] = await Promise.all([
+    import('@cairn/http'),
+    import('@cairn/gateway'),
+    import('@cairn/daemon/log'),
+    import('@cairn/daemon/engine'),
+  ]);
   tuneEngine();
   const { host, port, idleTimeoutMs, hosts = [], logLevel, controls } = input;
   if (controls && !/^(127\.|::1$|localhost$)/.test(host)) {
@@ -70,12 +90,13 @@ async function serve(input: Input, session: Session): Promise<Result> {
       '--controls requires a loopback --host, so that the controls are available only on this machine.',
     );
   }
+  const files = { tls: certificateFilesOf(input), accessLog: accessLogOf(input) };
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
   return withConnection(input, session, async (connection) => {
     const { bus, servers, subjects, cluster, clusterDir } = connection;
     const localFile = cluster === null ? null : clusterDir.httpUsers;
-    const gateway = new Gateway({
+    const options = {
       bus,
       subjects,
       name: 'gateway',
@@ -86,20 +107,58 @@ async function serve(input: Input, session: Session): Promise<Result> {
       streamsMax: STREAMS_MAX,
       log,
       usersFile: input.usersFile ?? localFile,
-    });
+    };
     const listen = { host, port, idleTimeoutMs, setting: '--', hosts: new AllowedHosts(hosts) };
-    const server = await startServer(gateway.app, listen);
-    const { port: bound } = server;
-    log.info(
-      { host, port: bound },
-      `Serving the REST API and the console on ${urlOf(host, bound)}`,
-    );
-    await untilInterrupted(session.signal);
-    gateway.close();
-    await server.close();
+    const gateway = await serveGateway(options, { ...listen, ...files });
+    // Without an access log, SIGHUP keeps its default effect and stops the process.
+    if (files.accessLog) process.on('SIGHUP', gateway.reopenAccessLog);
+    try {
+      const operations = await startOperations(input, gateway, bus);
+      if (operations !== null) {
+        const url = urlOf(input.operationsHost, operations.port);
+        log.info({ operationsPort: operations.port }, `Serving metrics on ${url}/metrics`);
+      }
+      const url = urlOf(host, gateway.port, files.tls !== undefined);
+      log.info({ host, port: gateway.port }, `Serving the REST API and the console on ${url}`);
+      await untilInterrupted(session.signal);
+      await operations?.close();
+    } finally {
+      await gateway.close();
+    }
     log.info({}, 'Stopped');
     processLog.flush();
     return {};
+  });
+}
+
+function certificateFilesOf({ httpsCertFile: certFile, httpsKeyFile: keyFile }: Input) {
+  if (certFile !== undefined && keyFile !== undefined) return { certFile, keyFile };
+  if (certFile === undefined && keyFile === undefined) return undefined;
+  throw usageError('HTTPS requires both --https-cert-file and --https-key-file.');
+}
+
+function accessLogOf({ accessLog: file, accessLogReads: reads }: Input) {
+  if (file === undefined && reads) throw usageError('--access-log-reads requires --access-log.');
+  return file === undefined ? undefined : { file, reads };
+}
+
+async function startOperations(input: Input, gateway: RunningGateway, bus: Connection['bus']) {
+  const { operationsHost: host, operationsPort: port, hosts } = input;
+  if (port === undefined) return null;
+  const { healthResponse, json, refuseWith, serveOperations } = await import('@cairn/http');
+  const { Metrics, metricNames } = await import('@cairn/orderer/metrics');
+  const metrics = new Metrics(metricNames.filter((name) => name.startsWith('cairn_http_')));
+  metrics.watchHttp(gateway.readings);
+  return serveOperations({ host, port, hosts }, async (path, method) => {
+    if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
+    if (path === '/livez') return json(200, { live: true });
+    if (path === '/healthz') {
+      return healthResponse(bus.connected ? null : 'There is no connection to NATS.');
+    }
+    if (path !== '/metrics') {
+      return refuseWith('NOT_FOUND', { message: 'Not found. Use /livez, /healthz or /metrics.' });
+    }
+    return new Response(await metrics.text(), { headers: { 'Content-Type': metrics.contentType } });
   });
 }
 
@@ -124,5 +183,6 @@ export const gatewayCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
+  modes: { '--operations-port': ['operationsHost'], '': [] },
   run: serve,
 });

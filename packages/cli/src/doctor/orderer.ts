@@ -3,6 +3,8 @@
  * modified, but the data directory is briefly locked if no orderer is using it.
  */
 import { accessSync, constants, existsSync } from 'node:fs';
+import { get as getHttp } from 'node:http';
+import { get as getHttps } from 'node:https';
 import { dirname } from 'node:path';
 import {
   fetchReadiness,
@@ -14,11 +16,12 @@ import {
 } from '@cairn/cluster';
 import { urlOf } from '@cairn/command/present';
 import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
+import { Certificate, CertificateError } from '@cairn/http/certificate';
 import type { ReadinessCode } from '@cairn/orderer';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import { SettingsError } from '@cairn/settings';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
-import { defaultSubjectPrefix } from '@cairn/transport';
+import { defaultSubjectPrefix, endingSoon } from '@cairn/transport';
 import { z } from 'zod';
 import { type Finding, finding, firstMatch } from './finding.ts';
 
@@ -32,6 +35,7 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
     const findings = [
       examinePrefix(path, config),
       examineKeys(config),
+      ...examineCertificate(config),
       ...config.channels.map((channel) => examineGenesis(config, channel)),
     ];
     return { config, findings };
@@ -56,6 +60,22 @@ function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
   const message = `Its subject prefix is "${prefix}". NATS subjects are case-sensitive, so it cannot communicate with orderers and clients that use "${defaultSubjectPrefix}".`;
   const remedy = `Fix "prefix" in ${path}, unless all orderers and clients use this spelling.`;
   return finding('configuration', name, 'warning', message, remedy);
+}
+
+function examineCertificate({ name, http: { tls } }: OrdererConfig): Finding[] {
+  if (tls === undefined) return [];
+  const remedy = 'Replace the files in "http.tls". A running orderer reads them within 10 seconds.';
+  try {
+    const { expiresMs } = new Certificate(tls);
+    const what = `The HTTPS certificate ${tls.certFile}`;
+    const [warning] = endingSoon([{ what, expiresMs, remedy: '' }], Date.now());
+    if (warning === undefined) return [finding('keys', name, 'ok', `${what} matches its key.`)];
+    const severity = expiresMs <= Date.now() ? 'problem' : 'warning';
+    return [finding('keys', name, severity, warning.trim(), remedy)];
+  } catch (error) {
+    if (!(error instanceof CertificateError)) throw error;
+    return [finding('keys', name, 'problem', error.message, remedy)];
+  }
 }
 
 function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
@@ -242,14 +262,26 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
 const tryFetch = (url: string): Promise<Response | null> =>
   fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(() => null);
 
+/** Accepts any certificate, because the request goes to a local address and carries no secret. */
+const isServed = (url: string): Promise<boolean> =>
+  new Promise((resolve) => {
+    const get = url.startsWith('https:') ? getHttps : getHttp;
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+    get(url, { signal, agent: false, rejectUnauthorized: false }, (response) => {
+      resolve(response.resume().statusCode === 200);
+    }).on('error', () => resolve(false));
+  });
+
 /** Warns if other machines can use the REST API without a token. */
 export async function examineAccess({
   name,
   http: { host, port },
 }: Pick<OrdererConfig, 'name' | 'http'>): Promise<Finding[]> {
   if (/^(127\..*|::1|localhost)$/.test(host)) return [];
-  const answer = await tryFetch(`${urlOf(connectableHost(host), port)}/v1/channels`);
-  if (!answer?.ok) return [];
+  // The running orderer may have been started with other settings, so try both schemes.
+  const urls = [false, true].map((isSecure) => urlOf(connectableHost(host), port, isSecure));
+  const answers = await Promise.all(urls.map((url) => isServed(`${url}/v1/channels`)));
+  if (!answers.includes(true)) return [];
   const message = `The REST API listens on ${host} and needs no token, so every machine that reaches port ${port} can submit.`;
   const remedy =
     'Create a user with "cairn user add NAME --http", or set "http.host" to 127.0.0.1.';

@@ -62,6 +62,11 @@ export function dataDirectoryOf(clusterDir: ClusterDirectory, name: string): str
   return typeof directory === 'string' ? resolve(dirname(path), directory) : clusterDir.data(name);
 }
 
+function servesHttps(clusterDir: ClusterDirectory, name: string): boolean {
+  const path = clusterDir.ordererFile(name);
+  return existsSync(path) && readDocument(path).hasIn(['http', 'tls']);
+}
+
 export const entryOf = (
   clusterDir: ClusterDirectory,
   name: string,
@@ -69,7 +74,7 @@ export const entryOf = (
 ): OrdererEntry => ({
   name,
   pid: runningProcess(clusterDir, name)?.pid ?? null,
-  http: `http://127.0.0.1:${ports.http}`,
+  http: `${servesHttps(clusterDir, name) ? 'https' : 'http'}://127.0.0.1:${ports.http}`,
   operations: `http://127.0.0.1:${ports.operations}`,
   data: dataDirectoryOf(clusterDir, name),
   log: clusterDir.log(name),

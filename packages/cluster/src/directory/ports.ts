@@ -27,7 +27,9 @@ export const defaultPortBases = { natsPort: 4222, httpPort: 8080, operationsPort
 const HOST = '127.0.0.1';
 const PORT_MAX = 65_535;
 
-export const portOf = (url: string): number => Number(new URL(url).port);
+/** `URL` omits the default port of the scheme. */
+export const portOf = (url: string): number =>
+  Number(new URL(url).port || (url.startsWith('https:') ? 443 : 80));
 
 /** Browsers block these ports: https://fetch.spec.whatwg.org/#port-blocking. */
 const blockedPorts: ReadonlySet<number> = new Set([

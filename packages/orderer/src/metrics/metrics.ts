@@ -13,6 +13,7 @@ import { assert } from '../errors.ts';
 import type { Orderer } from '../orderer.ts';
 import type { ChannelObserver, ReasonCounts, StoreObserver } from '../telemetry.ts';
 import { EventLoopLag } from './event-loop-lag.ts';
+import type { HttpReadings } from './http-table.ts';
 import type { Surroundings } from './surroundings.ts';
 import {
   type HistogramName,
@@ -33,9 +34,11 @@ export class Metrics {
   readonly #histograms = new Map<MetricName, Map<string, WeightedHistogram>>();
   #read: () => Source | null = () => null;
   #source: Source | null = null;
+  #readHttp: (() => HttpReadings) | null = null;
 
-  constructor() {
-    for (const name of metricNames) this.#register(name);
+  /** A process that is not an orderer passes the names that it exports. */
+  constructor(names = metricNames) {
+    for (const name of names) this.#register(name);
     this.eventLoopLag.register(this.#registry);
     const persisted = this.#histogram('cairn_store_persist_seconds', '');
     this.storeObserver = { persisted: (seconds) => persisted.observe(seconds) };
@@ -76,6 +79,10 @@ export class Metrics {
     this.#read = () => ({ orderer, bus, surroundings, busDropped, channels: channelsNow() });
   }
 
+  watchHttp(read: () => HttpReadings): void {
+    this.#readHttp = read;
+  }
+
   /** Returns all metrics in the Prometheus text format. */
   async text(): Promise<string> {
     this.#source = this.#read();
@@ -86,6 +93,7 @@ export class Metrics {
   #register(name: MetricName): void {
     const row: MetricRow = metricTable[name];
     const valuesOf = (): readonly Sample[] => {
+      if ('readHttp' in row) return this.#readHttp === null ? [] : row.readHttp(this.#readHttp());
       if (!('read' in row)) return this.#histogramValues(name);
       return this.#source === null ? [] : row.read(this.#source);
     };

@@ -21,6 +21,7 @@ import type { Orderer } from '../orderer.ts';
 import type { TrafficCount } from '../peers/traffic.ts';
 import type { ChannelPruner } from '../pruning/channel-pruner.ts';
 import { countReason, linkDropReasons, type ReasonCounts, verifyReasons } from '../telemetry.ts';
+import { httpMetricTable } from './http-table.ts';
 import type { Surroundings } from './surroundings.ts';
 import type { Sample } from './weighted-histogram.ts';
 
@@ -56,7 +57,10 @@ interface Histogram extends Row {
   readonly buckets: readonly number[];
 }
 
-export type MetricRow = Reading | Histogram;
+export type MetricRow =
+  | Reading
+  | Histogram
+  | (typeof httpMetricTable)[keyof typeof httpMetricTable];
 
 const reading = (labels: readonly string[], help: string, read: Reading['read']): Reading => ({
   labels,
@@ -425,6 +429,7 @@ export const metricTable = {
   cairn_build_info: reading(['version'], 'Always 1; the version is in the label.', () => [
     { labels: { version }, value: 1 },
   ]),
+  ...httpMetricTable,
 } as const satisfies Readonly<Record<string, MetricRow>>;
 
 export type MetricName = keyof typeof metricTable;

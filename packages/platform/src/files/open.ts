@@ -35,6 +35,8 @@ const FLAGS = {
   w: O_WRONLY | O_CREAT | O_TRUNC,
   wx: O_WRONLY | O_CREAT | O_EXCL,
   a: O_WRONLY | O_CREAT | O_APPEND,
+  /** Neither opening nor writing waits for the reader of a pipe. Windows has no such flag. */
+  'a-nonblocking': O_WRONLY | O_CREAT | O_APPEND | (constants.O_NONBLOCK ?? 0),
   'a+': O_RDWR | O_CREAT | O_APPEND,
 };
 

@@ -1,0 +1,151 @@
+/**
+ * Counts the requests of the REST API, and describes them in the access log.
+ *
+ * A line never contains a token, a payload, a query or an error message, which can quote them. Text
+ * from the caller is truncated, and escaped to printable ASCII so that it cannot forge a line or
+ * control a terminal.
+ */
+import type { IncomingMessage } from 'node:http';
+import type { EarlyRejection, JsonResponse, ServerEnvironment } from '@cairn/http';
+import { getOrCreate } from '@cairn/platform';
+import type { Receipt, Refusal } from '@cairn/transport';
+import type { AccessLogFile } from './access-log-file.ts';
+import type { Route, RouteRequest } from './route.ts';
+
+/** The operation of a request that matches no route. */
+const OTHER = 'other';
+/** The status that nginx logs when the client disconnects. No client ever receives it. */
+export const CALLER_GONE = 499;
+/** These series start at zero, because `rate` cannot see the events that create a series. */
+const EXPECTED_STATUSES = [200, 401, 403, 429, 503];
+const DENIED_STATUSES = [401, 403, 421];
+/** Longer than any valid id or path. */
+const ID_LENGTH_MAX = 128;
+const PATH_LENGTH_MAX = 512;
+
+interface AnsweredRequest {
+  readonly route: Route | undefined;
+  readonly incoming: IncomingMessage | undefined;
+  readonly address: string;
+  readonly channel?: string | undefined;
+  readonly request?: RouteRequest | undefined;
+  readonly status: number;
+  /** The value of a JSON body. */
+  readonly reply: unknown;
+}
+
+type Result = Partial<Pick<Receipt, 'block' | 'duplicate'> & Pick<Refusal, 'id' | 'error'>>;
+type Reply = Result & { readonly outcomes?: Result[]; readonly receipts?: Result[] };
+
+export class RequestRecorder {
+  /** The number of responses by operation and status. */
+  readonly counts = new Map<string, Map<number, number>>();
+  readonly #patterns: readonly (readonly [Route, RegExp])[];
+  readonly #file: AccessLogFile | null;
+  readonly #logsReads: boolean;
+
+  constructor(routes: readonly Route[], file: AccessLogFile | null, logsReads: boolean) {
+    this.#file = file;
+    this.#logsReads = logsReads;
+    this.#patterns = routes.map((route) => {
+      const path = route.path.replace('{channel}', '([^/?]+)').replace(/\{\w+\}/g, '[^/?]+');
+      return [route, new RegExp(`${path}(?:\\?|$)`)];
+    });
+    for (const { operationId } of routes.filter(({ method }) => method === 'POST')) {
+      this.counts.set(operationId, new Map(EXPECTED_STATUSES.map((status) => [status, 0])));
+    }
+  }
+
+  get isLogging(): boolean {
+    return this.#file !== null;
+  }
+
+  /** Records a request that reached no route, under the route that it was meant for. */
+  rejected({ address, status, request: incoming, refusal: reply }: EarlyRejection): void {
+    const { method, url = '' } = incoming ?? {};
+    const [route, pattern] =
+      this.#patterns.find(([each, path]) => each.method === method && path.test(url)) ?? [];
+    this.#record({ route, incoming, address, channel: pattern?.exec(url)?.[1], status, reply });
+  }
+
+  /** Returns `response`. */
+  answered(
+    { caller: { address }, incoming }: ServerEnvironment['Bindings'],
+    response: JsonResponse,
+    route?: Route,
+    request?: RouteRequest,
+  ): Response {
+    const { status, value: reply } = response;
+    this.#record({ route, incoming, address, request, status, reply });
+    return response;
+  }
+
+  #record(answered: AnsweredRequest): void {
+    const { route, incoming, status } = answered;
+    const operation = route?.operationId ?? OTHER;
+    const counts = getOrCreate(this.counts, operation, () => new Map<number, number>());
+    counts.set(status, (counts.get(status) ?? 0) + 1);
+    if (this.#file === null) return;
+    const isWanted = this.#logsReads || incoming?.method === 'POST';
+    if (isWanted || DENIED_STATUSES.includes(status))
+      this.#file.append(lineOf(answered, operation));
+  }
+}
+
+/** Returns the ids in the request, for a reply that does not list them. */
+function idsOf({ route, request }: AnsweredRequest): readonly string[] {
+  try {
+    const id = request && route?.transactionIdOf?.(request);
+    return id === undefined ? (request?.ids ?? []) : [id];
+  } catch {
+    // The query is malformed.
+    return [];
+  }
+}
+
+function lineOf(answered: AnsweredRequest, operation: string): string {
+  const { route, incoming, address, request, status } = answered;
+  const channel = answered.channel ?? (request?.path('channel') || undefined);
+  const ids = idsOf(answered);
+  const reply = (answered.reply ?? {}) as Reply;
+  const isWrite = route?.method === 'POST';
+  const listed = isWrite ? (reply.outcomes ?? reply.receipts) : undefined;
+  // A rejected atomic batch reports only its first id, and a disconnected caller gets no reply.
+  const ownIds = isWrite && reply.id !== undefined && ids.length <= 1 ? [reply.id] : ids;
+  const results: Result[] = listed ?? ownIds.map((id) => ({ ...reply, id }));
+  const transactions = results.map((result) => ({
+    id: result.id?.slice(0, ID_LENGTH_MAX),
+    outcome: outcomeOf(result, status, true),
+    block: result.block,
+    code: listed && result.error?.code,
+  }));
+  const outcome = transactions[0]?.outcome ?? outcomeOf(reply, status, isWrite);
+  const line = JSON.stringify({
+    time: new Date().toISOString(),
+    ...request?.identity.principal,
+    address,
+    method: incoming?.method,
+    path: incoming?.url
+      ?.split(/[?#]/, 1)[0]
+      ?.replace(/\/\/.*@/, '//')
+      .slice(0, PATH_LENGTH_MAX),
+    operation,
+    channel: channel?.slice(0, ID_LENGTH_MAX),
+    status,
+    code: reply.error?.code,
+    outcome: transactions.every((each) => each.outcome === outcome) ? outcome : 'mixed',
+    transactions: transactions.length > 0 ? transactions : undefined,
+  });
+  return line.replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+function outcomeOf({ duplicate, error }: Result, status: number, isWrite: boolean): string {
+  if (isWrite && duplicate !== undefined) return duplicate ? 'duplicate' : 'committed';
+  if (DENIED_STATUSES.includes(status)) return 'denied';
+  const isInterrupted = status === CALLER_GONE || error?.code === 'INTERNAL';
+  if (error?.code === 'OUTCOME_UNKNOWN' || (isWrite && isInterrupted)) return 'unknown';
+  return error === undefined && status < 400 ? 'served' : 'rejected';
+}

@@ -1,0 +1,74 @@
+/** Serves the REST API on a port, with its certificate and access log. */
+import {
+  Certificate,
+  type CertificateFiles,
+  type RunningServer,
+  type ServerOptions,
+  startServer,
+} from '@cairn/http';
+import { warnOfEndings } from '@cairn/transport';
+import { AccessLogFile } from './access-log-file.ts';
+import { Gateway, type GatewayOptions, routes } from './gateway.ts';
+import { RequestRecorder } from './request-recorder.ts';
+
+export interface ListenerOptions extends ServerOptions {
+  readonly tls?: CertificateFiles | undefined;
+  readonly accessLog?: { readonly file: string; readonly reads?: boolean | undefined } | undefined;
+}
+
+export type RunningGateway = Awaited<ReturnType<typeof serveGateway>>;
+
+/** Throws `PORT_IN_USE`, or `CONFIG_INVALID` for an unusable certificate or access log. */
+export async function serveGateway(
+  options: GatewayOptions & { readonly log: { warn: GatewayOptions['log']['error'] } },
+  { tls, accessLog, ...listener }: ListenerOptions,
+) {
+  const { log } = options;
+  const certificate = tls && new Certificate(tls);
+  const file = accessLog ? new AccessLogFile(accessLog.file, log) : null;
+  const recorder = new RequestRecorder(routes, file, accessLog?.reads === true);
+  const gateway = new Gateway({ ...options, recorder, isSecure: tls !== undefined });
+  const close = async (server?: RunningServer): Promise<void> => {
+    gateway.close();
+    await server?.close();
+    await file?.close();
+  };
+  const server = await startServer(gateway.app, {
+    ...listener,
+    certificate,
+    onRejected: (rejection) => recorder.rejected(rejection),
+  }).catch(async (error: unknown) => {
+    await close();
+    throw error;
+  });
+  const stopWatching = certificate?.watch(
+    () => {
+      server.renew();
+      log.info({ file: tls?.certFile }, 'REST API: serving the renewed certificate');
+    },
+    (reason) =>
+      log.warn({ code: 'CONFIG_INVALID' }, `REST API: keeping the previous certificate. ${reason}`),
+  );
+  if (certificate !== undefined) {
+    const ending = { what: 'The HTTPS certificate', remedy: `Renew ${tls?.certFile}.` };
+    warnOfEndings(
+      () => [{ ...ending, expiresMs: certificate.expiresMs }],
+      (sentence) => log.warn({ code: 'EXPIRES' }, sentence),
+    );
+  }
+  return {
+    port: server.port,
+    /** Returns the current values of the HTTP metrics. */
+    readings: () => ({
+      requests: recorder.counts,
+      certificateExpiresMs: certificate?.expiresMs,
+      droppedLogLines: file?.droppedLines,
+      failingKeyRefreshes: gateway.failingKeyRefreshes,
+    }),
+    reopenAccessLog: () => file?.reopen(),
+    close: () => {
+      stopWatching?.();
+      return close(server);
+    },
+  };
+}
