@@ -29,6 +29,8 @@ const DELAY_MS_MAX = 30_000;
 const ANSWER_TIMEOUT_MS = 1_000;
 /** Only the channels with the latest failures are considered. */
 const CHANNELS_MAX = 32;
+/** A load balancer may send the connection back to the server that it has just left. */
+const MOVES_MAX = 4;
 
 interface SearchPorts {
   readonly bus: Bus;
@@ -112,7 +114,10 @@ export class ServerSearch {
     if (best === undefined || best.leaders <= toBeat) return true;
     // An election may have ended since the first survey.
     const { leaders } = await this.#survey(bus, all);
-    if (leaders < best.leaders && bus.server?.name === server.name) await pool.moveTo(best.address);
+    if (leaders >= best.leaders) return true;
+    for (let moves = 0; moves < MOVES_MAX && bus.server?.name === server.name; moves++) {
+      await pool.moveTo(best.address);
+    }
     return true;
   }
 
