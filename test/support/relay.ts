@@ -12,6 +12,8 @@ export interface Relay {
   /** The number of connections that were accepted so far. */
   readonly accepted: number;
   setBlocked(isBlocked: boolean): void;
+  /** Closes the current connections at both ends. The relay keeps accepting new ones. */
+  disconnect(): void;
   close(): void;
 }
 
@@ -40,6 +42,9 @@ export async function startRelay(target: () => number | null): Promise<Relay> {
       pass(far, near);
     });
   });
+  const disconnect = (): void => {
+    for (const socket of sockets) socket.destroy();
+  };
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {
     port: (server.address() as AddressInfo).port,
@@ -51,9 +56,10 @@ export async function startRelay(target: () => number | null): Promise<Relay> {
       held = isBlocked ? actions : null;
       if (!isBlocked) for (const action of actions) action();
     },
+    disconnect,
     close() {
       server.close();
-      for (const socket of sockets) socket.destroy();
+      disconnect();
     },
   };
 }

@@ -29,7 +29,13 @@ interface Link {
 }
 
 /** The location of clients that belong to no site. Only `isolate` affects their connections. */
-const OUTSIDE = 'outside';
+export const OUTSIDE = 'outside';
+
+/**
+ * nats-server 2.9.16 and later close a silent route after about this long. Earlier versions postpone
+ * their pings while they send, for an unbounded time, so the relays close the route for them.
+ */
+const DEAD_ROUTE_MS = 3_000;
 
 /** Starts three sites by default, and resolves when every channel has a leader. */
 export async function startSites(options: ClusterOptions = {}): Promise<Sites> {
@@ -50,9 +56,12 @@ export async function startSites(options: ClusterOptions = {}): Promise<Sites> {
 export class Sites {
   /** Its `natsUrl` is the first site's server, without a relay. */
   readonly cluster: TestCluster;
+  /** The `ping_max` of servers that start from now on. Pings are one second apart. */
+  pingsMax = 2;
   readonly #ports = new Map<string, SitePorts>();
   readonly #servers = new Map<string, GuardedProcess>();
   readonly #links: Link[] = [];
+  readonly #routeTimers: NodeJS.Timeout[] = [];
   /** Advertised as every route address. Otherwise gossip would rebuild routes around the relays. */
   #deadEnd: Relay | null = null;
 
@@ -130,7 +139,7 @@ export class Sites {
       http: "127.0.0.1:${monitoring}"
       client_advertise: "127.0.0.1:${this.#port(OUTSIDE, site, 'client')}"
       ping_interval: "1s"
-      ping_max: 2
+      ping_max: ${this.pingsMax}
       lame_duck_duration: "30s"
       lame_duck_grace_period: "2s"
       cluster {
@@ -160,8 +169,10 @@ export class Sites {
 
   /** Drops all traffic between two sites. */
   cut(one: string, other: string): void {
-    for (const { from, to, relay } of this.#links) {
-      if ([from, to].includes(one) && [from, to].includes(other)) relay.setBlocked(true);
+    for (const { from, to, kind, relay } of this.#links) {
+      if (![from, to].includes(one) || ![from, to].includes(other)) continue;
+      relay.setBlocked(true);
+      if (kind === 'route') this.#routeTimers.push(setTimeout(relay.disconnect, DEAD_ROUTE_MS));
     }
   }
 
@@ -171,6 +182,7 @@ export class Sites {
   }
 
   heal(): void {
+    this.#routeTimers.splice(0).forEach(clearTimeout);
     for (const { relay } of this.#links) relay.setBlocked(false);
   }
 
@@ -206,6 +218,7 @@ export class Sites {
 
   /** Stops the relays, the NATS servers and the cluster. */
   async close(): Promise<void> {
+    this.#routeTimers.splice(0).forEach(clearTimeout);
     await Promise.all([...this.#servers.values()].map((server) => server.kill()));
     for (const { relay } of this.#links) relay.close();
     this.#deadEnd?.close();

@@ -4,5 +4,6 @@
  * the orderer.
  */
 export { loadOrdererConfig } from './config.ts';
+export { returnToServer } from './preferred-server.ts';
 export { type RunningOrderer, type RunOptions, runOrderer } from './run-orderer.ts';
 export { SignatureThreads } from './signature-threads.ts';

@@ -30,6 +30,8 @@ const DISCARD_PORT = 9;
 /** Members exchange a frame every second. */
 const HEARD_SECONDS_MAX = 3;
 
+type OrdererView = Pick<Orderer, 'name' | 'subjects' | 'channels' | 'peerSilence' | 'stopping'>;
+
 /** Puts the first server on this machine first. The others follow in random order. */
 export async function orderServers(servers: readonly string[]): Promise<string[]> {
   if (servers.length === 1) return [...servers];
@@ -66,15 +68,16 @@ async function isOwnAddress({ address, family }: LookupAddress): Promise<boolean
 export async function returnToServer(
   url: string,
   buses: readonly PooledBus[],
-  orderer: Orderer,
+  orderer: OrdererView,
   log: Logger,
+  intervalMs = PROBE_INTERVAL_MS,
 ): Promise<void> {
   // Compare addresses, not server names, because a load balancer leads to any server.
   const { address } = parseServer(withoutSecrets(url));
   const isAway = ({ server }: Bus) => server != null && server.address !== address;
   let successes = 0;
   while (!orderer.stopping) {
-    await sleep(PROBE_INTERVAL_MS, null, { ref: false });
+    await sleep(intervalMs, null, { ref: false });
     const { pool } = buses.find(isAway) ?? {};
     successes = (await pool?.probe(address, (bus) => reachesPeers(bus, orderer)))
       ? successes + 1
@@ -87,7 +90,7 @@ export async function returnToServer(
 }
 
 /** An orderer without peers asks itself, which also requires a route. */
-async function reachesPeers(bus: Bus, orderer: Orderer): Promise<boolean> {
+async function reachesPeers(bus: Bus, orderer: OrdererView): Promise<boolean> {
   const subjects = new Map<string, string>();
   for (const channel of orderer.channels) {
     const silence = orderer.peerSilence([channel]);

@@ -8,7 +8,8 @@ import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { listenDuringTest } from '@cairn/test/support/listen';
 import { startNatsServer } from '@cairn/test/support/nats-server';
-import { findFreePorts } from '@cairn/test/support/ports';
+import { findFreePorts, freePorts } from '@cairn/test/support/ports';
+import { startRelay } from '@cairn/test/support/relay';
 import { until } from '@cairn/test/support/until';
 import { connect as connectBare } from 'nats';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -215,4 +216,77 @@ test('lame duck mode does not end the connection if no other server responds', a
   await until('the server is a lame duck', () => server.log().includes('Entering lame duck mode'));
   for (let round = 0; round < 50; round++) await settled(bus);
   expect(states).toEqual([]);
+});
+
+test('a listed server that was down at startup is used later', async () => {
+  const { nats: port } = await findFreePorts();
+  const first = await startServer();
+  const bus = await connect([`nats://127.0.0.1:${port}`, first.url], { keepsOrder: true });
+  const late = await startNatsServer({ port });
+  onTestFinished(() => late.stop());
+  await first.stop();
+  await expect.poll(() => bus.server?.address).toBe(`127.0.0.1:${port}`);
+});
+
+test('the first reconnect tries another server before the one that failed', async () => {
+  const [first, second] = await Promise.all([startServer(), startServer()]);
+  const problems: (string | null)[] = [];
+  const onConnection = (problem: string | null) => void problems.push(problem);
+  await connect([first.url, second.url], { keepsOrder: true, onConnection });
+  // The library skips a server that it has only just dialed.
+  const dialedAtMs = Date.now();
+  await until('the reconnect delay has passed', () => Date.now() > dialedAtMs + 300);
+  await first.stop();
+  await expect.poll(() => problems).toEqual(['The connection to NATS is lost.', null]);
+});
+
+test('a discovered server can be probed and used over TLS after its route is lost', async () => {
+  const authority = createAuthority();
+  const { certFile, keyFile } = authority.certify('nats', 'DNS:localhost');
+  const [routePort, otherRoutePort] = await freePorts(2);
+  const route = await startRelay(() => routePort!);
+  onTestFinished(() => route.close());
+  const settings = (name: string, port: number, routes: string) => `
+    server_name: ${name}
+    tls { cert_file: "${certFile}", key_file: "${keyFile}" }
+    cluster { name: test, listen: "127.0.0.1:${port}", routes: [${routes}] }`;
+  const first = await startServer(settings('first', routePort!, ''));
+  const routes = `"nats://127.0.0.1:${route.port}"`;
+  const second = await startServer(settings('second', otherRoutePort!, routes));
+  const tls = { caFile: authority.caFile };
+  const bus = await connect([`tls://localhost:${first.port}`], { tls, mayRoam: true });
+  const [pool, address] = [bus.roaming!, `127.0.0.1:${second.port}`];
+  await expect.poll(() => pool.addresses).toContain(address);
+  route.close();
+  await until('the route has closed', () => first.log().includes('Router connection closed'));
+  expect(await pool.probe(address, async (probe) => probe.server?.name)).toBe('second');
+  expect(bus.server?.name).toBe('first');
+  await pool.moveTo(address);
+  await expect.poll(() => bus.server?.name).toBe('second');
+});
+
+test('the only address of a cluster is probed, because it may be a load balancer', async () => {
+  const settings = (name: string, routes: string, port?: number) => `
+    server_name: ${name}
+    cluster { name: test, listen: "127.0.0.1:${port}", routes: [${routes}], no_advertise: true }`;
+  const [routePort, otherRoutePort] = await freePorts(2);
+  const first = await startServer(settings('first', '', routePort));
+  const routes = `"nats://127.0.0.1:${routePort}"`;
+  const second = await startServer(settings('second', routes, otherRoutePort));
+  let target = first;
+  const balancer = await startRelay(() => target.port);
+  onTestFinished(() => balancer.close());
+  const address = `127.0.0.1:${balancer.port}`;
+  const bus = await connect([`nats://${address}`], { mayRoam: true });
+  const pool = bus.roaming!;
+  expect(pool.addresses).toEqual([address]);
+  await pool.moveTo(address);
+  await expect.poll(() => bus.server).toMatchObject({ name: 'first', address });
+  target = second;
+  expect(await pool.probe(address, async (probe) => probe.server?.name)).toBe('second');
+  await pool.moveTo(address);
+  await expect.poll(() => bus.server).toMatchObject({ name: 'second', address });
+
+  const alone = await connect([(await startServer()).url], { mayRoam: true });
+  expect(alone.roaming!.addresses).toEqual([]);
 });
