@@ -1,5 +1,6 @@
 /** HTTPS, the access log and the HTTP metrics, in a real orderer and a real gateway. */
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { copyFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { Agent, type RequestOptions, request } from 'node:https';
 import { join } from 'node:path';
@@ -119,6 +120,23 @@ function call({ port }: Server, path: string, options: Call = {}) {
   });
 }
 
+/** Sends a submission, and resolves when the server has accepted its headers. */
+async function begin({ port }: Server, path: string, given: Record<string, string>) {
+  const headers = { Authorization: 'Bearer secret-shop', Expect: '100-continue', ...given };
+  const sent = request({
+    host: '127.0.0.1',
+    port,
+    path,
+    ca,
+    headers,
+    method: 'POST',
+    agent: false,
+  });
+  await once(sent, 'continue');
+  sent.on('error', () => {}).end('x');
+  return sent;
+}
+
 const metricOf = async ({ operations }: Server, sample: string) =>
   parseMetrics(await (await fetch(`${operations}/metrics`)).text()).get(sample);
 
@@ -196,13 +214,10 @@ test('a submission without an answer is logged as unknown, even if its caller ha
   const before = linesOf(gateway).length;
   cluster.pause('orderer1');
   try {
-    const headers = { 'Cairn-Timeout-Ms': '1500' };
-    const agent = new Agent();
     const path = `${CHANNEL}/transactions`;
-    const left = call(gateway, path, { body: 'x', headers, agent }).catch(() => {});
+    const leaving = await begin(gateway, path, { 'Cairn-Timeout-Ms': '1500' });
     await call(gateway, `${path}?id=late`, { body: 'x', headers: { 'Cairn-Timeout-Ms': '700' } });
-    agent.destroy();
-    await left;
+    leaving.destroy();
     await until('both are logged', () => linesOf(gateway).length === before + 2);
   } finally {
     cluster.continue('orderer1');
@@ -254,16 +269,32 @@ test.each([
   [['--https-cert-file', old.certFile, '--https-key-file', renewed.keyFile], /does not belong/],
   [['--access-log-reads'], /requires --access-log/],
   [['--access-log', folder], /Cannot open the access log/],
+  [['--access-log', '-'], /Use a path/],
 ])('the gateway does not start with unusable options (%#)', async (words, message) => {
   const result = await cairn(['gateway', '--dir', cluster.directory, '--port', '0', ...words]);
   expect(result).toMatchObject({ exitCode: 2, stderr: expect.stringMatching(message) });
 });
 
-test('the gateway writes its last lines before it exits', async () => {
+test('the gateway logs the submissions that its shutdown interrupts', async () => {
   const { gateway } = servers;
   expect((await call(gateway, '/')).body).toContain('https://HOST');
-  await call(gateway, `${CHANNEL}/transactions?id=last`, { body: 'x' });
-  gateway.process.signal('SIGTERM');
-  await gateway.process.ended;
-  expect(linesOf(gateway).at(-1)).toMatchObject({ transactions: [{ id: 'last' }] });
+  const before = () => linesOf(gateway).findIndex(({ path }) => path === '/last');
+  await call(gateway, '/last', { body: 'x' });
+  cluster.pause('orderer1');
+  try {
+    const headers = { 'Cairn-Timeout-Ms': '60000' };
+    const path = `${CHANNEL}/transactions`;
+    const waiting = ['?id=cut', ''].map((query) => begin(gateway, `${path}${query}`, headers));
+    await Promise.all(waiting);
+    gateway.process.signal('SIGTERM');
+    await gateway.process.ended;
+  } finally {
+    cluster.continue('orderer1');
+  }
+  const lines = linesOf(gateway).slice(before() + 1);
+  const unknown = { user: 'shop', status: 499, outcome: 'unknown' };
+  expect(lines).toMatchObject([unknown, unknown]);
+  expect(lines.flatMap(({ transactions = [] }) => transactions)).toEqual([
+    { id: 'cut', outcome: 'unknown' },
+  ]);
 });

@@ -43,7 +43,7 @@ const query = (expression: string) => ask(prometheus.url, filledIn(expression));
 /** The alerts that are pending while one of five orderers is down. */
 const ofOneDown = ['CairnMembersDown', 'CairnOrdererDown'];
 
-/** Submits to both channels, with an occasional rejected transaction. */
+/** Submits to both channels, with an occasional rejected transaction and REST request. */
 async function keepWorking() {
   const channels = await Promise.all(
     cluster.channels.map(async (name) => {
@@ -52,7 +52,9 @@ async function keepWorking() {
     }),
   );
   let isStopped = false;
+  const unknownUrl = `${cluster.place('orderer1').http}/v1/unknown`;
   const turn = async (): Promise<void> => {
+    await fetch(unknownUrl, { method: 'HEAD' }).catch(() => {});
     for (const channel of channels) {
       await channel.submit('watched', { timeoutMs: 20_000 });
       await channel.submit('refused', { id: 'config-1' }).catch(() => {});
@@ -109,12 +111,14 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   );
 
   const isOfAlerts = (expression: string): boolean => /^ALERTS/.test(expression);
-  /** These have values only if there is an archive, PostgreSQL, an incompatible release or TLS. */
+  /** These need an archive, PostgreSQL, an incompatible release, TLS or an access log. */
   const absentHere = [
     'cairn_archive_',
     'cairn_postgres_',
     'cairn_raft_unread_peer_version',
     'cairn_transport_certificate_expire_timestamp_seconds',
+    'cairn_http_certificate_expire_timestamp_seconds',
+    'cairn_http_access_log_dropped_total',
   ];
   /** A healthy cluster has no alerts, leaderless channels or silent peers. Later tests cover them. */
   const isOfTrouble = (expression: string): boolean =>
@@ -224,6 +228,8 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     expect(troubles).toEqual(expect.arrayContaining(ofOneDown));
     // These can fire during the election, or because other tests keep the machine busy.
     const passing = ['CairnNoLeader', 'CairnEventLoopLag', 'CairnSlowDisk', 'CairnPeerSilent'];
+    // Targets are scraped at different times, so one evaluation can see both leaders of a transfer.
+    passing.push('CairnSeveralLeaders');
     expect([...ofOneDown, ...passing]).toEqual(expect.arrayContaining(troubles));
   });
 

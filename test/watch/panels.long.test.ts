@@ -182,6 +182,8 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
         cluster.names.map((name) => [`${name} on cairn-local`, 'connected [green]']),
       ),
       'Credentials expire in (stat)': 'credentials never [green]',
+      'HTTPS expires in (stat)': 'never [green]',
+      'Access problems (stat)': 'dropped lines 0 [green], failing issuers 0 [green]',
     }));
   });
 
@@ -215,7 +217,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
   }
 
   test('data in every panel with the default variables, as after following a link', async () => {
-    // These need an archive, PostgreSQL, an hour of history and a mix of releases.
+    // These need an archive, PostgreSQL, an hour of history, a mix of releases or a failure.
     const titles = [
       'Old blocks',
       'PostgreSQL',
@@ -223,6 +225,7 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
       'Days left',
       'Incompatible releases',
       'Silent peers',
+      'Failed HTTP requests',
     ];
     const allowed = titles.map((title) => `${title} (timeseries)`);
     expect((await checkAllPanels()).filter((key) => !allowed.includes(key))).toEqual([]);

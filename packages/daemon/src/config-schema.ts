@@ -180,7 +180,7 @@ const ordererFields = z.strictObject({
       tls: z
         .strictObject({
           certFile: path().describe(
-            'Path of the certificate chain (PEM). The REST API and the console then use HTTPS only. A renewed certificate is served within 10 seconds.',
+            'Path of the certificate chain (PEM). If the optional `http.tls` is set, the REST API and the console use only HTTPS. A renewed certificate is served within 10 seconds.',
           ),
           keyFile: path().describe('Path of the private key of the HTTPS certificate (PEM).'),
         })
@@ -188,7 +188,7 @@ const ordererFields = z.strictObject({
       accessLog: z
         .strictObject({
           file: path().describe(
-            'Path of the access log, which records submissions and denied requests. SIGHUP reopens the file. Default: no access log.',
+            'Path of the access log, which records submissions and denied requests. SIGHUP reopens the file. Without `http.accessLog`, there is no access log.',
           ),
           reads: z.boolean().optional().describe('Also record reads in the access log.'),
         })

@@ -384,6 +384,7 @@ describe('the remaining REST API', () => {
       '/v1/channels/{channel}/transactions/{id}',
       '/v1/channels/{channel}/transactions/{id}/proof',
       '/v1/cluster',
+      '/v1/whoami',
     ]);
     const { parameters } = json.paths['/v1/channels/{channel}/transactions'].post;
     expect(parameters.find((each: Json) => each.name === 'channel').required).toBe(true);

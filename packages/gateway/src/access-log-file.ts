@@ -3,7 +3,7 @@
  * progress, and lines that the file does not accept are dropped and counted.
  */
 import { close, write } from 'node:fs';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { makeDirectory, openFile } from '@cairn/platform/files';
@@ -70,6 +70,7 @@ export class AccessLogFile {
 
   #open(): number {
     try {
+      if (basename(this.#path) === '-') throw new Error('Use a path instead of "-".');
       makeDirectory(dirname(this.#path));
       return openFile(this.#path, 'a-nonblocking', 0o640);
     } catch (error) {

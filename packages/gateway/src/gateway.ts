@@ -263,6 +263,7 @@ function addRoute(
     const found = users.identify(authorization, env.caller.arrivedAtMs);
     const identity = found instanceof Promise ? await found : found;
     const request = routeRequest(req, env, 'error' in identity ? nobody : identity);
+    recorder.began(env, route, request);
     const denial = denialOf(identity, channel);
     let response = denial ?? (await handleRoute(route, context, request, req.method));
     // A read can wait for a block that is committed after its user was removed.

@@ -31,9 +31,10 @@ interface AnsweredRequest {
   readonly request?: RouteRequest | undefined;
   readonly status: number;
   /** The value of a JSON body. */
-  readonly reply: unknown;
+  readonly reply?: unknown;
 }
 
+type Bindings = ServerEnvironment['Bindings'];
 type Result = Partial<Pick<Receipt, 'block' | 'duplicate'> & Pick<Refusal, 'id' | 'error'>>;
 type Reply = Result & { readonly outcomes?: Result[]; readonly receipts?: Result[] };
 
@@ -41,7 +42,9 @@ export class RequestRecorder {
   /** The number of responses by operation and status. */
   readonly counts = new Map<string, Map<number, number>>();
   readonly #patterns: readonly (readonly [Route, RegExp])[];
-  readonly #file: AccessLogFile | null;
+  /** The submissions in progress, as they would be logged if the process stopped now. */
+  readonly #unanswered = new Map<RouteRequest | undefined, AnsweredRequest>();
+  #file: AccessLogFile | null;
   readonly #logsReads: boolean;
 
   constructor(routes: readonly Route[], file: AccessLogFile | null, logsReads: boolean) {
@@ -68,16 +71,31 @@ export class RequestRecorder {
     this.#record({ route, incoming, address, channel: pattern?.exec(url)?.[1], status, reply });
   }
 
+  began({ incoming }: Bindings, route: Route, request: RouteRequest): void {
+    if (this.#file === null || route.method !== 'POST') return;
+    const { address } = request.caller;
+    this.#unanswered.set(request, { route, incoming, address, request, status: CALLER_GONE });
+  }
+
   /** Returns `response`. */
   answered(
-    { caller: { address }, incoming }: ServerEnvironment['Bindings'],
+    { caller: { address }, incoming }: Bindings,
     response: JsonResponse,
     route?: Route,
     request?: RouteRequest,
   ): Response {
     const { status, value: reply } = response;
+    this.#unanswered.delete(request);
     this.#record({ route, incoming, address, request, status, reply });
     return response;
+  }
+
+  /** Logs the submissions that a shutdown interrupted, because they may still be committed. */
+  async close(): Promise<void> {
+    for (const unanswered of this.#unanswered.values()) this.#record(unanswered);
+    const file = this.#file;
+    this.#file = null;
+    await file?.close();
   }
 
   #record(answered: AnsweredRequest): void {
@@ -127,7 +145,7 @@ function lineOf(answered: AnsweredRequest, operation: string): string {
     method: incoming?.method,
     path: incoming?.url
       ?.split(/[?#]/, 1)[0]
-      ?.replace(/\/\/.*@/, '//')
+      ?.replace(/^(\w+:\/\/)[^/]*@/, '$1')
       .slice(0, PATH_LENGTH_MAX),
     operation,
     channel: channel?.slice(0, ID_LENGTH_MAX),

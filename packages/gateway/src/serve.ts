@@ -31,7 +31,7 @@ export async function serveGateway(
   const close = async (server?: RunningServer): Promise<void> => {
     gateway.close();
     await server?.close();
-    await file?.close();
+    await recorder.close();
   };
   const server = await startServer(gateway.app, {
     ...listener,

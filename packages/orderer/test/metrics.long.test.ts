@@ -151,10 +151,11 @@ describe('a scrape', () => {
     // The only metric that may be absent is the one that reports a peer with an incompatible
     // release.
     const missing = metricNames.filter((name) => !shown.has(name));
-    const withoutArchives = missing.filter((name) => !name.startsWith('cairn_archive_'));
+    // This orderer has neither an archive nor a REST API.
+    const expected = missing.filter((name) => !/^cairn_(archive|http)_/.test(name));
     // The in-memory bus has no NATS server.
     const ofNats = ['cairn_transport_server_info', 'cairn_transport_reachable_servers'];
-    expect(withoutArchives).toEqual(['cairn_raft_unread_peer_version', ...ofNats]);
+    expect(expected).toEqual(['cairn_raft_unread_peer_version', ...ofNats]);
     const value = (metric: string) => readingOf(samples, metric, 'mychannel');
     expect(value('cairn_raft_is_leader')).toBe(1);
     const sinceMs = value('cairn_raft_leader_since_timestamp_seconds') * 1000;

@@ -35,7 +35,7 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
     const findings = [
       examinePrefix(path, config),
       examineKeys(config),
-      ...examineCertificate(config),
+      ...examineCertificate(config.name, config.http.tls),
       ...config.channels.map((channel) => examineGenesis(config, channel)),
     ];
     return { config, findings };
@@ -62,7 +62,7 @@ function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
   return finding('configuration', name, 'warning', message, remedy);
 }
 
-function examineCertificate({ name, http: { tls } }: OrdererConfig): Finding[] {
+export function examineCertificate(name: string, tls: OrdererConfig['http']['tls']): Finding[] {
   if (tls === undefined) return [];
   const remedy = 'Replace the files in "http.tls". A running orderer reads them within 10 seconds.';
   try {

@@ -21,7 +21,7 @@ const optional = (help: string, read: (http: HttpReadings) => number | undefined
 export const httpMetricTable = {
   cairn_http_requests_total: {
     labels: ['operation', 'status'],
-    help: 'Responses of the REST API, by OpenAPI `operationId` (`other` if no route matches) and status (499 if the caller disconnected).',
+    help: 'Responses of the REST API, by OpenAPI `operationId` (`other` if no route matches) and status (499 if the caller disconnected). Health checks and console files are not counted.',
     readHttp: ({ requests }: HttpReadings): Sample[] =>
       [...requests].flatMap(([operation, counts]) =>
         [...counts].map(([status, value]) => ({
@@ -31,7 +31,7 @@ export const httpMetricTable = {
       ),
   },
   cairn_http_certificate_expire_timestamp_seconds: optional(
-    'Unix time when the first certificate of the served HTTPS chain expires. Absent without HTTPS.',
+    'Unix time of the earliest expiry in the served HTTPS certificate chain. Absent without HTTPS.',
     ({ certificateExpiresMs }) => certificateExpiresMs && certificateExpiresMs / 1000,
   ),
   cairn_http_access_log_dropped_total: optional(
