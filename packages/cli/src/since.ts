@@ -1,8 +1,19 @@
-/** Parses a time such as `1h` or `2026-12-24T18:00`. */
+/** Parses a duration such as `1h`, or a time such as `2026-12-24T18:00`. */
 import { parseTime } from '@cairn/ledger';
 import { z } from 'zod';
 
 const unitsMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+
+/** Returns NaN unless the text is a duration. */
+function parseDurationMs(text: string): number {
+  const [, count, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
+  return Number(count) * unitsMs[unit as keyof typeof unitsMs];
+}
+
+export const durationMsSchema = z
+  .string()
+  .transform(parseDurationMs)
+  .refine(Number.isFinite, 'must be a duration such as 30m, 12h or 90d');
 
 /** Returns null for a local time that a daylight saving change skips or repeats. */
 function resolveLocal(date: string, time: string | undefined): number | null {
@@ -21,9 +32,8 @@ function resolveLocal(date: string, time: string | undefined): number | null {
 export const timeSchema = z
   .string()
   .transform((text) => {
-    const [, count, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-    if (unit === undefined) return parseTime(text, resolveLocal) ?? Number.NaN;
-    return Date.now() - Number(count) * unitsMs[unit as keyof typeof unitsMs];
+    const agoMs = parseDurationMs(text);
+    return Number.isNaN(agoMs) ? (parseTime(text, resolveLocal) ?? Number.NaN) : Date.now() - agoMs;
   })
   .refine(
     Number.isFinite,

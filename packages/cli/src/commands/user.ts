@@ -3,18 +3,21 @@
  * has no cluster, prints the entry to add to the NATS server's user list.
  */
 
+import { existsSync } from 'node:fs';
 import {
   addHttpUser,
   addUser,
   type ClusterDirectory,
   type ClusterFile,
   describeAccess,
+  describeExpiry,
   listUsers,
   natsUserOf,
   readClusterFile,
   readHttpUsers,
   reloadUsers,
   removeUser,
+  rotateToken,
   type UserSpec,
   userBlock,
 } from '@cairn/cluster';
@@ -32,17 +35,36 @@ import { columns, tick } from '@cairn/command/present';
 import { warningLine } from '@cairn/command/terminal';
 import { quotedCommand, typedCommand } from '@cairn/command/typed-commands';
 import { usageError } from '@cairn/toolkit';
+import type { UserAccess } from '@cairn/transport';
 import { z } from 'zod';
+import { durationMsSchema } from '../since.ts';
+
+const DEFAULT_OVERLAP_MS = 3_600_000;
 
 const schema = z.object({
-  action: argument(z.enum(['add', 'list', 'remove']), 'Action: add, list or remove'),
+  action: argument(
+    z.enum(['add', 'list', 'rotate', 'remove']),
+    'Action: add, list, rotate or remove',
+  ),
   name: argument(z.string().optional(), 'Name of the user'),
   readOnly: toggle('For add: do not allow the user to submit transactions'),
   channels: option(
     names.optional(),
     'For add: comma-separated channels that the user can access; default: all',
   ),
+  readChannels: option(
+    names.optional(),
+    'For add: further channels that the user can only read; requires --channels',
+  ),
   http: toggle('For add: create a REST API token instead of a NATS user'),
+  expires: option(
+    durationMsSchema.refine((ms) => ms !== 0, 'must be longer than 0s').optional(),
+    'For add --http and rotate: lifetime of the new token, such as 90d; default: unlimited',
+  ),
+  overlap: option(
+    durationMsSchema.optional(),
+    'For rotate: how long the old token stays valid, or 0s to revoke it now; default: 1h',
+  ),
   yes: toggle('For the first --http user: skip the confirmation prompt', { alias: 'y' }),
   ...commonOptions,
   prefix: clusterPrefixOption,
@@ -116,21 +138,46 @@ async function addTokenUser(
     added(name, user.isNew),
     ...factLines({ may: describeAccess(access), token: user.tokenFile, try: request }),
   ];
+  if (user.expiresAt !== undefined) text.push(`  The token ${describeExpiry(user)}.`);
   if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
   if (cluster === null) {
     text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
+    text.push(...accessFileNote(clusterDir));
   }
   return { json: user, text, notes: user.warnings.map(warningLine) };
+}
+
+const accessFileNote = ({ httpAccess }: ClusterDirectory): string[] =>
+  existsSync(httpAccess) ? [`  Wherever you copy the users file, copy ${httpAccess} too.`] : [];
+
+async function rotate(
+  { clusterDir }: CommandSession,
+  spec: Parameters<typeof rotateToken>[1],
+): Promise<Result> {
+  const rotated = await rotateToken(clusterDir, spec);
+  const endsAt = rotated.rotatedExpireAt.at(-1);
+  const text = [
+    `${tick} Rotated the token of ${spec.name}.`,
+    `  The new token is in ${rotated.tokenFile}, and ${describeExpiry(rotated)}.`,
+    `  The old token ${endsAt === undefined ? 'is no longer valid' : `expires at ${endsAt}`}.`,
+    ...accessFileNote(clusterDir),
+  ];
+  return { json: rotated, text };
 }
 
 function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
   const users = listUsers(clusterDir);
   const kinds = { nats: 'NATS', http: 'REST API' };
-  const rows = users.map(({ name, kind, access }) => [
-    name,
-    kinds[kind],
-    `may ${describeAccess(access)}`,
-  ]);
+  const rows = users.map((user) => {
+    const expiries = [
+      ...(user.expiresAt === undefined ? [] : [`token ${describeExpiry(user)}`]),
+      ...(user.rotatedExpireAt ?? []).map(
+        (at) => `old token ${describeExpiry({ expiresAt: at ?? undefined })}`,
+      ),
+    ];
+    const rights = `may ${describeAccess(user.access)}`;
+    return [user.name, kinds[user.kind], [rights, ...expiries].join('; ')];
+  });
   const none = `No users. Add one for an application with ${quotedCommand(terminal, 'cairn user add NAME')}.`;
   return { json: users, text: users.length === 0 ? none : columns(rows) };
 }
@@ -150,21 +197,37 @@ async function remove({ clusterDir, terminal }: CommandSession, name: string): P
     '  No REST API users remain, but a token is still required.',
     '  To grant access, run "cairn user add NAME --http".',
     `  To open the API to everyone, set "tokensRequired": false in ${clusterDir.httpUsers}.`,
+    ...(existsSync(clusterDir.httpAccess) ? [`  Then delete ${clusterDir.httpAccess}.`] : []),
   ];
   const warnings = removed.warnings.map(warningLine);
   return { json: { name, ...removed }, text, notes: isLast ? notes : warnings };
 }
 
+function accessOf(input: z.output<typeof schema>): UserAccess {
+  const { readOnly, channels = null, readChannels } = input;
+  if (readChannels === undefined) return { maySubmit: !readOnly, channels };
+  if (channels === null || readOnly) {
+    throw usageError(
+      '--read-channels requires --channels, and cannot be used with --read-only. For a user that only reads, use --read-only --channels.',
+    );
+  }
+  const both = readChannels.find((channel) => channels.includes(channel));
+  if (both === undefined) return { maySubmit: true, channels, readChannels };
+  throw usageError(`${both} is in both --channels and --read-channels. List it only once.`);
+}
+
 async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {
   const { clusterDir, terminal } = session;
-  const { action, name, channels = null, readOnly, prefix } = input;
+  const { action, name, prefix, expires: lifetimeMs, overlap = DEFAULT_OVERLAP_MS } = input;
   if (action === 'list') return listUsersResult(session);
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
   // A prefix that does not match must not keep a user from being removed.
   if (action === 'remove') return await remove(session, name);
+  if (action === 'rotate') return await rotate(session, { name, lifetimeMs, overlapMs: overlap });
   const cluster = readClusterFile(clusterDir);
-  const spec = { name, prefix, access: { maySubmit: !readOnly, channels } };
-  const unknown = (channels ?? []).filter((each) => cluster?.channels.includes(each) === false);
+  const spec = { name, prefix, access: accessOf(input), lifetimeMs };
+  const channels = [...(input.channels ?? []), ...(input.readChannels ?? [])];
+  const unknown = channels.filter((each) => cluster?.channels.includes(each) === false);
   for (const channel of unknown) {
     terminal.note(warningLine(`There is no channel ${channel} yet.`));
   }
@@ -175,7 +238,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
 
 export const userCommand = defineCommand({
   name: 'user',
-  summary: 'Add, list and remove application users',
+  summary: 'Add, list, rotate and remove application users',
   examples: [
     ['cairn user add billing', 'add a NATS user with its own key; safe to repeat'],
     ["cairn submit -c mychannel 'hello' --user billing", 'submit as this user'],
@@ -187,12 +250,17 @@ export const userCommand = defineCommand({
       'cairn user add web --http',
       'create a REST API token; the API then rejects requests without one',
     ],
+    [
+      'cairn user rotate web --expires 90d',
+      'replace the token; the old one works for another hour',
+    ],
     ['cairn user remove billing', 'remove the user and close its connections immediately'],
   ],
   schema,
   modes: {
-    'add --http': ['name', 'readOnly', 'channels', 'yes'],
-    add: ['name', 'readOnly', 'channels', 'prefix'],
+    'add --http': ['name', 'readOnly', 'channels', 'readChannels', 'expires', 'yes'],
+    add: ['name', 'readOnly', 'channels', 'readChannels', 'prefix'],
+    rotate: ['name', 'expires', 'overlap'],
     remove: ['name'],
     list: [],
   },

@@ -29,7 +29,8 @@ export const withFileLock = <Result>(
     clusterDir.directory,
     { what: 'is modifying the files', patienceMs: LOCK_TIMEOUT_MS },
     () => {
-      for (const path of [clusterDir.httpUsers, clusterDir.natsUsers]) finishWrite(path);
+      const { httpUsers, httpAccess, natsUsers } = clusterDir;
+      for (const path of [httpUsers, httpAccess, natsUsers]) finishWrite(path);
       return change();
     },
   );

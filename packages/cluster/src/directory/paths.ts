@@ -33,6 +33,7 @@ export function clusterDirectoryAt(path: string) {
     users: inside('users.json'),
     /** Lists the users of the REST API and the hashes of their tokens. */
     httpUsers: inside('http-users.json'),
+    httpAccess: inside('http-access.json'),
     loginSeed: (name: string) => key(`${name}.nk`),
     signingSeed: (name: string) => key(`${name}.signing.nk`),
     /** The public key of an orderer whose signing seed was generated on another machine. */

@@ -1,6 +1,6 @@
 /**
- * Manages the user lists: `users.json` for NATS, and `http-users.json` for the REST API, which
- * orderers reload whenever it changes. Write them only inside `withFileLock`.
+ * Manages the user lists: `users.json` for NATS, and `http-users.json` and `http-access.json` for
+ * the REST API, which orderers reload whenever they change. Write them only inside `withFileLock`.
  *
  * Every NATS connection authenticates with a key. Permissions use only allow lists, because
  * nats-server does not apply `deny` to overlapping wildcards. NATS monitoring is disabled because
@@ -9,7 +9,13 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { type HttpUsersFile, httpUsersSchema } from '@cairn/gateway/settings';
+import {
+  type HttpAccessFile,
+  type HttpToken,
+  type HttpUsersFile,
+  httpAccessSchema,
+  httpUsersSchema,
+} from '@cairn/gateway/settings';
 import { writeFile } from '@cairn/platform/files';
 import { everyNameSchema, parseJsonFile } from '@cairn/settings';
 import {
@@ -29,6 +35,7 @@ import {
   fullAccess,
   ordererPermissions,
   type SubjectPermissions,
+  type UserAccess,
 } from '@cairn/transport';
 import { z } from 'zod';
 import { keySchema } from './channel-file.ts';
@@ -40,6 +47,7 @@ import { portOf } from './ports.ts';
 const accessSchema = z.object({
   maySubmit: z.boolean(),
   channels: z.array(everyNameSchema).nullable(),
+  readChannels: z.array(everyNameSchema).optional(),
 });
 
 const userSchema = z.object({
@@ -54,14 +62,11 @@ function readList<Schema extends z.ZodType>(
   path: string,
   schema: Schema,
   empty: z.output<Schema>,
+  remedy = 'Fix the file, or delete it and add the users again. Their keys are kept.',
 ): z.output<Schema> {
   const text = readInPlaceFile(path);
   if (text === null) return empty;
-  return parseJsonFile(path, text, schema, (fault) =>
-    clusterMismatch(
-      `${fault} Fix the file, or delete it and add the users again. Their keys are kept.`,
-    ),
-  );
+  return parseJsonFile(path, text, schema, (fault) => clusterMismatch(`${fault} ${remedy}`));
 }
 
 /**
@@ -99,6 +104,46 @@ export function writeHttpUsers(
   save(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sortedByName(users) }), writeInPlace);
 }
 
+export function readHttpAccess({ httpAccess }: ClusterDirectory): HttpAccessFile {
+  const remedy = 'Fix the file. Until then, the REST API rejects every request.';
+  return readList(httpAccess, httpAccessSchema, { users: [], issuers: [] }, remedy);
+}
+
+export function writeHttpAccess(
+  clusterDir: ClusterDirectory,
+  file: HttpAccessFile,
+  save: Save = writeIfDifferent,
+): void {
+  save(clusterDir.httpAccess, jsonOf(file), writeInPlace);
+}
+
+/** Returns the tokens of both files. A user's current token comes after its rotated tokens. */
+export const readHttpTokens = (clusterDir: ClusterDirectory): readonly HttpToken[] => [
+  ...readHttpAccess(clusterDir).users,
+  ...readHttpUsers(clusterDir).users,
+];
+
+/** Replaces all tokens of a user, and makes the REST API require tokens. */
+export function writeHttpTokens(
+  clusterDir: ClusterDirectory,
+  name: string,
+  tokens: readonly HttpToken[],
+): void {
+  const [listed, access] = [readHttpUsers(clusterDir), readHttpAccess(clusterDir)];
+  // Release 0.7 reads the users file, and can enforce neither an expiry nor mixed rights.
+  const isPlain = (token: HttpToken) => !token.expiresAt && !token.readChannels;
+  const isOther = (token: HttpToken) => token.name !== name;
+  // An access file closes an API that requires no tokens.
+  if (!listed.tokensRequired) writeHttpUsers(clusterDir, { ...listed, tokensRequired: true });
+  // The access file comes first, so that a token that moves there is always in one of the files.
+  if (!tokens.every(isPlain) || !access.users.every(isOther)) {
+    const users = [...access.users.filter(isOther), ...tokens.filter((each) => !isPlain(each))];
+    writeHttpAccess(clusterDir, { ...access, users });
+  }
+  const users = [...listed.users.filter(isOther), ...tokens.filter(isPlain)];
+  writeHttpUsers(clusterDir, { tokensRequired: true, users });
+}
+
 /**
  * Creates the list of REST API users if it is missing, because orderers reject every caller without
  * the file. If the cluster had a list before, that list may have required tokens, so the new list
@@ -110,20 +155,41 @@ export function ensureHttpUsers(clusterDir: ClusterDirectory, isExpected: boolea
     const remedy = 'Restore it, or delete it and add its users again.';
     return isBlankFile(path) ? [`${path} is empty, so the REST API is closed. ${remedy}`] : [];
   }
-  const isLost = isExpected || listFileStems(clusterDir.keysDirectory, '.token').length > 0;
+  const isLost =
+    isExpected ||
+    existsSync(clusterDir.httpAccess) ||
+    listFileStems(clusterDir.keysDirectory, '.token').length > 0;
   writeHttpUsers(clusterDir, { tokensRequired: isLost, users: [] });
   const warning = `${path} was missing, so the REST API rejects every request. Add its users again with "cairn user add NAME --http", or set "tokensRequired": false in the file.`;
   return isLost ? [warning] : [];
 }
 
-export function listUsers(clusterDir: ClusterDirectory) {
+export interface ListedUser {
+  readonly name: string;
+  readonly kind: 'nats' | 'http';
+  readonly access: UserAccess;
+  readonly expiresAt?: string | undefined;
+  /** When each rotated token that is still valid expires, or null if it never does. */
+  readonly rotatedExpireAt?: readonly (string | null)[];
+}
+
+export const hasExpired = ({ expiresAt }: Pick<HttpToken, 'expiresAt'>): boolean =>
+  expiresAt !== undefined && Date.parse(expiresAt) <= Date.now();
+
+export function listUsers(clusterDir: ClusterDirectory): ListedUser[] {
+  const tokens = readHttpTokens(clusterDir);
+  const currentTokens = new Map(tokens.map((token) => [token.name, token])).values();
+  const httpUserOf = (current: HttpToken): ListedUser => {
+    const { name, tokenSha256: _, expiresAt, ...access } = current;
+    const rotatedExpireAt = tokens
+      .filter((token) => token.name === name && token !== current && !hasExpired(token))
+      .map((token) => token.expiresAt ?? null);
+    const rotated = rotatedExpireAt.length > 0 && { rotatedExpireAt };
+    return { name, kind: 'http', access, expiresAt, ...rotated };
+  };
   return sortedByName([
     ...readUsers(clusterDir).map(({ name, access }) => ({ name, kind: 'nats' as const, access })),
-    ...readHttpUsers(clusterDir).users.map(({ name, maySubmit, channels }) => ({
-      name,
-      kind: 'http' as const,
-      access: { maySubmit, channels },
-    })),
+    ...[...currentTokens].map(httpUserOf),
   ]);
 }
 

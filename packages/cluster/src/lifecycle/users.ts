@@ -1,4 +1,4 @@
-/** Adds and removes users. Their seeds and tokens are stored in the keys directory. */
+/** Adds, rotates and removes users. Their seeds and tokens are stored in the keys directory. */
 
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -41,12 +41,18 @@ import {
 import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
 import { findProcess, runningProcess } from '../directory/processes.ts';
 import {
+  type ClientUser,
   deleteNatsEntry,
+  hasExpired,
   hasNatsEntry,
   listUsers,
+  readHttpAccess,
+  readHttpTokens,
   readHttpUsers,
   readUsers,
   type Save,
+  writeHttpAccess,
+  writeHttpTokens,
   writeHttpUsers,
   writeNatsConfiguration,
   writeUsers,
@@ -57,6 +63,8 @@ export interface UserSpec {
   /** Defaults to the cluster's prefix. */
   readonly prefix?: string | undefined;
   readonly access: UserAccess;
+  /** For a REST API token. By default, a token never expires. */
+  readonly lifetimeMs?: number | undefined;
 }
 
 /** Adds a NATS user. Updates the NATS configuration only if the directory contains a cluster. */
@@ -71,12 +79,7 @@ export function addUser(clusterDir: ClusterDirectory, spec: UserSpec) {
     const generated = generateMissingKeys(clusterDir, [name]);
     const isKnown = before.some((other) => other.name === name);
     const [seedFile, signingSeedFile] = [clusterDir.loginSeed(name), clusterDir.signingSeed(name)];
-    const { maySubmit, channels } = access;
-    const user = {
-      name,
-      nkey: publicKeyOf(seedFile),
-      access: { maySubmit, channels: channels && [...channels] },
-    };
+    const user = { name, nkey: publicKeyOf(seedFile), access: storedAccess(access) };
     const isNew = !before.some(({ nkey }) => nkey === user.nkey);
     const users = isNew ? [...before.filter((other) => other.name !== name), user] : before;
     if (isNew) writeUsers(clusterDir, users);
@@ -101,32 +104,86 @@ const TOKEN_BYTES = 32;
  * Adds a REST API user and generates a token. Orderers and gateways that read the user list accept
  * the token immediately.
  */
-export function addHttpUser(
-  clusterDir: ClusterDirectory,
-  { name, access }: Omit<UserSpec, 'prefix'>,
-) {
+export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, 'prefix'>) {
+  const { name, access, lifetimeMs } = spec;
   requireUserName(name);
   return withFileLock(clusterDir, () => {
     requireUser(clusterDir, readClusterFile(clusterDir), { name, kind: 'http', access });
-    const { tokensRequired, users } = readHttpUsers(clusterDir);
-    const present = users.find((user) => user.name === name);
+    // Before the first user was added, callers needed no token.
+    const isFirst = !readHttpUsers(clusterDir).tokensRequired;
+    const tokens = readHttpTokens(clusterDir).filter((token) => token.name === name);
+    const present = tokens.at(-1);
     const tokenFile = clusterDir.token(name);
     const isNew = present === undefined || !existsSync(tokenFile) || isBlankFile(tokenFile);
+    let current = present;
     if (isNew) {
-      const token = randomBytes(TOKEN_BYTES).toString('base64url');
+      const { token, entry } = generateToken(name, storedAccess(access), lifetimeMs);
       writeSecret(tokenFile, `${token}\n`);
-      const tokenSha256 = createHash('sha256').update(token).digest('hex');
-      const { maySubmit, channels } = access;
-      const others = users.filter((user) => user.name !== name);
-      const added = { name, tokenSha256, maySubmit, channels: channels && [...channels] };
-      writeHttpUsers(clusterDir, { tokensRequired: true, users: [...others, added] });
-    }
-    // Before the first user was added, callers needed no token.
-    const isFirst = !tokensRequired;
+      writeHttpTokens(clusterDir, name, [entry]);
+      current = entry;
+    } else if (hasExpired(present) || !present.expiresAt !== !lifetimeMs) {
+      throw refused(
+        `${name} already exists, and its token ${describeExpiry(present)}. To replace the token, run "cairn user rotate ${name} --expires DURATION".`,
+      );
+    } else if (isFirst) writeHttpTokens(clusterDir, name, tokens);
     const warnings = isNew && present !== undefined ? [replacedKeyWarning(tokenFile)] : [];
-    return { name, access, tokenFile, usersFile: clusterDir.httpUsers, isNew, isFirst, warnings };
+    const [usersFile, expiresAt] = [clusterDir.httpUsers, current?.expiresAt];
+    return { name, access, tokenFile, usersFile, expiresAt, isNew, isFirst, warnings };
   });
 }
+
+/** Gives a REST API user a new token. Its earlier tokens stay valid for at most `overlapMs`. */
+export function rotateToken(
+  clusterDir: ClusterDirectory,
+  { name, lifetimeMs, overlapMs }: Pick<UserSpec, 'name' | 'lifetimeMs'> & { overlapMs: number },
+) {
+  if (!existsSync(clusterDir.directory)) throw noSuchUser(clusterDir, name);
+  return withFileLock(clusterDir, () => {
+    const tokens = readHttpTokens(clusterDir).filter((token) => token.name === name);
+    const present = tokens.at(-1);
+    if (present === undefined) {
+      if (!readUsers(clusterDir).some((user) => user.name === name)) {
+        throw noSuchUser(clusterDir, name);
+      }
+      throw refused(`${name} is a NATS user, and only REST API tokens can be rotated.`);
+    }
+    if (!readHttpUsers(clusterDir).tokensRequired) {
+      throw refused(`Cannot rotate a token: "tokensRequired" is false in ${clusterDir.httpUsers}.`);
+    }
+    if (present.expiresAt !== undefined && lifetimeMs === undefined) {
+      throw usageError(
+        `The token of ${name} ${describeExpiry(present)}, so the new token needs a lifetime too. Add --expires, such as --expires 90d.`,
+      );
+    }
+    const endMs = Date.now() + overlapMs;
+    const rotated = tokens
+      .map((old) => {
+        const isSooner = old.expiresAt !== undefined && Date.parse(old.expiresAt) < endMs;
+        return isSooner ? old : { ...old, expiresAt: new Date(endMs).toISOString() };
+      })
+      .filter((old) => !hasExpired(old));
+    const { token, entry } = generateToken(name, storedAccess(present), lifetimeMs);
+    // An application may read the token file at any time, so the token must be accepted first.
+    writeHttpTokens(clusterDir, name, [...rotated, entry]);
+    const tokenFile = clusterDir.token(name);
+    writeSecret(tokenFile, `${token}\n`);
+    const rotatedExpireAt = rotated.map((old) => old.expiresAt);
+    return { name, tokenFile, expiresAt: entry.expiresAt, rotatedExpireAt };
+  });
+}
+
+function generateToken(name: string, access: ClientUser['access'], lifetimeMs?: number) {
+  const token = randomBytes(TOKEN_BYTES).toString('base64url');
+  const tokenSha256 = createHash('sha256').update(token).digest('hex');
+  const expiresAt = lifetimeMs ? new Date(Date.now() + lifetimeMs).toISOString() : undefined;
+  return { token, entry: { name, tokenSha256, ...access, expiresAt } };
+}
+
+const storedAccess = ({ maySubmit, channels, readChannels }: UserAccess): ClientUser['access'] => ({
+  maySubmit,
+  channels: channels && [...channels],
+  ...(readChannels && { readChannels: [...readChannels] }),
+});
 
 /**
  * Removes a user. The signing seed is kept under another name, because it may be a channel's only
@@ -141,13 +198,22 @@ export async function removeUser(clusterDir: ClusterDirectory, name: string) {
   const { damage, failures } = faults;
   const remove = () => {
     const http = tolerate(damage, () => readHttpUsers(clusterDir));
-    if (!http?.users.some((user) => user.name === name)) {
-      return removeNatsUser(clusterDir, name, faults);
-    }
+    const access = tolerate(damage, () => readHttpAccess(clusterDir));
+    const tokens = [...(http?.users ?? []), ...(access?.users ?? [])];
+    const isOther = (user: { readonly name: string }) => user.name !== name;
+    if (tokens.every(isOther)) return removeNatsUser(clusterDir, name, faults);
     tolerate(failures, () => removeFile(clusterDir.token(name)));
-    const users = http.users.filter((user) => user.name !== name);
-    writeHttpUsers(clusterDir, { ...http, users }, saveDespite(failures));
-    const isLast = users.length === 0;
+    const save = saveDespite(failures);
+    if (access?.users.every(isOther) === false) {
+      writeHttpAccess(clusterDir, { ...access, users: access.users.filter(isOther) }, save);
+    }
+    // A missing users file must stay missing, because its default content opens the API.
+    if (http && existsSync(clusterDir.httpUsers)) {
+      writeHttpUsers(clusterDir, { ...http, users: http.users.filter(isOther) }, save);
+    }
+    // The damaged file may hold another token of this user, which its repair would bring back.
+    if (damage.length > 0) failures.push(damage[0]);
+    const isLast = !tokens.some(isOther) && access?.issuers.length === 0;
     return {
       kind: 'http' as const,
       isLast,
@@ -219,7 +285,8 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, fa
     (!isBuiltIn && deleteNatsEntry(clusterDir, name, save));
   if (!isListed && !isRevoked) {
     // An earlier attempt may have removed the user, but failed to sync the change.
-    for (const path of [clusterDir.users, clusterDir.httpUsers, clusterDir.natsUsers]) {
+    const { httpUsers, httpAccess, natsUsers } = clusterDir;
+    for (const path of [clusterDir.users, httpUsers, httpAccess, natsUsers]) {
       if (existsSync(path)) for (const each of [path, dirname(path)]) syncPath(each);
     }
     throw damage[0] ?? noSuchUser(clusterDir, name);
@@ -245,9 +312,15 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, fa
 const noSuchUser = ({ directory }: ClusterDirectory, name: string) =>
   notFound(`There is no user "${name}" in ${directory}. Run "cairn user list" to see the users.`);
 
-export function describeAccess({ maySubmit, channels }: UserAccess): string {
+export function describeAccess({ maySubmit, channels, readChannels }: UserAccess): string {
   const verb = maySubmit ? 'submit and read' : 'read';
-  return `${verb} ${channels === null ? 'all channels' : channels.join(', ')}`;
+  const further = readChannels ? `, and only read ${readChannels.join(', ')}` : '';
+  return `${verb} ${channels === null ? 'all channels' : channels.join(', ')}${further}`;
+}
+
+export function describeExpiry(token: { readonly expiresAt?: string | undefined }): string {
+  if (token.expiresAt === undefined) return 'never expires';
+  return `${hasExpired(token) ? 'expired' : 'expires'} at ${token.expiresAt}`;
 }
 
 export const nameRule = 'use a-z, 0-9 and -, begin with a letter, and avoid reserved words';
