@@ -404,4 +404,31 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     },
     60_000,
   );
+
+  // This test comes last, because the first token makes the REST API require tokens.
+  test('shows who is signed in, signs out, and notices a revoked token', async () => {
+    await cluster.run(['user', 'add', 'ada', '--http', '--expires', '1h']);
+    const token = readFileSync(join(cluster.dir, 'keys', 'ada.token'), 'utf8').trim();
+    const { page, show } = await open('/channels/mychannel/blocks/1');
+    const signIn = async () => {
+      await page.getByLabel('Token').fill(token);
+      await page.getByRole('button', { name: 'Sign in' }).click();
+      await page.getByText('plain text').first().waitFor();
+      await page.getByRole('banner').getByText('ada', { exact: true }).waitFor();
+    };
+    await show();
+    await signIn();
+    expect(await violationsIn(page)).toEqual([]);
+    await page.setViewportSize({ width: 390, height: 844 });
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
+    await page.getByRole('button', { name: 'Sign out' }).click();
+    await page.getByText('Ask your administrator for a token.').waitFor();
+    expect(await page.evaluate('JSON.stringify([sessionStorage, localStorage])')).not.toContain(
+      token,
+    );
+    await signIn();
+    await cluster.run(['user', 'rotate', 'ada', '--expires', '1h', '--overlap', '0s']);
+    await page.getByRole('heading', { name: 'Sign in to Cairn' }).waitFor({ timeout: 45_000 });
+    await page.getByText('The token does not belong to any user.').waitFor();
+  }, 90_000);
 });

@@ -56,8 +56,10 @@ export type ProcessAction = 'start' | 'stop' | 'kill' | 'pause' | 'resume';
 
 const TOKEN = 'cairn-token';
 
-/** Stores a token created by `cairn user add --http`. */
+/** Stores a token from `cairn user add --http` or from an identity provider. */
 export const setToken = (token: string): void => keep(TOKEN, token);
+
+export const forgetToken = (): void => forget(TOKEN);
 
 export const hasToken = (): boolean => kept(TOKEN) !== null;
 
@@ -115,6 +117,13 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
 
 const json = async <T>(path: string, init?: RequestInit): Promise<T> =>
   (await ask(path, init)).json();
+
+interface Whoami {
+  readonly user: string | null;
+  readonly subject: string | null;
+}
+
+export const whoami = (): Promise<Whoami> => json(`${root}v1/whoami`);
 
 export const channelPath = (channel: string): string =>
   `${root}v1/channels/${encodeURIComponent(channel)}`;

@@ -1,7 +1,31 @@
-/** Prompts for a token if the gateway requires one, and stores it until the tab is closed. */
-import { hasToken, setToken } from './api.ts';
+/** Signing in and out. A token is stored until the user signs out or closes the tab. */
+import { forgetToken, hasToken, setToken, whoami } from './api.ts';
+import { useLoaded } from './loading.tsx';
 import { resetApp } from './navigation.ts';
 import { verifierHref } from './places.ts';
+
+/** Shows who is signed in. Signing out must work even if the token has no rights. */
+export function Account() {
+  const loaded = useLoaded('whoami', whoami);
+  const caller = loaded.state === 'loaded' ? loaded.value : null;
+  const name = caller?.user ?? caller?.subject;
+  const signOut = (): void => {
+    forgetToken();
+    resetApp();
+  };
+  return (
+    <span class="account">
+      {name && (
+        <span translate={false} title={`Signed in as ${name}`}>
+          {name}
+        </span>
+      )}
+      <button type="button" onClick={signOut}>
+        Sign out
+      </button>
+    </span>
+  );
+}
 
 /**
  * `message` is the gateway's error. It is hidden if no token was sent, because that error is

@@ -13,6 +13,7 @@ import {
   type ChannelInfo,
   type ChannelSummary,
   channelInfo,
+  hasToken,
   type LocalCluster,
   listChannels,
   localCluster,
@@ -32,7 +33,7 @@ import {
 import { findIgnoredFilter } from './ignored-filter.ts';
 import { KeyPage } from './key-page.tsx';
 import { type Loaded, useLoaded, usePolling, WhenLoaded } from './loading.tsx';
-import { Login } from './login.tsx';
+import { Account, Login } from './login.tsx';
 import { go, resetApp, useAddress } from './navigation.ts';
 import { supportPageTranslation } from './page-translation.ts';
 import {
@@ -107,9 +108,10 @@ function Console({ place }: { readonly place: Place }) {
   return <WithChannel key={name} name={name} channels={found} place={place} />;
 }
 
-/** The page layout. `bar` is shown in the header, after the console's name. */
+/** The page layout. The header shows the console's name, `bar`, the signed-in user and `tabs`. */
 const Layout = (props: {
   readonly bar?: ComponentChildren;
+  readonly tabs?: ComponentChildren;
   readonly children: ComponentChildren;
 }) => (
   <>
@@ -121,6 +123,8 @@ const Layout = (props: {
         Cairn
       </a>
       {props.bar}
+      {hasToken() && <Account />}
+      {props.tabs}
     </header>
     <main>{props.children}</main>
   </>
@@ -207,11 +211,10 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
       <p class={`health ${health.tone}`} role="status">
         {health.text}
       </p>
-      <Tabs channel={info.channel} place={place} />
     </>
   );
   return (
-    <Layout bar={bar}>
+    <Layout bar={bar} tabs={<Tabs channel={info.channel} place={place} />}>
       <CertifiedFault watch={watch} />
       <Page place={place} watch={watch} channels={channels} />
     </Layout>
