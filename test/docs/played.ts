@@ -113,7 +113,11 @@ cairn user add auditor --read-only --channels mychannel
 cairn user add auditor --read-only --channels mychannel,audit
 cairn user list
 cairn user remove billing
+cairn user add shop --http --expires 90d --channels mychannel --read-channels audit
+cairn user rotate shop --expires 90d --overlap 1h
+cairn user remove shop
 cairn user add web --http
+cairn user rotate web --expires 90d
 cairn explain NO_LEADER
 cairn explain
 cairn cheat
@@ -170,6 +174,7 @@ export const elsewhere: readonly Elsewhere[] = [
   },
   { where: 'test/cli/lost-disks.long.test.ts', commands: [/^cairn .*--state/] },
   { where: 'test/cli/local-cluster.long.test.ts', commands: [/^cairn bench /, /^nats /] },
+  { where: 'test/cli/oidc.long.test.ts', commands: [/client_credentials/] },
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
   { where: 'test/cli/languages.long.test.ts', commands: [/languages\/(cairn|submit)/] },
   { where: 'test/cluster/ordered-import.long.test.ts', commands: [/ ordered-import\.long$/] },
