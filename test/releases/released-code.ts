@@ -1,5 +1,5 @@
 /**
- * Builds a release's client library, orderer and block validation rules from the git history.
+ * Builds a release's client library, orderer, CLI and block validation rules from the git history.
  *
  * The bundles contain only Cairn's own code. They import their dependencies from npm, so
  * test/package.json must list the exact versions in the release's lock file. To list a second
@@ -28,6 +28,7 @@ const entryPoints = {
   library: 'packages/client/src/index.ts',
   rules: 'packages/ledger/src/chain.ts',
   orderer: 'packages/testing/src/memory-orderer.ts',
+  cli: 'packages/cli/src/index.ts',
 };
 
 type Part = keyof typeof entryPoints;
@@ -78,6 +79,8 @@ function resolveImports(sources: string): Plugin {
     resolveId(specifier) {
       if (/^[./]/.test(specifier) || isBuiltin(specifier)) return null;
       const [, name = '', subpath] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier) ?? [];
+      // The console exists only as a build result. A gateway imports it when a browser asks for it.
+      if (specifier === '@cairn/console') return { id: specifier, external: true };
       if (name.startsWith('@cairn/')) {
         const folder = join(sources, locked[`node_modules/${name}`].resolved);
         const { exports } = readJson(folder, 'package.json');
@@ -86,6 +89,11 @@ function resolveImports(sources: string): Plugin {
       const installed = findInstalledName(name, locked[`node_modules/${name}`].version);
       return { id: `${installed}${subpath}`, external: true };
     },
+    // This module reads the package.json beside it, which a bundle does not have.
+    load: (id) =>
+      id.endsWith('platform/src/version.ts')
+        ? `export const version = '${locked[''].version}', commit = () => null;`
+        : null,
   };
 }
 
