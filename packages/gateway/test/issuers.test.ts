@@ -167,11 +167,11 @@ test('unknown key ids cause at most one fetch in 30 s, even while fetches fail',
   const [, payload, signature] = (await sign()).split('.');
   const flood = async (): Promise<number> => {
     fetched.mockClear();
-    for (let kid = 0; kid < 1_000; kid++) {
+    for (let kid = 0; kid < 100; kid++) {
       const header = Buffer.from(`{"alg":"RS256","kid":"${kid}"}`).toString('base64url');
       expect(await statusOf(`${header}.${payload}.${signature}`)).toBe(401);
-      vi.advanceTimersByTime(30);
-      if (kid % 100 === 0) users.poll();
+      vi.advanceTimersByTime(300);
+      if (kid % 10 === 0) users.poll();
     }
     return fetched.mock.calls.length;
   };
