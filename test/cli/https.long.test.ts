@@ -158,6 +158,9 @@ test.each(kinds)('the %s counts and logs rejected submissions', async (kind) => 
   expect(await metricOf(server, sample)).toBe(137);
   await until('the denials are logged', () => linesOf(server).length === 137);
   expect(await metricOf(server, 'cairn_http_access_log_dropped_total')).toBe(0);
+  await until('lag is measured', async () => {
+    return (await metricOf(server, 'nodejs_eventloop_lag_max_seconds'))! > 0;
+  });
   expect((await fetch(`${server.operations}/healthz`)).status).toBe(200);
 });
 

@@ -149,6 +149,7 @@ async function startOperations(input: Input, gateway: RunningGateway, bus: Conne
   const { Metrics, metricNames } = await import('@cairn/orderer/metrics');
   const metrics = new Metrics(metricNames.filter((name) => name.startsWith('cairn_http_')));
   metrics.watchHttp(gateway.readings);
+  metrics.eventLoopLag.startTimer();
   return serveOperations({ host, port, hosts }, async (path, method) => {
     if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
     if (path === '/livez') return json(200, { live: true });

@@ -20,12 +20,22 @@ const VALUES: Readonly<Record<string, (lags: RecordableHistogram) => number>> = 
 const NANOSECONDS = 1e9;
 /** An interval so long that the library's timer never fires. */
 const NEVER_MS = 2 ** 31 - 1;
+const SAMPLE_EVERY_MS = 100;
 
 export class EventLoopLag {
   #lags = createHistogram();
 
   late(lateMs: number): void {
     this.#lags.record(Math.max(1, Math.round(lateMs * 1e6)));
+  }
+
+  /** Measures the lag in a process that has no timer of its own. */
+  startTimer(): void {
+    let lastMs = performance.now();
+    setInterval(() => {
+      this.late(performance.now() - lastMs - SAMPLE_EVERY_MS);
+      lastMs = performance.now();
+    }, SAMPLE_EVERY_MS).unref();
   }
 
   /**
