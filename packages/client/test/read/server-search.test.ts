@@ -98,14 +98,16 @@ test('a stranded client moves once, to the server that reaches the most members'
 
 test('a client does not probe if every member responds, or if it may not ask them', async () => {
   for (const change of [{ leader: null, reaches: () => true }, { isDenied: true }]) {
-    const client = Object.assign(network(), change);
+    const client = network();
+    Object.assign(client, change);
     await client.failFor(60_000);
     expect([client.moves, client.probedAtMs.size]).toEqual([[], 0]);
   }
 });
 
 test('without a leader a client stays, and probes every 15 to 30 seconds', async () => {
-  const client = Object.assign(network(), { leader: null });
+  const client = network();
+  client.leader = null;
   await client.failFor(300_000);
   expect(client.moves).toEqual([]);
   const times = [...client.probedAtMs];
@@ -120,7 +122,8 @@ test('without a leader a client stays, and probes every 15 to 30 seconds', async
 });
 
 test('a client stays if an election ends while it probes', async () => {
-  const client = Object.assign(network(), { leader: null as string | null });
+  const client = network();
+  client.leader = null;
   client.onProbe = () => Object.assign(client, { leader: 'orderer2' });
   await client.failFor(60_000);
   expect([client.moves, client.probedAtMs.size]).toEqual([[], 1]);

@@ -87,7 +87,7 @@ export function serveBatch(
 
 export function serveInfo(
   { ordererBus }: Stage,
-  channel?: SampleChannel,
+  channel?: Pick<SampleChannel, 'blocks' | 'channelId'>,
   leader: () => string | null = () => (channel ? 'orderer1' : null),
   /** Leave this undefined to imitate orderers of an earlier release. */
   leaderForMs: () => number | undefined = () => undefined,
@@ -101,7 +101,7 @@ export function serveInfo(
   });
 }
 
-export function infoReply(channel?: SampleChannel): object {
+export function infoReply(channel?: Pick<SampleChannel, 'blocks' | 'channelId'>): object {
   return {
     status: 200,
     channel: CHANNEL,
