@@ -28,6 +28,18 @@ describe('Killing leaders for fifteen seconds', () => {
   });
 });
 
+describe('Cutting a link between sites', () => {
+  test('violates no guarantee, and stalls no client', { timeout: 300_000 }, async () => {
+    const load = { transactions: 1_000, seconds: 10, everySeconds: 1, blocksBefore: 0 };
+    // The limit is generous, because a stranded client would wait until the repair.
+    const network = { plan: 'network' as const, orderers: 3, apartMs: 0, recoveryMsMax: 60_000 };
+    const result = await runKills({ ...load, ...network }, () => {});
+    expect(result.faults).toEqual([]);
+    expect(result.recoveries[0]).toMatchObject({ fault: 'cut a follower from the leader' });
+    expect(new Set(result.digests.values()).size).toBe(1);
+  });
+});
+
 const keys = generateKeyPairSync('ed25519');
 
 /**

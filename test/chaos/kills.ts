@@ -178,9 +178,12 @@ async function disturb(
     }),
   };
   const longestGapMs = longestGap(history, startMs);
+  const natsLog = sites
+    ? cluster.names.map((site) => sites.server(site).output()).join('\n')
+    : cluster.natsLog;
   return summary(evidence, {
     longestGapMs,
-    slowConsumers: cluster.natsLog.split('Slow Consumer').length - 1,
+    slowConsumers: natsLog.split('Slow Consumer').length - 1,
     questions: questions.counts,
     faults: [
       ...check(evidence),

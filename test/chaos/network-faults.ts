@@ -22,6 +22,8 @@ export const networkFaults = [
 export type NetworkFault = (typeof networkFaults)[number];
 
 const TIMEOUT_MS = 90_000;
+/** Servers before 2.9.16 keep the route to a frozen server open while they send on it. */
+const FROZEN_ROUTE_MS_MAX = 10_000;
 
 export class NetworkFaults {
   readonly recoveries: Recovery[] = [];
@@ -54,7 +56,10 @@ export class NetworkFaults {
     const sites = this.#sites;
     const { names } = sites.cluster;
     const observers = await this.#begin(fault, leader);
+    const isFrozen = fault === "freeze the leader's NATS server";
+    const deadlineMs = isFrozen ? performance.now() + FROZEN_ROUTE_MS_MAX : Infinity;
     const areClosed = async () => {
+      if (performance.now() > deadlineMs) return true;
       const counts = await Promise.all(observers.map((site) => sites.countRoutes(site)));
       return counts.every((count) => count !== null && count < names.length - 1);
     };
