@@ -2,7 +2,8 @@
 import type { Text } from '../src/render.js';
 import type { ContentOf, Place } from './model.ts';
 
-const LABEL_WIDTH = 130;
+const LABEL_WIDTH_MIN = 130;
+const CHARACTER_WIDTH = 7.5;
 const AXIS_HEIGHT = 20;
 
 function box(parent: HTMLElement, style: Partial<CSSStyleDeclaration>, text = ''): HTMLElement {
@@ -48,24 +49,26 @@ function runsOf(values: readonly (Text | null)[]): Run[] {
 export function drawTimeline({ series }: ContentOf<'timeline'>, place: Place): void {
   const { element, width, height } = place;
   const rowHeight = (height - AXIS_HEIGHT) / Math.max(1, series.length);
-  const stepWidth = (width - LABEL_WIDTH) / (series[0]?.states.length ?? 1);
+  const labelWidths = series.map(({ name }) => name.length * CHARACTER_WIDTH);
+  const labelWidth = Math.min(width / 2, Math.max(LABEL_WIDTH_MIN, ...labelWidths));
+  const stepWidth = (width - labelWidth) / (series[0]?.states.length ?? 1);
   for (const [row, { name, states }] of series.entries()) {
     const top = row * rowHeight;
-    const label = { left: '0', top: px(top), width: px(LABEL_WIDTH - 8), height: px(rowHeight) };
+    const label = { left: '0', top: px(top), width: px(labelWidth - 8), height: px(rowHeight) };
     box(element, { ...label, lineHeight: px(rowHeight) }, name).className = 'row-label';
     for (const { value, first, end } of runsOf(states)) {
       const runWidth = (end - first) * stepWidth;
       const { text, color = '' } = value;
       const style = {
-        left: px(LABEL_WIDTH + first * stepWidth),
+        left: px(labelWidth + first * stepWidth),
         top: px(top + rowHeight * 0.08),
         width: px(runWidth),
         height: px(rowHeight * 0.84),
         lineHeight: px(rowHeight * 0.84),
         background: color,
       };
-      box(element, style, text.length * 7.5 < runWidth ? text : '').className = 'state';
+      box(element, style, text.length * CHARACTER_WIDTH < runWidth ? text : '').className = 'state';
     }
   }
-  drawTimes(place, LABEL_WIDTH);
+  drawTimes(place, labelWidth);
 }
