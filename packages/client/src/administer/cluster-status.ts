@@ -441,13 +441,17 @@ function routeProblems(answers: readonly InfoAnswer[]): Problem[] {
     (views.get(at)?.get(peer) ?? 0) >= SILENT_SECONDS_MIN;
   const isHeard = (peer: string) =>
     [...views.values()].some((view) => (view?.get(peer) ?? Infinity) <= HEARD_SECONDS_MAX);
+  const caveat = (peer: string) =>
+    views.has(peer)
+      ? ''
+      : ` ${peer} only appears to be down, because this report was made through a server that cannot reach it. Use another server to see its state and the leader.`;
   return [...views].flatMap(([name, view]) =>
     [...(view?.keys() ?? [])].flatMap((peer) =>
       found({
         ROUTE_DOWN:
           isSilent(peer, name) &&
           (views.get(peer)?.has(name) ? name < peer && isSilent(name, peer) : isHeard(peer)) &&
-          `${name} receives nothing from ${peer}, although both are running: the route between their NATS servers is probably down.`,
+          `${name} receives nothing from ${peer}, although both are running: the route between their NATS servers is probably down.${caveat(peer)}`,
       }),
     ),
   );

@@ -395,6 +395,12 @@ describe('a broken route', () => {
     expect(routesIn(first, second, answer('orderer3'))).toMatchObject(broken);
   });
 
+  test('explains why the far end appears to be down', () => {
+    const caveat = 'orderer3 only appears to be down';
+    expect(routesIn(first, second)[0]!.message).toContain(caveat);
+    expect(routesIn(first, second, answer('orderer3'))[0]!.message).not.toContain(caveat);
+  });
+
   test('is not reported for a member that is down or has just restarted', () => {
     expect(routesIn(first, hearing('orderer2', { orderer1: 0, orderer3: 8 }))).toEqual([]);
     expect(routesIn(first, second, hearing('orderer3', { orderer1: 0, orderer2: 0 }))).toEqual([]);
