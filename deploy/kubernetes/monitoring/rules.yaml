@@ -263,6 +263,15 @@ spec:
             summary: The NATS server of {{ $labels.instance }} has lost another server
             description: The NATS server that {{ $labels.instance }} uses reaches fewer servers than it did within the last day ({{ $value }}, including itself). A server is down or frozen, or a route is broken.
             runbook_url: docs/operations/alerts.md#cairnnatsservermissing
+        - alert: CairnOnFallbackServer
+          expr: cairn_transport_on_fallback_server == 1
+          for: 3m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} cannot return to its NATS server"
+            description: "{{ $labels.instance }} is using another NATS server, because its preferred server is down, frozen or missing a route."
+            runbook_url: docs/operations/alerts.md#cairnonfallbackserver
         - alert: CairnMessagesDropped
           expr: rate(cairn_transport_dropped_total[2m]) > 1
           for: 5m

@@ -162,6 +162,8 @@ tests:
       - eval_time: 50m
         alertname: CairnNatsServerMissing
       - eval_time: 50m
+        alertname: CairnOnFallbackServer
+      - eval_time: 50m
         alertname: CairnMessagesDropped
       - eval_time: 50m
         alertname: CairnForgedMessages
@@ -959,6 +961,27 @@ tests:
               summary: "The NATS server of orderer1 has lost another server"
               runbook_url: docs/operations/alerts.md#cairnnatsservermissing
               description: "The NATS server that orderer1 uses reaches fewer servers than it did within the last day (2, including itself). A server is down or frozen, or a route is broken."
+  - name: "one orderer leaves its NATS server for a restart, and another cannot return"
+    interval: 15s
+    input_series:
+      - series: 'cairn_transport_on_fallback_server{job="cairn",instance="orderer1"}'
+        values: "0 1x8 0x20"
+      - series: 'cairn_transport_on_fallback_server{job="cairn",instance="orderer2"}'
+        values: "0 1x29"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CairnOnFallbackServer
+      - eval_time: 5m
+        alertname: CairnOnFallbackServer
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: orderer2
+              severity: warning
+            exp_annotations:
+              summary: "orderer2 cannot return to its NATS server"
+              runbook_url: docs/operations/alerts.md#cairnonfallbackserver
+              description: "orderer2 is using another NATS server, because its preferred server is down, frozen or missing a route."
   - name: "messages are dropped"
     interval: 15s
     input_series:

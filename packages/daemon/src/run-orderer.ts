@@ -150,6 +150,7 @@ export async function runOrderer(
     bus = await connect(context, servers, 'doors', onFailure);
     memberBus = await connect(context, servers, 'members', onFailure);
     orderer = createOrderer(context, {
+      servers,
       disk,
       bus,
       memberBus,
@@ -269,6 +270,7 @@ function connect(
 }
 
 interface OrdererResources extends Pick<Ports, 'bus' | 'memberBus' | 'signatures'> {
+  readonly servers: readonly string[];
   readonly disk: FileDisk;
   readonly signer: KeyPair;
   readonly pruning: RunOptions['pruning'];
@@ -278,7 +280,7 @@ function createOrderer(
   { config, metrics, log }: ProcessContext,
   resources: OrdererResources,
 ): Orderer {
-  const { disk, signer, pruning, ...ports } = resources;
+  const { servers, disk, signer, pruning, ...ports } = resources;
   const { limits } = config;
   const orderer = new Orderer(
     {
@@ -319,7 +321,7 @@ function createOrderer(
   const surroundings = surroundingsOf(
     config.directory,
     natsLoginOf(config),
-    config.nats,
+    { ...config.nats, servers },
     disk.limitBytes,
   );
   metrics.watch(orderer, ports.bus, surroundings);

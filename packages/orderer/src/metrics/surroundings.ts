@@ -10,12 +10,16 @@ import {
   lookAtNats,
   type NatsCredentials,
   type NatsTls,
+  parseServer,
+  withoutSecrets,
 } from '@cairn/transport';
 
 export interface Surroundings {
   diskFreeBytes(): number;
   /** The size that the data file cannot exceed, however large the disk is. */
   readonly fileLimitBytes?: number;
+  /** The `host:port` of the NATS server to which the orderer returns. */
+  readonly preferredServer?: string | undefined;
   /** Unix time, or `Infinity` for credentials that do not expire. */
   readonly credentialsExpireSeconds: number;
   /** Unix time by kind of certificate. A kind is absent if it is not used or not known yet. */
@@ -23,6 +27,7 @@ export interface Surroundings {
 }
 
 export interface NatsPlace {
+  /** The first server is the preferred one. */
   readonly servers: readonly string[];
   readonly tls?: NatsTls | undefined;
 }
@@ -43,6 +48,7 @@ export function surroundingsOf(
   return {
     diskFreeBytes: () => freeBytesAt(directory),
     fileLimitBytes,
+    preferredServer: nats.servers[0] && parseServer(withoutSecrets(nats.servers[0])).address,
     credentialsExpireSeconds: credentialsExpireMs(credentials) / 1000,
     get certificatesExpireSeconds() {
       const server = served();

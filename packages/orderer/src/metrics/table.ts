@@ -382,6 +382,11 @@ export const metricTable = {
         server === null ? [] : { labels: { connection, server: server.name }, value: 1 },
       ),
   ),
+  cairn_transport_on_fallback_server: once(
+    '1 while this orderer is connected to a NATS server other than its preferred one.',
+    ({ orderer: { natsServers }, surroundings: { preferredServer } }) =>
+      Number(Object.values(natsServers).some((used) => used && used.address !== preferredServer)),
+  ),
   cairn_transport_reachable_servers: reading(
     [],
     "Number of client addresses that this orderer's NATS server advertises: its own, and those of the servers to which it has a route. Absent while disconnected.",
