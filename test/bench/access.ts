@@ -184,5 +184,6 @@ async function compare(cluster: ScaleCluster, options: Options): Promise<void> {
     const ratio = ratios ? `${show(ratios, 2)} of ${baseline}` : '';
     say(`| ${name} | ${show(rates, 0)} | ${show(cpuUs, 0)} | ${ratio} |`);
   }
-  say(`\nThe access log has ${statSync(join(cluster.folder, 'access.log')).size} bytes.`);
+  say(`\nEach HTTPS measurement includes ${options.connections} TLS handshakes.`);
+  say(`The access log has ${statSync(join(cluster.folder, 'access.log')).size} bytes.`);
 }
