@@ -83,7 +83,12 @@ describe('a running cluster', () => {
     // Growth is reported only after an hour.
     const disk = { roomBytes: expect.any(Number), bytesPerDay: null, daysLeft: null };
     expect(status.orderers).toEqual(
-      ['orderer1', 'orderer2', 'orderer3'].map((name) => ({ name, up: true, disk })),
+      ['orderer1', 'orderer2', 'orderer3'].map((name) => ({
+        name,
+        up: true,
+        natsServer: 'cairn-local',
+        disk,
+      })),
     );
     const [channel] = status.channels;
     expect(Object.keys(channel)).toEqual([

@@ -49,7 +49,7 @@ function runsOf(values: readonly (Text | null)[]): Run[] {
 export function drawTimeline({ series }: ContentOf<'timeline'>, place: Place): void {
   const { element, width, height } = place;
   const rowHeight = (height - AXIS_HEIGHT) / Math.max(1, series.length);
-  const labelWidths = series.map(({ name }) => name.length * CHARACTER_WIDTH);
+  const labelWidths = series.map(({ name = '' }) => name.length * CHARACTER_WIDTH);
   const labelWidth = Math.min(width / 2, Math.max(LABEL_WIDTH_MIN, ...labelWidths));
   const stepWidth = (width - labelWidth) / (series[0]?.states.length ?? 1);
   for (const [row, { name, states }] of series.entries()) {
