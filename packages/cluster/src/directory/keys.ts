@@ -29,6 +29,7 @@ import {
   writeIfDifferent,
   writeSecret,
 } from '@cairn/toolkit';
+import { organizationOf } from './own-organization.ts';
 import { administratorName, type ClusterDirectory, spareAdministratorName } from './paths.ts';
 
 export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSeedFile(seedFile));
@@ -127,7 +128,9 @@ export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | un
   const { administrators: listed, spareAdministrator: spare } = clusterDir;
   const spareKeys = existsSync(spare) ? [readKeyFile(spare, RESTORE)] : [];
   const policyOf = (keys: string[]) => ({ keys: keys.sort(), required: 1 });
-  if (existsSync(own) && spareKeys.length > 0) return policyOf([publicKeyOf(own), ...spareKeys]);
+  // An organization has no spare key, which would count as a second party.
+  const hasPolicy = spareKeys.length > 0 || organizationOf(clusterDir) !== null;
+  if (existsSync(own) && hasPolicy) return policyOf([publicKeyOf(own), ...spareKeys]);
   const lines = existsSync(listed) ? readTextOrFail(listed).split('\n') : [];
   const keys = lines.map(withoutSpaces).filter((key) => key !== '');
   if (keys.length > 0 || spareKeys.length > 0) return policyOf(keys.length > 0 ? keys : spareKeys);

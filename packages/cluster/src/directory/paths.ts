@@ -29,6 +29,11 @@ export function clusterDirectoryAt(path: string) {
     natsUsers: inside('nats', 'users.conf'),
     /** The password with which clustered NATS servers authenticate each other. */
     natsRoutePassword: inside('nats', 'route.password'),
+    /** Names the directory's organization. A cluster with one owner has no such file. */
+    ownOrganization: inside('organization.json'),
+    /** Holds the files of the added organizations, and the directory's own latest export. */
+    organizationsDirectory: inside('organizations'),
+    organization: (name: string) => inside('organizations', `${name}.yaml`),
     /** Lists the names and public keys of the applications' NATS users. */
     users: inside('users.json'),
     /** Lists the users of the REST API and the hashes of their tokens. */
