@@ -1,4 +1,5 @@
 /** An open connection to the orderers of a cluster. */
+import { existsSync } from 'node:fs';
 import {
   type AdministrationPorts,
   type Client,
@@ -8,6 +9,7 @@ import {
   type Target as ServerTarget,
   type SurveyPorts,
 } from '@cairn/client';
+import { decodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { readSeedFile } from '@cairn/settings';
 import {
@@ -18,7 +20,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { type ClusterFile, requireClusterFile } from './directory/cluster-file.ts';
-import { type administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
+import { administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
 import { prefixInEffect } from './directory/prefix.ts';
 
 export interface ConnectionTarget extends Pick<ServerTarget, 'servers'> {
@@ -26,6 +28,8 @@ export interface ConnectionTarget extends Pick<ServerTarget, 'servers'> {
   readonly subjects: Subjects;
   /** The local cluster if the command connects to it, otherwise null. */
   readonly cluster: ClusterFile | null;
+  /** Comma-separated seed files to try as an operator, after the directory's administrator. */
+  readonly signWith?: string | undefined;
 }
 
 /**
@@ -46,14 +50,21 @@ const ANSWER_TIMEOUT_MS = 10_000;
 export function createConnection(
   bus: Bus,
   clusterDir: ClusterDirectory,
-  { servers, subjects, cluster }: ConnectionTarget,
+  { servers, subjects, cluster, signWith }: ConnectionTarget,
   timeoutMs = ANSWER_TIMEOUT_MS,
   crypto = nodeCrypto,
 ): Connection {
   const { prefix, user } = subjects;
   const ports = { clock: realClock, random: realRandom, crypto, timeoutMs };
+  const signers = () =>
+    [
+      ...[clusterDir.signingSeed(administratorName)].filter((path) => existsSync(path)),
+      ...(signWith?.split(',') ?? []).map((path) => path.trim()),
+    ].map((path) => crypto.createSigner(orThrow(decodeSeed(readSeedFile(path)))));
+  const operator = { signers, random: realRandom };
   return {
     bus,
+    operator,
     clusterDir,
     servers,
     subjects,
@@ -61,7 +72,7 @@ export function createConnection(
     clock: realClock,
     client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
     timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
-    patient: { bus, subjects, clock: realClock, timeoutMs },
+    patient: { bus, subjects, clock: realClock, timeoutMs, operator },
   };
 }
 

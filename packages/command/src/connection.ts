@@ -31,7 +31,7 @@ import type { Session } from './command.ts';
 import type { connectionOptions } from './options.ts';
 
 export type ConnectionInput = Readonly<
-  Omit<z.output<z.ZodObject<typeof connectionOptions>>, 'json'>
+  Omit<z.output<z.ZodObject<typeof connectionOptions>>, 'json'> & Pick<ConnectionTarget, 'signWith'>
 >;
 
 export interface Target extends Omit<ServerTarget, 'cluster' | 'servers'>, ConnectionTarget {}
@@ -100,7 +100,7 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   return createConnection(
     bus,
     clusterDirectoryAt(input.dir),
-    { ...target, subjects },
+    { ...target, subjects, signWith: input.signWith },
     input.timeoutMs,
     sodium?.fastestCrypto(),
   );

@@ -8,6 +8,7 @@
  * misspelled limit is never silently ignored.
  */
 import { hostNamesSchema, listenerSchema } from '@cairn/http/settings';
+import { checkPublicKey, decodeKey, LedgerError } from '@cairn/ledger';
 import { nameSchema } from '@cairn/settings';
 import { SITE_PATTERN } from '@cairn/transport';
 import { z } from 'zod';
@@ -88,6 +89,11 @@ export function keepMsOf(keep: string): number {
   return Number(keep.slice(0, -1)) * (keep.endsWith('d') ? 24 * HOUR_MS : HOUR_MS);
 }
 
+const operatorSchema = z.string().refine((text) => {
+  const key = decodeKey(text);
+  return !(key instanceof LedgerError) && checkPublicKey(key) === null;
+}, 'must be public signing keys (U...)');
+
 const ordererFields = z.strictObject({
   name: nameSchema.describe(
     'Name of this orderer, as listed in the configuration of its channels.',
@@ -137,6 +143,13 @@ const ordererFields = z.strictObject({
       ),
     signingSeedFile: path().describe('Path of the seed of the key that signs blocks.'),
   }),
+  operators: z
+    .array(operatorSchema, 'must be a list of public signing keys, such as [UABC...]')
+    .min(1, 'must list at least one key, or be omitted')
+    .optional()
+    .describe(
+      'Public signing keys (not login keys) of the owners of this orderer. If set, only they can drain it, back it up, or make it join, leave or recover a channel. Default: any administrator login can. Release 0.7 rejects this setting.',
+    ),
   channels: z
     .array(
       z.strictObject({

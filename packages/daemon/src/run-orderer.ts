@@ -286,6 +286,7 @@ function createOrderer(
     {
       name: config.name,
       site: config.site,
+      operators: config.operators,
       prefix: config.prefix,
       version,
       crypto: fastestCrypto(),

@@ -1,5 +1,6 @@
 import { chmodSync, chownSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { encodeKey, encodeSeed, nobleCrypto } from '@cairn/ledger';
 import { readSeedFile, SettingsError } from '@cairn/settings';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -79,6 +80,20 @@ describe('a valid orderer configuration', () => {
     expect(keepMsOf('12h')).toBe(12 * 3_600_000);
     expect(loadOrdererConfig(write(MINIMAL), {})).toMatchObject({ archive: [] });
     expect(loadOrdererConfig(write(MINIMAL), {}).keep).toBeUndefined();
+  });
+
+  test('lists operators as public keys, and rejects a list that no one could sign for', () => {
+    const seed = new Uint8Array(32).fill(7);
+    const key = encodeKey(nobleCrypto.createSigner(seed).publicKey);
+    const load = (list: string) => loadOrdererConfig(write(`${MINIMAL}operators: ${list}\n`), {});
+    expect(load(`[${key}]`).operators).toEqual([key]);
+    expect(loadOrdererConfig(write(MINIMAL), { CAIRN_OPERATORS: key }).operators).toEqual([key]);
+    expect(loadOrdererConfig(write(MINIMAL), {}).operators).toBeUndefined();
+    for (const list of ['[]', '', '[admin]', `[${encodeKey(new Uint8Array(32))}]`]) {
+      expect(() => load(list), list).toThrow('operators');
+    }
+    expect(() => load(`[${encodeSeed(seed)}]`)).toThrow('public signing keys');
+    expect(() => load(`[${encodeSeed(seed)}]`)).not.toThrow(encodeSeed(seed));
   });
 
   test('has an environment variable for every key except the channels', () => {

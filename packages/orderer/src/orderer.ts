@@ -36,6 +36,7 @@ import { TurnScheduler } from './channel/turn-scheduler.ts';
 import type { EndpointServices } from './endpoints/context.ts';
 import { OPEN_KEY_PAGES_MAX } from './endpoints/key-reads.ts';
 import { LiveStates } from './endpoints/live-states.ts';
+import { Operators } from './endpoints/operators.ts';
 import { type BackupOutcome, serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RequestSlices } from './endpoints/request-slices.ts';
 import { Traces } from './endpoints/traces.ts';
@@ -64,6 +65,8 @@ import { type OrdererTelemetry, silentLogger, silentStoreObserver } from './tele
 export interface OrdererOptions {
   readonly name: string;
   readonly site?: string | undefined;
+  /** The keys that must sign administrative requests. If omitted, a NATS login is enough. */
+  readonly operators?: readonly string[] | undefined;
   readonly prefix: string;
   readonly version: string;
   /**
@@ -118,6 +121,8 @@ export class Orderer {
   readonly #registry: ChannelRegistry;
   readonly #leaderTransfers: LeaderTransfers;
   readonly #certifier: Certifier<Channel>;
+  /** The ids of the channels that the configuration lists, by name. */
+  readonly #pinnedIds = new Map<string, Uint8Array>();
   /** Null until the channels on disk are open. */
   #endpoints: Subscription | null = null;
 
@@ -229,6 +234,8 @@ export class Orderer {
       crypto: this.#options.crypto,
       identity: this.identity,
       dataLostMs: this.#options.dataLostMs ?? null,
+      hasOperators: this.#options.operators !== undefined,
+      pinnedId: (name) => this.#pinnedIds.get(name),
       channel: (name) => this.channel(name),
       problemOf: (name) => this.#registry.problemOf(name),
       begin: (genesis, done) => this.#registry.create(genesis, done),
@@ -365,12 +372,16 @@ export class Orderer {
   open(pins: readonly Pin[] = []): void {
     const { crypto, store, ports, logOf } = this.#record;
     const { peers } = this.#shared;
+    const { operators } = this.#options;
     for (const { message } of store.unreadable) logOf(null).error({}, message);
     store.repairChannelRecords((genesis) => {
       const { name, channelId } = toCreate(orThrow(decodeGenesis(crypto, genesis)));
       return { name, channelId };
     });
     for (const warning of checkPins(pins, this.#record)) logOf(null).warn({}, warning);
+    for (const { name, genesis } of pins) {
+      this.#pinnedIds.set(name, orThrow(decodeGenesis(crypto, genesis)).block.hash);
+    }
     peers.begin();
     store.clearLeft();
     for (const place of store.channels()) {
@@ -380,6 +391,7 @@ export class Orderer {
     }
     this.#endpoints = serveOrderer({
       orderer: this.#record,
+      operators: operators && new Operators(operators, crypto, ports),
       peers,
       backUp: this.#options.backUp,
       transfers: this.#leaderTransfers,

@@ -122,6 +122,7 @@ function invited(
       left: () => [],
       storedHeight: () => 0,
       hasLeft: () => hasLeft,
+      isReplacing: () => false,
     } as never,
     crypto: nodeCrypto,
     identity: { ordererName, publicKey: encodeKey(nodes[2]!.signer.publicKey), directory: 9 },
@@ -130,6 +131,8 @@ function invited(
       done();
     },
     dataLostMs: null,
+    hasOperators: false,
+    pinnedId: () => undefined,
     fetchBlock: ({ orderer, channel }, done) =>
       done(toFetchResult(fetchable.includes(orderer) ? genesis.get(channel)!.bytes : null)),
     channel: (name) => (named.has(name) ? ({ membership: { isNamed: true } } as never) : undefined),

@@ -221,6 +221,11 @@ export class Store {
     return this.#left.some((place) => equalBytes(place.channelId, channelId));
   }
 
+  /** Returns whether a damaged copy of the channel is waiting to be replaced by a new one. */
+  isReplacing(channelId: Uint8Array): boolean {
+    return [...this.#replaced.keys()].some((place) => equalBytes(place.channelId, channelId));
+  }
+
   /** Returns whether a fork is recorded for the channel, even if it is too damaged to open. */
   isForked({ slot }: ChannelPlace): boolean {
     return readFork(this.#disk, slot) !== null;

@@ -23,6 +23,7 @@ export * from './protocol/key-reads.ts';
 export * from './protocol/live-state.ts';
 export * from './protocol/median-clock.ts';
 export * from './protocol/network-view.ts';
+export * from './protocol/operator-requests.ts';
 export * from './protocol/permissions.ts';
 export * from './protocol/refusals.ts';
 export * from './protocol/replies.ts';

@@ -6,6 +6,9 @@
  *   transfer, drain, undrain   move leadership
  *   backup, recover            copy the data, or continue alone after a loss of quorum
  *
+ * With the `operators` setting, every verb needs an operator's signature (`operators.ts`), except
+ * for the two queries in `isQuery`.
+ *
  * The orderer also answers `info` for channels that it does not hold. When several subscriptions in
  * a queue group match a request, NATS picks any one of them, so an `info` request for an open
  * channel is forwarded to that channel.
@@ -26,6 +29,7 @@ import {
   type DrainReply,
   type ErrorCode,
   EVERY_USER,
+  headerNames,
   jsonIn,
   type RecoverReply,
   type ServiceEndpoint,
@@ -38,6 +42,7 @@ import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../joini
 import { recover, type Survivor } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
+import type { Operators } from './operators.ts';
 import { respondRefusal } from './replies.ts';
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
@@ -48,6 +53,7 @@ interface AdminContext {
     'ordererName' | 'site' | 'version' | 'subjects' | 'ports' | 'bootstrap'
   > &
     Survivor;
+  readonly operators: Operators | undefined;
   readonly peers: Peers;
   /** Copies the data directory. Undefined if backups are not supported. */
   readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
@@ -121,7 +127,9 @@ export function serveOrderer(admin: AdminContext): Subscription {
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
     name,
     subject: subjects.admin(orderer, name),
-    handle,
+    handle: (request) => {
+      if (admit(admin, name, request)) handle(request);
+    },
   });
   /** Creates an endpoint whose requests are validated against a schema. */
   const jsonEndpoint = <Body>(
@@ -168,6 +176,23 @@ export function serveOrderer(admin: AdminContext): Subscription {
       })),
     ],
   });
+}
+
+/** Returns whether a request only reads state, so that any administrator may send it. */
+function isQuery(verb: string, request: ServiceRequest): boolean {
+  const body = (jsonIn(request) ?? {}) as { readonly step?: unknown; readonly hash?: unknown };
+  return (verb === 'join' && body.step === 'ask') || (verb === 'recover' && body.hash === null);
+}
+
+/** Returns true if the request may proceed, and otherwise rejects it with a challenge. */
+function admit({ operators, orderer }: AdminContext, verb: string, request: ServiceRequest) {
+  if (operators === undefined || isQuery(verb, request)) return true;
+  const problem = operators.authorize(request);
+  if (problem === null) return true;
+  const message = `${orderer.ordererName} accepts this ${verb} request only from the keys in its "operators" setting. ${problem} Run the command from the cluster directory of its owner.`;
+  const headers = { [headerNames.challenge]: operators.issueChallenge() };
+  respondRefusal(request, {}, 'NOT_AN_OPERATOR', { message }, headers);
+  return false;
 }
 
 function join(

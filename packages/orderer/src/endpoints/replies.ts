@@ -19,9 +19,10 @@ export function respondRefusal(
   identity: Partial<ChannelIdentity>,
   code: ErrorCode,
   details: RefusalDetails = {},
+  headers?: HeaderRecord,
 ): void {
   const answer = refusal(code, { ...identity, ...details });
-  request.respondError(answer.status, answer.error.message, utf8(JSON.stringify(answer)));
+  request.respondError(answer.status, answer.error.message, utf8(JSON.stringify(answer)), headers);
 }
 
 export const TOO_MANY =

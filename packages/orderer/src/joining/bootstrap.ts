@@ -20,7 +20,6 @@
  */
 import {
   type Approval,
-  type Crypto,
   checkApprovals,
   decodeBlock,
   decodeGenesis,
@@ -112,6 +111,7 @@ export class ChannelBootstrap {
       removed: open?.membership.isChannelRemoved === true,
       storedHeight: store.storedHeight(channel),
       left: left.map(({ channelId }) => toHex(channelId)),
+      ...(this.#needs.hasOperators && { hasOperators: true }),
     };
     const active = store.channels().find(({ name }) => name === channel);
     if (active !== undefined) {
@@ -205,7 +205,7 @@ export class ChannelBootstrap {
     if (channel === undefined) return UNOPENED;
     const { whyNeeded } = channel.membership;
     if (ended === null || whyNeeded === null) return whyNeeded;
-    return whyNotEnded(this.#needs.crypto, channel, ended);
+    return whyNotEnded(this.#needs, channel, ended);
   }
 
   /**
@@ -326,7 +326,7 @@ export class ChannelBootstrap {
    */
   invited(orderer: string, channel: string, channelId: Uint8Array, isCredible: boolean): void {
     const { store, begin } = this.#needs;
-    if (!this.#invited.hasRoomFor(orderer)) return;
+    if (!this.#invited.hasRoomFor(orderer) || !this.#invited.mayJoin(channel, channelId)) return;
     const isHeld =
       store.prepared().has(channel) || store.channels().some(({ name }) => name === channel);
     if (isHeld || this.#busy.has(channel)) return;
@@ -433,15 +433,17 @@ function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal 
  * An orderer restored from an old backup may hold a channel that has since been removed, with no
  * member left to report that. An administrator reports it instead, with the approvals that a
  * removal requires. If a majority of voters is still responding, the channel has not been removed.
+ * An operator needs no approvals, because they would also be valid for removing the real channel.
  */
 function whyNotEnded(
-  crypto: Crypto,
+  { crypto, hasOperators }: InvitedNeeds,
   { name, identity, channelId, quorum, configAt }: Channel,
   { channelId: ended, approvals }: EndedLedger,
 ): string | null {
   if (identity.channelId !== ended) return `This orderer holds a different channel named ${name}.`;
   if (quorum.isResponding)
     return `A majority of the voters of ${name} is still responding. Remove the channel through them instead.`;
+  if (hasOperators) return null;
   const config = { ...configAt.config, removed: true as const };
   const unapproved = checkApprovals(crypto, channelId, configAt, { config, approvals });
   return unapproved === null ? null : sentenceOf(unapproved.message);

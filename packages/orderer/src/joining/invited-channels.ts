@@ -4,6 +4,9 @@
  * An invitation needs confirmation: either an administrator has announced the channel, or a second
  * voter lists this orderer as a member. A credible sender needs no confirmation if the data
  * directory is new or has held the channel before.
+ *
+ * Only the announcement can be authenticated, so an orderer with `operators` joins only with their
+ * consent: an announcement, a pin in its configuration, or a damaged copy that it is replacing.
  */
 
 import {
@@ -45,6 +48,9 @@ export interface InvitedNeeds {
   readonly store: Store;
   readonly crypto: Crypto;
   readonly identity: Identity;
+  readonly hasOperators: boolean;
+  /** Returns the id with which the orderer's configuration lists a channel, if it does. */
+  readonly pinnedId: (name: string) => Uint8Array | undefined;
   readonly channel: (name: string) => Channel | undefined;
   readonly fetchBlock: FetchBlock;
 }
@@ -78,10 +84,19 @@ export class InvitedChannels {
     return this.#waitingFor(orderer) < INVITED_MAX;
   }
 
+  /** Returns whether the orderer's owner allows it to join this channel. Call before `verify`. */
+  mayJoin(channel: string, channelId: Uint8Array): boolean {
+    const { store, hasOperators, pinnedId } = this.#needs;
+    if (this.#expected.has(toHex(channelId)) || store.isReplacing(channelId)) return true;
+    const pinned = pinnedId(channel);
+    if (pinned === undefined || store.hasLeft(pinned)) return !hasOperators;
+    return equalBytes(pinned, channelId);
+  }
+
   /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */
   verify(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
     const { orderer, channel, channelId, isCredible } = invitation;
-    const { store } = this.#needs;
+    const { store, hasOperators } = this.#needs;
     const reject = (): void => {
       this.#invitedBy.delete(channel);
       done(null);
@@ -90,7 +105,7 @@ export class InvitedChannels {
     this.#genesisFrom({ orderer, channel, number: 0 }, channelId, (genesis) => {
       if (genesis === null) return reject();
       const { hash } = genesis.block;
-      const isEnough = isCredible && (store.created || store.hasLeft(hash));
+      const isEnough = hasOperators || (isCredible && (store.created || store.hasLeft(hash)));
       if (this.#expected.delete(toHex(hash)) || isEnough) return done(genesis);
       this.#confirm({ orderer, channel, number: 'config' }, hash, (isConfirmed) =>
         isConfirmed ? done(genesis) : reject(),

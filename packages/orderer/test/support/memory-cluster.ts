@@ -22,6 +22,7 @@ import { MemoryBroker, MemoryDisk } from '@cairn/test/support/memory';
 import { MemoryArchive } from '@cairn/test/support/memory-archive';
 import { type Bus, type BusMessage, type Payload, subjectsOf } from '@cairn/transport';
 import type { Channel } from '../../src/channel/channel.ts';
+import type { Pin } from '../../src/channel/pins.ts';
 import type { FrameNumbers } from '../../src/frames/index.ts';
 import { Orderer, type OrdererOptions } from '../../src/orderer.ts';
 import type { ArchiveSettings, Signatures } from '../../src/ports.ts';
@@ -90,6 +91,12 @@ export class MemoryCluster {
   readonly clockAheadMs = new Map<string, number>();
   /** Each orderer's free disk space. The default is unlimited. */
   readonly freeBytes = new Map<string, number>();
+  /** The `operators` setting for each orderer's next start. */
+  readonly operators = new Map<string, readonly string[]>();
+  /** The channels that each orderer's configuration lists at its next start. */
+  readonly pins = new Map<string, readonly Pin[]>();
+  /** The orderers that were asked for a backup, once for each request. */
+  readonly backups: string[] = [];
   /** The release for each orderer's next start. The default is the current release. */
   readonly releases = new Map<string, Release>();
   /**
@@ -226,6 +233,7 @@ export class MemoryCluster {
     node.orderer = new Orderer(
       {
         name: node.name,
+        operators: this.operators.get(node.name),
         prefix: 'cairn',
         version: '0.0.0',
         release: this.releases.get(node.name) ?? thisRelease,
@@ -234,6 +242,7 @@ export class MemoryCluster {
         // The first call returns the number that identifies the data directory. Later calls return
         // a new number for each channel that is recreated in that directory.
         newDirectory: () => node.directory + (node.content.size === 0 ? 0 : 1_000 * ++this.#drawn),
+        backUp: (done) => done({ path: `backup-${this.backups.push(node.name)}` }),
         limits: this.#limits,
         archive: {
           addresses: this.archivesOf.get(node.name) ?? this.#archives,
@@ -282,7 +291,7 @@ export class MemoryCluster {
    */
   #open(node: Node, isAlive: () => boolean): void {
     const orderer = node.orderer!;
-    orderer.open();
+    orderer.open(this.pins.get(node.name));
     for (const { name } of orderer.channels) node.founded.add(name);
     for (const [name, genesis] of this.genesis) {
       if (!isAlive()) return;

@@ -124,6 +124,11 @@ const errorTable = {
     whatToDo:
       'Ask an administrator to add the key with `cairn writer add`, or sign with the key of a writer.',
   },
+  NOT_AN_OPERATOR: {
+    status: 403,
+    meaning: 'The orderer has the `operators` setting, and none of those keys signed the request.',
+    whatToDo: "Ask the orderer's owner to run the command from their cluster directory.",
+  },
   NOT_APPROVED: {
     status: 403,
     meaning: 'Too few administrators of the channel have signed this change.',

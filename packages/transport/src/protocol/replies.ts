@@ -448,6 +448,8 @@ export interface JoinReply {
   /** The height of the orderer's longest copy, even a damaged one. Releases up to 0.7 omit it. */
   readonly storedHeight?: number;
   readonly site?: string;
+  /** Present and true if the orderer has the `operators` setting. */
+  readonly hasOperators?: boolean;
   readonly height: number | null;
   readonly channelId: string | null;
   /** The genesis block in base64, or null if the orderer has none. */
@@ -468,6 +470,7 @@ export const joinReplyShape = object<JoinReply>({
   left: list(hash.unchecked()),
   storedHeight: count.optional(),
   site: text.optional(),
+  hasOperators: boolean.optional(),
   height: count.nullable().unchecked(),
   channelId: hash.nullable(),
   genesis: text.nullable(),

@@ -32,6 +32,9 @@ export const headerNames = {
   linger: 'Cairn-Linger',
   author: 'Cairn-Author',
   signature: 'Cairn-Signature',
+  /** In an operator's request, and in the rejection of a request that needs an operator. */
+  challenge: 'Cairn-Challenge',
+  nonce: 'Cairn-Nonce',
   accept: 'Accept',
   contentType: 'Content-Type',
   block: 'Cairn-Block',
