@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { clusterDirectoryAt, hashSchema } from '@cairn/cluster';
-import { channelIdOf, decodeGenesis, LedgerError, toHex } from '@cairn/ledger';
+import { channelIdOf, decodeGenesis, LedgerError, parsePolicy, toHex } from '@cairn/ledger';
 import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
 import { everyNameSchema, parseJsonFile } from '@cairn/settings';
 import { readFileOrFail, readTextOrFail, usageError, verificationFailed } from '@cairn/toolkit';
@@ -21,6 +21,7 @@ const kinds = {
   evidence: 'evidence',
   receipt: 'a receipt',
   state: 'a trusted state',
+  policy: 'a witness policy',
 } as const;
 
 type FileKind = keyof typeof kinds;
@@ -36,6 +37,7 @@ function kindOf(content: Uint8Array): FileKind | null {
   if (/^[^a-z]*c2sp\.org\/tlog-proof@/.test(text)) return 'proof';
   if (/^[^a-z]*cairn\/evidence@/.test(text)) return 'evidence';
   if (/^[^a-z]*\{.*"configBlock"/s.test(text)) return 'state';
+  if (/^[ \t]*quorum[ \t]/m.test(text)) return 'policy';
   return /^[^a-z]*\{.*"blockHash"/s.test(text) ? 'receipt' : null;
 }
 
@@ -84,6 +86,18 @@ export function stateIn(path: string | undefined): string | undefined {
     `${path} is empty. Get the state again from an administrator: \`cairn channel info -c CHANNEL --state\`.`,
   );
 }
+
+/** Reads the `--policy` file, a C2SP `tlog-policy`. */
+export function readPolicy(path: string) {
+  requireKind(path, 'policy');
+  const text = readTextOrFail(path);
+  const policy = parsePolicy(nodeCrypto, text);
+  if (policy instanceof LedgerError) throw policyFileError(path, policy);
+  return { text, policy };
+}
+
+export const policyFileError = (path: string, { detail }: LedgerError) =>
+  usageError(`${path} is not a valid policy: ${detail}.`);
 
 /** The options that name the files from which verification starts. */
 export interface TrustInput {

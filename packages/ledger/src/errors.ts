@@ -63,6 +63,8 @@ export type LedgerErrorCode =
   | 'BAD_PROOF'
   | 'FALSE_PROOF'
   | 'BAD_EVIDENCE'
+  | 'BAD_POLICY'
+  | 'POLICY_NOT_MET'
   // An invariant of this package was violated, which indicates a bug.
   | 'ASSERTION';
 
@@ -72,7 +74,7 @@ export class LedgerError extends Error {
   /**
    * For callers that know the user's file names and write their own message. With `BAD_STATE`, the
    * text that follows the state's name. With `OLD_KEYS`, the command that renews the proof, without
-   * its file options.
+   * its file options. With `BAD_POLICY`, the line number and the fault.
    */
   declare readonly detail?: string;
 

@@ -11,6 +11,7 @@ export * from './certified/block-tree.ts';
 export * from './certified/checkpoint.ts';
 export * from './certified/evidence.ts';
 export * from './certified/note.ts';
+export * from './certified/policy.ts';
 export * from './certified/proof-file.ts';
 export * from './certified/quorum.ts';
 export * from './certified/tile-writer.ts';
