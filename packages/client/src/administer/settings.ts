@@ -53,12 +53,20 @@ export async function readConfiguration(
   checkOptions('configuration', options, readChecks);
   const limits = countDown(clock, options);
   const { configNumber, settledBy, leader } = await reader.info(limits);
-  let block = await reader.knownBlock(configNumber, limits);
+  let found = await reader.configBlock(configNumber, limits);
   // A lagging or dishonest orderer may report an older configuration than the certified one.
   const certified = reader.certified.height.head?.configNumber ?? 0;
-  if (certified > configNumber) block = await reader.knownBlock(certified, limits);
+  if (certified > configNumber) found = await reader.configBlock(certified, limits);
+  const { block } = found;
   const { config } = orThrow(parseConfig(block.transactions[0]!.payload));
-  return { block: block.number, settledBy, config, confirmed: leader !== null };
+  // A forged reply could pair old settings with the current hash, so that a signed change would
+  // silently revert the settings. The verified hash makes such a change stale instead.
+  return {
+    block: block.number,
+    settledBy: found.settledBy ?? settledBy,
+    config,
+    confirmed: leader !== null,
+  };
 }
 
 /** Resolves with the receipt, or null for a successful dry run. Rejects with a `CairnError`. */

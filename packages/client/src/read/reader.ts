@@ -170,6 +170,18 @@ export class ChannelReader {
     return this.#fetchVerified(this.#source('fetch'), number, options, true);
   }
 
+  /**
+   * Fetches a config block that is known to exist, and the hash of the block that set its settings.
+   * That hash is null with `verify: false`.
+   */
+  async configBlock(number: number, options: ReadOptions) {
+    const fetching = this.#fetch(this.#source('fetch'), number, options, true);
+    const verifying = this.#verifier.verify(fetching, number, options);
+    const [block, verification] = await waitWithin(this.#ports.clock, options, verifying);
+    const settledBy = verification.after && toHex(verification.after.config.settledBy);
+    return { block: this.#toVerifiedBlock(block, verification), settledBy };
+  }
+
   async info(options: ReadOptions, orderer?: string): Promise<InfoReply> {
     checkOptions('info', options, readChecks);
     const { pin } = this.#options;
