@@ -1,6 +1,14 @@
 /** `cairn admin`: sets who can change a channel and how many signatures a change needs. */
 
-import { type ClusterDirectory, keyOf, loadSigners, resolveSigningKeys } from '@cairn/cluster';
+import {
+  type ClusterDirectory,
+  describeKey,
+  keyOf,
+  knownOrganizations,
+  loadSigners,
+  type Organization,
+  resolveSigningKeys,
+} from '@cairn/cluster';
 import { defineCommand } from '@cairn/command';
 import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
 import { argument, channelOption, list, option, wholeNumber } from '@cairn/command/options';
@@ -10,25 +18,32 @@ import { z } from 'zod';
 
 const schema = z.object({
   action: policyAction,
-  keys: argument(list.optional(), 'Comma-separated public keys (U...) or names of users in --dir'),
+  keys: argument(
+    list.optional(),
+    'Comma-separated public keys (U...), or names of users or organizations in --dir',
+  ),
   channel: channelOption,
   required: option(
     wholeNumber(1).optional(),
-    'Number of signatures required for a change; default: unchanged but at most the number of administrators, or 1 for a new policy',
+    'Number of signatures required for a change; default: unchanged but at most the number of administrators, or 1 for a new policy. Among organizations, a majority stays a majority',
   ),
   ...policyOptions,
 });
 
 type Input = z.output<typeof schema>;
 
-function keysIn({ keys: names = [], action }: Input, clusterDir: ClusterDirectory): string[] {
+function keysIn(
+  { keys: names = [], action }: Input,
+  clusterDir: ClusterDirectory,
+  organizations: readonly Organization[],
+): string[] {
   if (action === 'list') return [];
   if (names.length === 0) {
     throw usageError(`${action} requires an administrator's public key. See "cairn admin --help".`);
   }
   return resolveSigningKeys(
     clusterDir,
-    names,
+    names.map((name) => organizations.find((each) => each.name === name)?.administrator ?? name),
     (name) =>
       `${name} is not a public key (U followed by 55 letters and digits) or a user in this cluster directory. Administrators can print their keys with "cairn admin list".`,
   );
@@ -43,6 +58,7 @@ function nextPolicy(
   keys: readonly string[],
   own: readonly string[],
   input: Input,
+  isShared: boolean,
 ): AdminPolicy | undefined {
   const { action, channel, required = before?.required ?? 1 } = input;
   // When the first policy is created, include the administrator who runs this command, who would
@@ -61,10 +77,19 @@ function nextPolicy(
   if (input.required !== undefined && required > next.length) {
     throw usageError(`--required ${required} exceeds the number of administrators.`);
   }
+  const majorityOf = ({ length }: readonly string[]) => Math.floor(length / 2) + 1;
+  if (isShared && input.required === undefined && required === majorityOf(present)) {
+    return { keys: next, required: majorityOf(next) };
+  }
   return { keys: next, required: Math.min(required, next.length) };
 }
 
-function resultOf({ channel, dryRun }: Input, { admins }: Policies, own: readonly string[]) {
+function resultOf(
+  { channel, dryRun }: Input,
+  { admins }: Policies,
+  own: readonly string[],
+  organizations: readonly Organization[],
+) {
   const { keys = [], required = 0 } = admins ?? {};
   const who =
     keys.length === 0
@@ -74,7 +99,9 @@ function resultOf({ channel, dryRun }: Input, { admins }: Policies, own: readonl
     json: { channel, administrators: keys, required, own, dryRun },
     text: [
       who,
-      ...keys.map((key) => `  ${key}${own.includes(key) ? '  (yours)' : ''}`),
+      ...keys.map(
+        (key) => `  ${describeKey(organizations, key)}${own.includes(key) ? '  (yours)' : ''}`,
+      ),
       ...own.filter((key) => !keys.includes(key)).map((key) => `  Your key is ${key}.`),
     ],
   };
@@ -105,12 +132,15 @@ export const adminCommand = defineCommand({
     list: [],
   },
   run: async (input, session) => {
-    const keys = keysIn(input, session.clusterDir);
+    const organizations = knownOrganizations(session.clusterDir);
+    const keys = keysIn(input, session.clusterDir, organizations);
     const own = loadSigners(input, session.clusterDir).map(keyOf);
     const next = ({ admins: before, ...others }: Policies): Policies => {
-      const admins = nextPolicy(before, keys, own, input);
+      const admins = nextPolicy(before, keys, own, input, organizations.length > 0);
       return { ...others, ...(admins !== undefined && { admins }) };
     };
-    return await withPolicies(input, session, next, (policies) => resultOf(input, policies, own));
+    return await withPolicies(input, session, next, (policies) =>
+      resultOf(input, policies, own, organizations),
+    );
   },
 });

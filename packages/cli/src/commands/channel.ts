@@ -1,6 +1,6 @@
 /** `cairn channel`: creates channels and changes their settings at run time. */
 
-import { readChangeFile } from '@cairn/cluster';
+import { readChangeFile, readRecoveryFile } from '@cairn/cluster';
 import { type CommandSession, defineCommand, type Result } from '@cairn/command';
 import { changeOptions, outOption } from '@cairn/command/change-command';
 import { createChannels, readDefinitions } from '@cairn/command/create-channels';
@@ -26,6 +26,7 @@ import {
   showConfig,
   signConfig,
 } from './channel/config.ts';
+import { runRecoveryStep } from './channel/recovery-file.ts';
 import { removeChannel } from './channel/remove.ts';
 import { listChannels, showChannel, showPolicy } from './channel/show.ts';
 import { showState } from './channel/state.ts';
@@ -51,7 +52,7 @@ const schema = z.object({
   ),
   channel: optionalChannelOption,
   file: inputFile(
-    'For create: a channel definition (YAML) or a directory of them; for config: the change file',
+    'For create: a channel definition (YAML) or a directory of them; for config: the change or recovery file',
     { alias: 'f' },
   ),
   members: setting(
@@ -62,7 +63,7 @@ const schema = z.object({
     wholeNumber(1, 99).optional(),
     'For create: number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
   ),
-  yes: toggle('For remove: skip the confirmation prompt', { alias: 'y' }),
+  yes: toggle('For remove and config apply: skip the confirmation prompt', { alias: 'y' }),
   policy: toggle("For info: print the voters' keys as a C2SP policy for third-party verifiers"),
   state: toggle(
     'For info: print the trusted state to pass to --state in prove, verify and witness',
@@ -77,7 +78,10 @@ type Input = z.output<typeof schema>;
 /** The file decides which channel is changed, so a different name on the command line is a mistake. */
 function requireSameChannel({ action, file, channel }: Input, { typed }: CommandSession): void {
   if (file === undefined || !typed?.includes('channel')) return;
-  const found = action === 'create' ? readDefinitions(file) : [readChangeFile(file).settings];
+  const found =
+    action === 'create'
+      ? readDefinitions(file)
+      : [readRecoveryFile(file)?.recovery ?? readChangeFile(file).settings];
   const other = found.find((each) => each.channel !== channel);
   if (other === undefined) return;
   throw usageError(`${file} is for the channel ${other.channel}, but --channel is ${channel}.`);
@@ -103,6 +107,11 @@ async function run(input: Input, session: CommandSession): Promise<Result | numb
     case 'remove':
       return await removeChannel(input, session);
     case 'config': {
+      if (file !== undefined && (step === 'diff' || step === 'sign' || step === 'apply')) {
+        const recovery = readRecoveryFile(file);
+        if (recovery !== null)
+          return await runRecoveryStep(step, recovery, { ...input, file }, session);
+      }
       const configure = {
         show: showConfig,
         set: setNumbers,
@@ -162,10 +171,10 @@ export const channelCommand = defineCommand({
     unfreeze: [...change, 'out'],
     remove: [...change, 'out', 'yes', 'detach'],
     'config set': [...change, 'out', 'numbers'],
-    'config edit': [...change, 'detach'],
+    'config edit': [...change, 'out', 'detach'],
     'config diff': ['channel', 'file'],
     'config sign': ['channel', 'file', 'signWith'],
-    'config apply': [...change, 'file', 'detach'],
+    'config apply': [...change, 'file', 'detach', 'yes'],
     config: ['channel', 'step', 'signWith'],
   },
   run,

@@ -29,6 +29,8 @@ import {
 import {
   changeOptions,
   describeFaultTolerance,
+  describeForeignJoins,
+  dryRunNotes,
   outOption,
   savedChangeResult,
 } from '@cairn/command/change-command';
@@ -174,11 +176,14 @@ async function change(
   for (const warning of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
     terminal.note(warningLine(warning));
   }
-  if (sent.keptIn !== undefined) return savedChangeResult(session, sent.keptIn);
+  const saved = savedChangeResult(session, clusterDir, sent);
+  if (saved !== null) return saved;
+  const joins =
+    sent.receipt === null ? [] : describeForeignJoins(clusterDir, config, sent.settings);
   const names = [...request.leaving, ...request.joining];
   if (sent.receipt !== null) {
     if (sameSettings(config, sent.settings)) terminal.note(warningLine(WITHOUT_HANDOVER));
-    if (!input.detach) {
+    if (!input.detach && joins.length === 0) {
       await waitForMembership(channel, observerOf(session), sent.receipt.block, names);
     }
   } else if (sent.isUnchanged) {
@@ -193,6 +198,7 @@ async function change(
       `${tick} The members of ${channel.name} ${verb} ${shown}.`,
       `  ${describeFaultTolerance(sent.settings)}`,
     ],
+    notes: [...joins, ...dryRunNotes(sent)],
   };
 }
 

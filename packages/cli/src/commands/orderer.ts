@@ -137,7 +137,10 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     return { json: { key }, text: `The signing key is ${key}.` };
   }
   if (!all) nameIn(input);
-  const { checkRotation, rotateKey } = await import('@cairn/cluster/rotation');
+  const { checkRotation, refuseRotationInOrganization, rotateKey } = await import(
+    '@cairn/cluster/rotation'
+  );
+  refuseRotationInOrganization(session.clusterDir, name);
   return await withClusterLock(input, session, async (connection) => {
     const common = { connection, input, observer: observerOf(session) };
     const one = async (orderer: string): Promise<boolean> => {

@@ -11,18 +11,20 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import {
-  byKey,
   type Connection,
   findChannelCopies,
+  formatRecoveryFile,
   howToSign,
-  keyOf,
+  isForeignOrderer,
   loadSigners,
+  mergeApprovals,
   ordererNames,
+  organizationOf,
   readClusterFile,
   readOwnCopy,
 } from '@cairn/cluster';
 import { defineCommand, type Result, type Session } from '@cairn/command';
-import { changeOptions } from '@cairn/command/change-command';
+import { changeOptions, outOption, savedFileResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
 import { withAdministration } from '@cairn/command/connection';
 import {
@@ -38,11 +40,14 @@ import {
   asHash,
   checkRecoveryApprovals,
   fromHex,
+  type RecoveryPlace,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { writeOutput } from '@cairn/platform/files';
 import { CommandError, notFound, refused, retryOnCode, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import { z } from 'zod';
+import { type Recovery, reviewRecovery } from './recovery-review.ts';
 
 const schema = z.object({
   orderer: optionalOrdererArgument(
@@ -53,20 +58,12 @@ const schema = z.object({
   yes: toggle('Skip the confirmation prompt'),
   force: toggle('Allow an orderer that has fewer blocks, or a channel that was removed'),
   signWith: changeOptions.signWith,
+  out: outOption,
   ...connectionOptions,
 });
 
 type Input = z.output<typeof schema>;
-
-interface Recovery {
-  readonly channel: string;
-  readonly survivors: readonly RecoverReply[];
-  readonly chosen: RecoverReply;
-  /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
-  readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
-  /** Whether no other orderer is known to the channel or to the cluster. */
-  readonly isAlone: boolean;
-}
+type RecoveryInput = Pick<Input, 'orderer' | 'channel' | 'all' | 'force'>;
 
 /** Returns the orderers that have data for the channel, most complete log first. */
 async function survivorsOf(channel: string, connection: Connection): Promise<RecoverReply[]> {
@@ -102,7 +99,7 @@ async function abandonedBy(
 
 async function planRecovery(
   channel: string,
-  { orderer, force }: Input,
+  { orderer, force }: RecoveryInput,
   connection: Connection,
 ): Promise<Recovery> {
   const survivors = await survivorsOf(channel, connection);
@@ -135,8 +132,8 @@ async function planRecovery(
 }
 
 /** Plans the recoveries. With `--all`, a channel that cannot be recovered is skipped. */
-async function planRecoveries(
-  input: Input,
+export async function planRecoveries(
+  input: RecoveryInput,
   connection: Connection,
   { terminal }: Session,
 ): Promise<Recovery[]> {
@@ -170,42 +167,84 @@ async function planRecoveries(
   return recoveries;
 }
 
-async function approvalsFor(
-  input: Input,
+export const placeOf = ({ channelId, hash, orderer }: RecoverReply): RecoveryPlace => ({
+  channelId: asHash(fromHex(channelId)),
+  previousHash: asHash(fromHex(hash)),
+  orderer,
+});
+
+/** Adds the local signatures to `given`, and keeps those of the channel's administrators. */
+async function collectApprovals(
+  input: Pick<Input, 'signWith'>,
   { chosen }: Recovery,
   connection: Connection,
-): Promise<Approval[]> {
-  const { channelId, hash, orderer, channel } = chosen;
+  given: readonly Approval[],
+) {
   const { config } = await readOwnCopy(chosen, connection);
-  const place = {
-    channelId: asHash(fromHex(channelId)),
-    previousHash: asHash(fromHex(hash)),
-    orderer,
-  };
-  const approvals = loadSigners(input, connection.clusterDir)
-    .filter((signer) => config.policies.admins?.keys.includes(keyOf(signer)))
-    .map((signer) => approveRecovery(signer, place))
-    .sort(byKey);
-  const lacking = checkRecoveryApprovals(nodeCrypto, config, place, approvals);
-  if (lacking === null) return approvals;
-  throw refused(
-    `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${howToSign}.`,
+  const own = loadSigners(input, connection.clusterDir).map((signer) =>
+    approveRecovery(signer, placeOf(chosen)),
   );
+  const approvals = mergeApprovals(given, own).filter(({ key }) =>
+    config.policies.admins?.keys.includes(key),
+  );
+  return { config, approvals };
+}
+
+/** Returns the approvals to send, or throws if this directory cannot perform the recovery. */
+export async function requireApprovals(
+  input: Pick<Input, 'signWith'>,
+  recovery: Recovery,
+  connection: Connection,
+  given?: readonly Approval[],
+): Promise<Approval[]> {
+  const { channel, chosen } = recovery;
+  const { config, approvals } = await collectApprovals(input, recovery, connection, given ?? []);
+  const lacking = checkRecoveryApprovals(nodeCrypto, config, placeOf(chosen), approvals);
+  const viaFile =
+    given === undefined ? `run "cairn recover -c ${channel} --out change.yaml", and ` : '';
+  if (lacking !== null) {
+    throw refused(
+      `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${howToSign}, or ${viaFile}have the others run "cairn channel config sign".`,
+    );
+  }
+  if (!isForeignOrderer(connection.clusterDir, chosen.orderer)) return approvals;
+  throw refused(
+    `Nothing was recovered, because ${chosen.orderer} belongs to another organization. To proceed, ${viaFile}send the file to that organization, which applies it.`,
+  );
+}
+
+async function saveRecovery(
+  file: string,
+  input: Input,
+  plan: Recovery,
+  connection: Connection,
+  session: Session,
+): Promise<Result> {
+  const { channelId, channel, orderer, blocks, hash } = plan.chosen;
+  const { approvals } = await collectApprovals(input, plan, connection, []);
+  const review = await reviewRecovery(plan, approvals, connection);
+  writeOutput(
+    file,
+    formatRecoveryFile({ channelId, approvals, recovery: { channel, orderer, blocks, hash } }),
+  );
+  return savedFileResult(session, file, review);
 }
 
 /** An orderer that has just stopped still counts as active for two election timeouts. */
 const RECENTLY_STOPPED_MS = 5_000;
 
 /** Recovers one channel, and waits until the chosen orderer is visible as its leader. */
-async function recoverChannel(
+export async function recoverChannel(
   { channel, chosen }: Recovery,
   approvals: readonly Approval[],
   connection: Connection,
   { signal }: Session,
+  detach = false,
 ): Promise<void> {
   const body = { channel, hash: chosen.hash, approvals };
   const request = () => administer(chosen.orderer, 'recover', body, connection.patient);
   await retryOnCode('MAJORITY_ANSWERS', RECENTLY_STOPPED_MS, request, { signal });
+  if (detach) return;
   const led = await until(
     connection.patient.timeoutMs,
     async () => {
@@ -219,9 +258,9 @@ async function recoverChannel(
   if (led === null) throw cairnError('NO_LEADER', { channel });
 }
 
-async function confirmRecovery(
+export async function confirmRecovery(
   recoveries: readonly Recovery[],
-  { yes, all }: Input,
+  { yes, all }: Pick<Input, 'yes' | 'all'>,
   session: Session,
 ): Promise<void> {
   const rows = recoveries.flatMap(({ channel, survivors }) =>
@@ -254,6 +293,17 @@ async function confirmRecovery(
   });
 }
 
+export function describeNextStep(
+  recoveries: readonly Recovery[],
+  { clusterDir }: Connection,
+): string {
+  if (recoveries.every(({ isAlone }) => isAlone))
+    return '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.';
+  const join =
+    organizationOf(clusterDir) === null ? '' : ' Each owner must then run "cairn channel join".';
+  return `  Rename the data directories of the other members, and start them.${join} They will catch up and then vote.`;
+}
+
 async function run(input: Input, session: Session): Promise<Result> {
   const { terminal } = session;
   const { json, all } = input;
@@ -263,9 +313,11 @@ async function run(input: Input, session: Session): Promise<Result> {
   return await withAdministration(input, session, async (connection) => {
     const recoveries = await planRecoveries(input, connection, session);
     if (recoveries.length === 0) return { text: 'No channels need recovery.' };
+    if (input.out !== undefined)
+      return await saveRecovery(input.out, input, recoveries[0]!, connection, session);
     // Collect the approvals for all channels before changing any of them.
     const approvals = await Promise.all(
-      recoveries.map((recovery) => approvalsFor(input, recovery, connection)),
+      recoveries.map((recovery) => requireApprovals(input, recovery, connection)),
     );
     await confirmRecovery(recoveries, input, session);
     let failure: CairnError | null = null;
@@ -282,11 +334,7 @@ async function run(input: Input, session: Session): Promise<Result> {
       }
     }
     if (failure !== null) throw failure;
-    return {
-      text: recoveries.every(({ isAlone }) => isAlone)
-        ? '  Run "cairn verify -c CHANNEL" to find blocks that are missing or damaged.'
-        : '  Rename the data directories of the other members, and start them. They will catch up and then vote.',
-    };
+    return { text: describeNextStep(recoveries, connection) };
   });
 }
 
@@ -299,13 +347,17 @@ export const recoverCommand = defineCommand({
       'recover from the orderer with the most blocks, after confirmation',
     ],
     ['cairn recover orderer4 -c mychannel --yes', 'recover from orderer4 without confirmation'],
+    [
+      'cairn recover orderer4 -c mychannel --out change.yaml',
+      'write the recovery to a file for other administrators to sign',
+    ],
     ['cairn recover --all', 'recover every channel that has lost its majority'],
     ['cairn orderer restore PATH orderer4', 'restore first if only a backup remains'],
   ],
   schema,
   modes: {
     '--all': [],
-    '--channel': [],
+    '--channel': ['out'],
   },
   run,
 });

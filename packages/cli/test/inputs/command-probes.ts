@@ -292,6 +292,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'recover --all --json': [true, /No channels need recovery/],
   'recover <orderer>': testedIn('test/cli/keys.long'),
   'recover --sign-with': testedIn('test/cli/keys.long'),
+  'recover --out': testedIn('test/cli/recovery-file.long'),
+  'channel config apply --yes': testedIn('test/cli/recovery-file.long'),
   'user --read-only': [true, /may +read/, '--dir {new}'],
   'user --channels': ['only-this', /only-this/, '--dir {new}'],
   'user --read-channels': ['audit', /only read audit/, '--channels payments --dir {new}'],

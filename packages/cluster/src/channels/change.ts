@@ -32,6 +32,7 @@ import { writeOutput } from '@cairn/platform/files';
 import { readSeedFile } from '@cairn/settings';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
+import { organizationOf } from '../directory/own-organization.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import type { Observer } from '../observer.ts';
 import { formatChangeFile } from './change-file.ts';
@@ -54,7 +55,10 @@ export interface SentChange {
   readonly receipt: Receipt | null;
   /** True if the settings were already in effect. This is not an error, so scripts can be rerun. */
   readonly isUnchanged: boolean;
-  readonly keptIn?: string;
+  /** True for a dry run that passed every check up to the signatures, which it omitted. */
+  readonly isUnsigned?: boolean;
+  /** The file that the change was written to, and the approvals in it. */
+  readonly saved?: { readonly file: string; readonly approvals: readonly Approval[] };
 }
 
 /** Like `ChannelClient.configure`, but succeeds if the settings are already in effect. */
@@ -62,9 +66,15 @@ export async function configureIfChanged(
   channel: ChannelClient,
   settings: ChannelSettings,
   options: ConfigureOptions,
-): Promise<Pick<SentChange, 'receipt' | 'isUnchanged'>> {
+  clusterDir: ClusterDirectory,
+): Promise<Pick<SentChange, 'receipt' | 'isUnchanged' | 'isUnsigned'>> {
+  // Approvals do not cover `dryRun`, so another organization's server could apply them for real.
+  const isUnsigned = options.dryRun === true && organizationOf(clusterDir) !== null;
   try {
-    const receipt = await channel.configure(settings, options);
+    const receipt = await channel.configure(
+      settings,
+      isUnsigned ? { ...options, approvals: [] } : options,
+    );
     // A removed channel may no longer serve the block, so the caller confirms a removal with each
     // member instead.
     if (receipt !== null && settings.removed !== true) {
@@ -72,7 +82,10 @@ export async function configureIfChanged(
     }
     return { receipt, isUnchanged: false };
   } catch (error) {
-    if (!(error instanceof CairnError) || error.code !== 'NO_CHANGE') throw error;
+    if (!(error instanceof CairnError)) throw error;
+    if (isUnsigned && error.code === 'NOT_APPROVED')
+      return { receipt: null, isUnchanged: false, isUnsigned };
+    if (error.code !== 'NO_CHANGE') throw error;
     return { receipt: null, isUnchanged: true };
   }
 }
@@ -134,13 +147,24 @@ export async function sendChange(
       place,
       settings,
     );
-    if (typeof out === 'string' && !sameSettings(before.config, settings)) {
+    // Forcing a stuck membership change resends the current settings, and needs signatures too.
+    if (typeof out === 'string' && (force || !sameSettings(before.config, settings))) {
       writeOutput(out, formatChangeFile({ ...place, approvals, settings }));
-      return { before, settings, receipt: null, isUnchanged: false, keptIn: out };
+      return {
+        before,
+        settings,
+        receipt: null,
+        isUnchanged: false,
+        saved: { file: out, approvals },
+      };
     }
     try {
       const options = { settledBy, approvals, dryRun, force };
-      return { before, settings, ...(await configureIfChanged(channel, settings, options)) };
+      return {
+        before,
+        settings,
+        ...(await configureIfChanged(channel, settings, options, clusterDir)),
+      };
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
@@ -203,6 +227,11 @@ export const findOutdatedApprovals = (
   approvals.filter((each) => !isApprovalOf(nodeCrypto, hashesOf(place), settings, each));
 
 export const byKey = (left: Approval, right: Approval): number => (left.key < right.key ? -1 : 1);
+
+/** Combines two lists of approvals. `added` wins if both have the same key. */
+export function mergeApprovals(given: readonly Approval[], added: readonly Approval[]): Approval[] {
+  return [...new Map([...given, ...added].map((each) => [each.key, each])).values()].sort(byKey);
+}
 
 const POLL_MS = 250;
 /** Nodes usually apply a change within a second or two, so a wait this long is reported. */

@@ -1,16 +1,59 @@
 /** Resolves channel members by name, and transfers leadership. */
 import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { announceChannel, type ChannelClient } from '@cairn/client';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
-import { until } from '@cairn/toolkit';
+import { notFound, refused, until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
+import { isMap } from 'yaml';
 import type { Connection } from '../connection.ts';
-import { publicKeyOf } from '../directory/keys.ts';
+import { publicKeyOf, signingKeyOf } from '../directory/keys.ts';
+import { dataDirectoryOf, settingOf } from '../directory/orderer-file.ts';
+import { knownOrganizations, ordererKeyOf, ownerOf } from '../directory/organizations.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
+import { hasDataFile } from '../directory/stored-data.ts';
 import { requestFrom } from './administration.ts';
 
+/** Returns whether the orderer is outside the directory's organization. False for a single owner. */
+export function isForeignOrderer(clusterDir: ClusterDirectory, name: string): boolean {
+  const own = organizationOf(clusterDir);
+  return own !== null && ownerOf(knownOrganizations(clusterDir), name) !== own;
+}
+
+/** Announces the channel to a running orderer. Returns the key in its reply, which is unsigned. */
+export async function announceTo(
+  name: string,
+  channel: ChannelClient,
+  { patient }: Connection,
+): Promise<string> {
+  const { channelId } = await channel.info();
+  const answer = await announceChannel(name, { channel: channel.name, channelId }, patient);
+  if (answer !== null) return answer.key;
+  throw cairnError('NO_ANSWER', {
+    message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
+  });
+}
+
+/** Returns the orderer's key if the cluster directory knows it for certain, and null otherwise. */
+function trustedKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
+  if (organizationOf(clusterDir) === null) {
+    // An orderer on another machine may have replaced its key there.
+    const keys = settingOf(clusterDir, name, 'keys');
+    if (!isMap(keys) || !hasDataFile(dataDirectoryOf(clusterDir, name))) return null;
+    const seed = resolve(dirname(clusterDir.ordererFile(name)), `${keys.get('signingSeedFile')}`);
+    return existsSync(seed) ? publicKeyOf(seed) : null;
+  }
+  const key = ordererKeyOf(knownOrganizations(clusterDir), name);
+  if (key !== null) return key;
+  throw notFound(
+    `No organization file lists ${name}. Ask its owner for a current file, and run "cairn organization add FILE".`,
+  );
+}
+
 /**
- * Announces the channel to a running orderer, and returns a member with the key that it reports.
+ * Returns a new member with its key, and announces the channel to the orderer. Another
+ * organization's orderer learns of the channel from its owner instead.
  */
 export async function resolveMember(
   name: string,
@@ -18,16 +61,14 @@ export async function resolveMember(
   channel: ChannelClient,
   connection: Connection,
 ): Promise<Member> {
-  const { channelId } = await channel.info();
-  const answer = await announceChannel(
-    name,
-    { channel: channel.name, channelId },
-    connection.patient,
+  const { clusterDir } = connection;
+  const trusted = trustedKeyOf(clusterDir, name);
+  const isForeign = trusted !== null && isForeignOrderer(clusterDir, name);
+  const key = isForeign ? trusted : await announceTo(name, channel, connection);
+  if (key === (trusted ?? key)) return { name: parseOrdererName(name), key, role };
+  throw refused(
+    `${name} reports the signing key ${key}, but its key in ${clusterDir.directory} is ${trusted}. Another process may be impersonating it, so nothing was changed. Run "cairn status" to check.`,
   );
-  if (answer !== null) return { name: parseOrdererName(name), key: answer.key, role };
-  throw cairnError('NO_ANSWER', {
-    message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
-  });
 }
 
 /** Returns a warning for each member whose reported key differs from the cluster directory's. */
@@ -36,9 +77,8 @@ export function describeKeyMismatches(
   members: readonly Member[],
 ): string[] {
   return members.flatMap(({ name, key }) => {
-    const seed = clusterDir.signingSeed(name);
-    if (!existsSync(seed) || publicKeyOf(seed) === key) return [];
-    const what = `${name} reports the signing key ${key}, which does not match ${seed}.`;
+    if ((signingKeyOf(clusterDir, name) ?? key) === key) return [];
+    const what = `${name} reports the signing key ${key}, which does not match its key in ${clusterDir.keysDirectory}.`;
     return `${what} Unless its key was rotated, another process is impersonating it. Remove it again with "cairn member remove".`;
   });
 }

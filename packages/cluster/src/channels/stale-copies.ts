@@ -4,11 +4,26 @@
  * learns of the removal, so an administrator must delete the copy.
  */
 import { askOrderer, discoverOrderers, leaveChannel, requireDiscovery } from '@cairn/client';
-import { type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
-import { CairnError, type InfoReply, type JoinReply } from '@cairn/transport';
+import {
+  type Approval,
+  type ChannelConfig,
+  type ConfigAt,
+  decodeBlock,
+  orThrow,
+  parseBlockNumber,
+  parseConfig,
+  sameSettings,
+  settingsOf,
+  startChain,
+  toHex,
+  walkConfigs,
+} from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
+import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { removedId } from '../directory/genesis.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import { type ChangeInput, loadApprovers, signApprovals } from './change.ts';
 
 export async function ordererNames(connection: Connection): Promise<string[]> {
@@ -60,13 +75,22 @@ async function isStale(
   if (info.leader !== null || channelId === null) return false;
   if (removedId(connection.clusterDir, channel) === channelId) return true;
   const names = info.members.map(({ name }) => name);
-  const others = answers.filter(
-    (each) => names.includes(each.orderer) && each.channelId !== channelId,
-  );
-  const isGone = ({ state, left }: JoinReply) => state === 'active' || left.includes(channelId);
-  if (others.length > 0 && others.every(isGone)) return true;
+  if (
+    haveLeft(
+      answers.filter((each) => names.includes(each.orderer)),
+      channelId,
+    )
+  )
+    return true;
   const active = names.includes(orderer) ? await activeChannelInfo(channel, connection) : null;
   return active?.channelId === channelId && !active.members.some(({ name }) => name === orderer);
+}
+
+/** Returns whether the members that lack this ledger have deleted it or hold a different one. */
+function haveLeft(members: readonly JoinReply[], channelId: string): boolean {
+  const others = members.filter((each) => each.channelId !== channelId);
+  const isGone = ({ state, left }: JoinReply) => state === 'active' || left.includes(channelId);
+  return others.length > 0 && others.every(isGone);
 }
 
 /** Returns the channel info if the channel has a leader, and null otherwise. */
@@ -86,8 +110,8 @@ async function activeChannelInfo(
 export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId'>;
 
 /**
- * Reads an orderer's own copy without verifying it. Other orderers may not have its blocks, and
- * this orderer validates any request that is built from the result.
+ * Reads an orderer's own copy without verifying it. Other orderers may not have its blocks. Do not
+ * sign anything from the result that the user did not ask for.
  */
 export async function readOwnCopy(
   { orderer, channel: name, channelId }: Holder,
@@ -99,19 +123,92 @@ export async function readOwnCopy(
   return { info, config: orThrow(parseConfig(block.transactions[0]!.payload)).config };
 }
 
+/** Verifies a config block from the holder's own blocks. Returns null if the block is invalid. */
+async function verifyOwnConfig(
+  { orderer, channel: name }: Holder,
+  { channelId, configNumber }: InfoReply,
+  { client, timeoutMs }: Connection,
+): Promise<ConfigAt | null> {
+  // The reader still checks that block 0 hashes to the channel id.
+  const channel = client.channel(name, { verify: false, channelId });
+  const walk = walkConfigs(
+    {
+      crypto: nodeCrypto,
+      begin: (genesis) => orThrow(startChain(nodeCrypto, genesis)),
+      known: () => undefined,
+    },
+    parseBlockNumber(configNumber),
+  );
+  let step = walk.next();
+  while (step.done !== true) {
+    const { bytes } = await channel.blockOf(orderer, step.value, { timeoutMs });
+    step = walk.next(orThrow(decodeBlock(nodeCrypto, bytes)));
+  }
+  return step.value.ok ? step.value.states.at(-1)!.config : null;
+}
+
+/** Returns whether the ledger has ended, or has replaced these verified settings. */
+async function isObsolete(
+  { number, config }: ConfigAt,
+  channelId: string,
+  connection: Connection,
+): Promise<boolean> {
+  const { channel, members } = config;
+  if ((await activeChannelInfo(channel, connection))?.channelId !== channelId) {
+    const names = members.map(({ name }) => name);
+    return haveLeft(await askOrderers(names, channel, connection), channelId);
+  }
+  const current = await connection.client.channel(channel, { channelId }).configuration();
+  if (current.config.removed === true) return true;
+  return current.block > number && !sameSettings(current.config, config);
+}
+
+interface DeletionInput extends Pick<ChangeInput, 'signWith'> {
+  /** True if the user asked to remove the channel itself, not just this copy. */
+  readonly removesChannel?: boolean;
+}
+
+/**
+ * An orderer without `operators` deletes a stale copy only with approvals for the channel's removal.
+ * Whoever receives those approvals can submit them to the channel, so they are signed only if the
+ * user wants that removal, or if no running channel would accept them. Returns null otherwise.
+ */
+async function approveDeletion(
+  holder: Holder,
+  { info, config }: Awaited<ReturnType<typeof readOwnCopy>>,
+  input: DeletionInput,
+  connection: Connection,
+): Promise<Approval[] | null> {
+  const { clusterDir } = connection;
+  const { channelId } = info;
+  const settings = { ...settingsOf(config), removed: true } as const;
+  const signers = loadApprovers(input, clusterDir, { config }, settings);
+  if (signers.length === 0 || organizationOf(clusterDir) !== null) return [];
+  if (config.channel !== holder.channel) return null;
+  if (!input.removesChannel && removedId(clusterDir, holder.channel) !== channelId) {
+    const verified = await verifyOwnConfig(holder, info, connection);
+    if (verified === null || toHex(verified.settledBy) !== info.settledBy) return null;
+    if (!(await isObsolete(verified, channelId, connection))) return null;
+  }
+  return signApprovals(signers, info, settings);
+}
+
 /** Deletes a stale copy. Returns null if the orderer does not respond. */
 export async function deleteCopy(
   holder: Holder,
-  input: Pick<ChangeInput, 'signWith'>,
+  input: DeletionInput,
   connection: Connection,
 ): Promise<JoinReply | null> {
-  const { info, config } = await readOwnCopy(holder, connection);
-  const { channelId, settledBy } = info;
-  const settings = { ...settingsOf(config), removed: true } as const;
-  const signers = loadApprovers(input, connection.clusterDir, { config }, settings);
-  const approvals = signApprovals(signers, { channelId, settledBy }, settings);
-  return await leaveChannel(holder.orderer, holder.channel, connection, {
-    channelId,
-    approvals,
-  });
+  const { orderer, channel } = holder;
+  const copy = await readOwnCopy(holder, connection);
+  const approvals = await approveDeletion(holder, copy, input, connection);
+  const ended = { channelId: copy.info.channelId, approvals: approvals ?? [] };
+  try {
+    return await leaveChannel(orderer, channel, connection, ended);
+  } catch (error) {
+    if (approvals !== null || !(error instanceof CairnError) || error.code !== 'STILL_A_MEMBER')
+      throw error;
+    const message = `${orderer} requires an approval to delete ${channel}, but that approval could also remove a running channel, so it was not signed. Change any setting of ${channel} and repeat the command, or stop ${orderer} and inspect its data.`;
+    throw cairnError('STILL_A_MEMBER', { channel, message }, error);
+  }
 }

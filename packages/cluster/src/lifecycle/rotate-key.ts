@@ -21,7 +21,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
-import type { ChannelSettings } from '@cairn/ledger';
+import { type ChannelSettings, parseOrdererName } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { parseJsonFile } from '@cairn/settings';
 import { type CommandError, readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
@@ -29,11 +29,12 @@ import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { describeAllChannels, forEachConcurrently } from '../channels/administration.ts';
 import { sendChange, waitForMembership } from '../channels/change.ts';
-import { resolveMember } from '../channels/members.ts';
+import { announceTo } from '../channels/members.ts';
 import { deleteCopy } from '../channels/stale-copies.ts';
 import type { Connection } from '../connection.ts';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
@@ -58,6 +59,30 @@ export interface RotationContext {
   readonly connection: Connection;
   readonly input: { readonly signWith?: string | undefined };
   readonly observer: Observer;
+}
+
+/**
+ * Throws the replacement procedure in an organization. The two changes of a rotation cannot be
+ * signed together, and the channel would lack a voter while the second one collects signatures.
+ */
+export function refuseRotationInOrganization(clusterDir: ClusterDirectory, name = 'OLD'): void {
+  const own = organizationOf(clusterDir);
+  if (own === null) return;
+  const steps = [
+    [`cairn orderer add ${own}-NEW`, 'and start it'],
+    [`cairn organization export --out ${own}.yaml`, 'and send the file to the others'],
+    [`cairn organization add ${own}.yaml`, 'every other organization'],
+    [`cairn member replace ${name} ${own}-NEW -c CHANNEL --out change.yaml`, 'for each channel'],
+    ['cairn channel config sign -f change.yaml', 'the other administrators, in turn'],
+    ['cairn channel config apply -f change.yaml', 'you'],
+    [`cairn orderer remove ${name}`, 'destroys the old key'],
+  ];
+  throw refused(
+    [
+      'No key was rotated. In an organization, rotate a key by replacing its orderer:',
+      ...steps.map(([command, comment]) => `  ${command}    # ${comment}`),
+    ].join('\n'),
+  );
 }
 
 /**
@@ -315,9 +340,10 @@ async function join(
 ): Promise<void> {
   const { name, connection } = context;
   // The orderer has just started, so on a busy machine the first request may time out.
-  const ask = () => resolveMember(name, role, connection.client.channel(channel), connection);
+  const ask = () => announceTo(name, connection.client.channel(channel), connection);
+  await ask().catch(ask);
   // Use the known key: an attacker with the orderer's login could report a different one.
-  const added = { ...(await ask().catch(ask)), key };
+  const added = { name: parseOrdererName(name), key, role };
   await change(context, channel, (members) =>
     sortedByName([...members.filter((member) => member.name !== name), added]),
   );

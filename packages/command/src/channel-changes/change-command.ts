@@ -1,6 +1,12 @@
 /** Options and output shared by the commands that change a channel. */
 
-import { type ChangeInput, sendChange } from '@cairn/cluster';
+import {
+  type ChangeInput,
+  type ClusterDirectory,
+  isForeignOrderer,
+  type SentChange,
+  sendChange,
+} from '@cairn/cluster';
 import type { ChannelSettings, Policies } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -11,6 +17,7 @@ import { tick } from '../present.ts';
 import { paint, warningLine } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
 import { showConfiguration } from './current-configuration.ts';
+import { indented, type Review, reviewChange } from './review.ts';
 
 export const changeOptions = {
   signWith: setting(
@@ -40,14 +47,50 @@ export const policyOptions = {
   ...connectionOptions,
 };
 
-export function savedChangeResult({ terminal }: Session, file: string): Result {
+export function savedFileResult({ terminal }: Session, file: string, review: Review): Result {
   const next = `  to sign it    ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}
   to apply it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
   return {
-    json: { file },
-    text: [`${tick} Wrote the change to ${file}.`, next],
+    json: { file, ...review.json },
+    text: [...indented(review.effects), `${tick} Wrote the change to ${file}.`, next],
+    notes: review.notes,
   };
 }
+
+/** Returns null if the change was sent instead of written to a file. */
+export function savedChangeResult(
+  session: Session,
+  clusterDir: ClusterDirectory,
+  { before, settings, saved }: SentChange,
+): Result | null {
+  if (saved === undefined) return null;
+  const review = reviewChange(clusterDir, before.config, settings, saved.approvals);
+  return savedFileResult(session, saved.file, review);
+}
+
+/** Qualifies the result of an organization's dry run. */
+export const dryRunNotes = ({ isUnsigned }: Pick<SentChange, 'isUnsigned'>): string[] =>
+  isUnsigned
+    ? ['The dry run sent no signatures, so the leader checked neither them nor the quorum.']
+    : [];
+
+/** Lists the new members that join only with their owner's consent, which no command waits for. */
+export const describeForeignJoins = (
+  clusterDir: ClusterDirectory,
+  before: ChannelSettings,
+  after: ChannelSettings,
+): string[] =>
+  addedMembers(before, after)
+    .filter((name) => isForeignOrderer(clusterDir, name))
+    .map(
+      (name) =>
+        `${name} joins once its owner runs "cairn channel join -f ${after.channel}.genesis".`,
+    );
+
+export const addedMembers = (before: ChannelSettings, after: ChannelSettings): string[] =>
+  after.members
+    .map(({ name }) => name)
+    .filter((name) => !before.members.some((member) => member.name === name));
 
 interface PolicyInput extends ConnectionInput, ChangeInput {
   readonly action: 'add' | 'remove' | 'list';
@@ -65,13 +108,18 @@ export const withPolicies = (
     if (input.action === 'list') {
       return await showConfiguration(channel, ({ config }) => resultOf(config.policies));
     }
-    const { keptIn, settings } = await sendChange(
+    const sent = await sendChange(
       channel,
       (before) => ({ ...before, policies: next(before.policies) }),
       input,
       clusterDir,
     );
-    return keptIn === undefined ? resultOf(settings.policies) : savedChangeResult(session, keptIn);
+    return (
+      savedChangeResult(session, clusterDir, sent) ?? {
+        ...resultOf(sent.settings.policies),
+        notes: dryRunNotes(sent),
+      }
+    );
   });
 
 export function describeFaultTolerance({ members }: ChannelSettings): string {

@@ -3,17 +3,21 @@
 import { existsSync } from 'node:fs';
 import type { ChannelClient, Configuration } from '@cairn/client';
 import {
-  byKey,
+  announceTo,
   type ChangeFile,
   type ChangeInput,
+  type Connection,
   changeFileOf,
   configureIfChanged,
   findOutdatedApprovals,
   formatChangeFile,
   howToSign,
+  isForeignOrderer,
   keyOf,
   loadApprovers,
   loadSigners,
+  mergeApprovals,
+  organizationOf,
   parseChange,
   readChangeFile,
   type SentChange,
@@ -22,12 +26,20 @@ import {
   waitForMembership,
 } from '@cairn/cluster';
 import { type CommandSession, observerOf, type Result } from '@cairn/command';
-import { savedChangeResult } from '@cairn/command/change-command';
+import {
+  addedMembers,
+  describeForeignJoins,
+  dryRunNotes,
+  savedChangeResult,
+  savedFileResult,
+} from '@cairn/command/change-command';
+import { confirm } from '@cairn/command/confirm';
 import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
 import { showConfiguration } from '@cairn/command/current-configuration';
 import { differencesOf } from '@cairn/command/differences';
 import { tick } from '@cairn/command/present';
-import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
+import { indented, type Review, reviewChange } from '@cairn/command/review';
+import { type Approval, approversOf, type ChannelSettings, type Signer } from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
 import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
@@ -40,6 +52,7 @@ export interface ChannelInput extends ConnectionInput, ChangeInput {
   /** The assignments for `config set`. */
   readonly numbers?: string | undefined;
   readonly detach: boolean;
+  readonly yes: boolean;
 }
 
 export function channelIn({ channel }: Pick<ChannelInput, 'channel'>): string {
@@ -58,8 +71,11 @@ const onChannel = <T>(
   input: ChannelInput,
   name: string,
   session: CommandSession,
-  work: (channel: ChannelClient) => Promise<T>,
-): Promise<T> => withAdministration(input, session, ({ client }) => work(client.channel(name)));
+  work: (channel: ChannelClient, connection: Connection) => Promise<T>,
+): Promise<T> =>
+  withAdministration(input, session, (connection) =>
+    work(connection.client.channel(name), connection),
+  );
 
 function formatSettings(
   input: ChannelInput,
@@ -84,26 +100,20 @@ function changeResult(
   { dryRun }: ChannelInput,
   before: ChannelSettings,
   after: ChannelSettings,
-  { receipt, isUnchanged }: Pick<SentChange, 'receipt' | 'isUnchanged'>,
+  sent: Pick<SentChange, 'receipt' | 'isUnchanged' | 'isUnsigned'>,
 ): Result {
+  const { receipt, isUnchanged, isUnsigned } = sent;
   const differences = isUnchanged ? [] : differencesOf(before, after);
-  const done = receipt === null ? 'would be accepted' : `took effect in block ${receipt.block}`;
+  const verdict = isUnsigned ? 'is valid' : 'would be accepted';
+  const done = receipt === null ? verdict : `took effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
-    : [
-        ...differences.map((line) => `  ${line}`),
-        `${tick} The change to ${after.channel} ${done}.`,
-      ];
-  return { json: { ...receipt, dryRun, differences }, text };
+    : [...indented(differences), `${tick} The change to ${after.channel} ${done}.`];
+  return { json: { ...receipt, dryRun, differences }, text, notes: dryRunNotes(sent) };
 }
 
-/** Collects the approvals for a change. Throws if the change was edited after someone signed it. */
-function allApprovals(
-  change: ChangeFile,
-  before: Configuration,
-  input: ChannelInput,
-  session: CommandSession,
-): readonly Approval[] {
+/** Returns the approvals that count. Throws if the change was edited after someone signed it. */
+function approvalsIn(change: ChangeFile, { config }: Configuration): Approval[] {
   const { approvals, settings } = change;
   const [outdated] = findOutdatedApprovals(approvals, change, settings);
   if (outdated !== undefined) {
@@ -111,34 +121,99 @@ function allApprovals(
       `The change was edited after ${outdated.key} signed it. Have it signed again with "cairn channel config sign".`,
     );
   }
-  // A channel without an admin policy needs no signatures and rejects any that are sent.
-  if (approversOf(before.config, settings).length === 0) return [];
-  const signers = loadApprovers(input, session.clusterDir, before, settings);
-  return merged(signApprovals(signers, change, settings), approvals);
+  // The channel rejects a change that carries any other signature.
+  const approvers = approversOf(config, settings);
+  return approvals.filter(({ key }) => approvers.includes(key));
+}
+
+/** Returns the file's approvals together with the local ones. */
+function allApprovals(
+  change: ChangeFile,
+  before: Configuration,
+  input: ChannelInput,
+  { clusterDir }: CommandSession,
+): Approval[] {
+  const signers = loadApprovers(input, clusterDir, before, change.settings);
+  return mergeApprovals(
+    approvalsIn(change, before),
+    signApprovals(signers, change, change.settings),
+  );
+}
+
+/**
+ * Returns the approvals to send. In an organization, the file may come from someone else, so the
+ * local signature is added only if it completes the approvals, and only after confirmation. A
+ * single owner is not prompted, because scripts rely on that.
+ */
+async function approvalsToSend(
+  change: ChangeFile,
+  before: Configuration,
+  input: ChannelInput,
+  session: CommandSession,
+): Promise<Approval[]> {
+  const { clusterDir, terminal } = session;
+  const { settings } = change;
+  const all = allApprovals(change, before, input, session);
+  if (organizationOf(clusterDir) === null) return all;
+  const given = mergeApprovals(approvalsIn(change, before), []);
+  // The leader reports a stale file, or repeats the receipt if the file was already applied.
+  if (before.settledBy !== change.settledBy) return given;
+  const reviewWith = (approvals: Approval[]) =>
+    reviewChange(clusterDir, before.config, settings, approvals);
+  const { effects, notes, json } = reviewWith(given);
+  if (effects.length === 0 && !input.force) return given;
+  terminal.note([...indented(effects), ...notes].join('\n'));
+  if (json.missing === 0) return given;
+  const { missing } = reviewWith(all).json;
+  if (missing > 0) {
+    const message = `The change needs ${formatCount(missing, 'more signature')} from other administrators.`;
+    throw cairnError('NOT_APPROVED', { channel: settings.channel, message });
+  }
+  const loss = 'Applying this change adds your signature to it.';
+  await confirm(session, { loss, word: settings.channel, yes: input.yes || input.dryRun === true });
+  return all;
 }
 
 /** Applies a change. Fails if the settings have changed since the file was written. */
 async function apply(
   change: ChangeFile,
   channel: ChannelClient,
+  connection: Connection,
   input: ChannelInput,
   session: CommandSession,
 ): Promise<Result> {
   const { dryRun, force } = input;
-  const before = await channel.configuration();
+  const { clusterDir } = session;
   const { settledBy, settings } = change;
-  const approvals = allApprovals(change, before, input, session);
+  const before = await channel.configuration();
+  const approvals = await approvalsToSend(change, before, input, session);
   const options = { settledBy, approvals, dryRun, force };
-  const sent = await configureIfChanged(channel, settings, options);
-  if (sent.receipt !== null && !input.detach) {
+  const sent = await configureIfChanged(channel, settings, options, clusterDir);
+  const result = changeResult(input, before.config, settings, sent);
+  if (sent.receipt === null) return result;
+  // Another organization may have written the file, or the orderer may have restarted since.
+  for (const name of organizationOf(clusterDir) === null
+    ? []
+    : addedMembers(before.config, settings)) {
+    if (isForeignOrderer(clusterDir, name)) continue;
+    await announceTo(name, channel, connection).catch((error: unknown) =>
+      session.terminal.note(
+        `cairn: ${describeFailure(error).message} Then run "cairn channel join".`,
+      ),
+    );
+  }
+  const joins = describeForeignJoins(clusterDir, before.config, settings);
+  if (!input.detach && joins.length === 0) {
     await waitForMembership(channel, observerOf(session), sent.receipt.block);
   }
-  return changeResult(input, before.config, settings, sent);
-}
-
-function merged(given: readonly Approval[], added: readonly Approval[]): readonly Approval[] {
-  const keys = added.map(({ key }) => key);
-  return [...given.filter(({ key }) => !keys.includes(key)), ...added].sort(byKey);
+  const added = approvals.filter(({ key }) => !change.approvals.some((each) => each.key === key));
+  const deletion = `To delete your copies of the blocks, run "cairn channel remove -c ${channel.name}".`;
+  const notes = [
+    ...added.map(({ key }) => `Signed as ${key}.`),
+    ...joins,
+    ...(settings.removed ? [deletion] : []),
+  ];
+  return { ...result, notes };
 }
 
 const isNotApproved = (error: unknown): error is CairnError =>
@@ -146,9 +221,9 @@ const isNotApproved = (error: unknown): error is CairnError =>
 
 export async function applyConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const change = readChangeFile(requireFile(input));
-  return await onChannel(input, change.settings.channel, session, async (channel) => {
+  return await onChannel(input, change.settings.channel, session, async (channel, connection) => {
     try {
-      return await apply(change, channel, input, session);
+      return await apply(change, channel, connection, input, session);
     } catch (error) {
       if (!isNotApproved(error)) throw error;
       const sign = `"cairn channel config sign -f ${input.file}"`;
@@ -158,13 +233,30 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
   });
 }
 
+function validApprovals(change: ChangeFile): Approval[] {
+  const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
+  return change.approvals.filter((approval) => !outdated.includes(approval));
+}
+
 export async function diffConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
-  const { settings } = readChangeFile(requireFile(input));
+  const file = requireFile(input);
+  const change = readChangeFile(file);
+  const { settings } = change;
   return await onChannel(input, settings.channel, session, (channel) =>
-    showConfiguration(channel, ({ config }) => {
-      const differences = differencesOf(config, settings);
-      const text = differences.length === 0 ? 'No differences.' : differences;
-      return { json: { differences }, text };
+    showConfiguration(channel, ({ config, settledBy }) => {
+      const { effects, notes, json } = reviewChange(
+        session.clusterDir,
+        config,
+        settings,
+        validApprovals(change),
+      );
+      const isStale = settledBy !== change.settledBy;
+      const stale = `${file} is stale: the settings of ${channel.name} have changed since it was written.`;
+      return {
+        json: { differences: differencesOf(config, settings), isStale, ...json },
+        text: effects.length === 0 ? 'No differences.' : effects,
+        notes: isStale ? [stale] : notes,
+      };
     }),
   );
 }
@@ -172,16 +264,17 @@ export async function diffConfig(input: ChannelInput, session: CommandSession): 
 /** The timeout is short because signing also works offline. */
 const DIFF_TIMEOUT_MS = 2_000;
 
-async function signedDifferences(
+/** Returns the settings that the change is based on, or null if they are unavailable. */
+async function readBaseSettings(
   { settings, settledBy }: ChangeFile,
   input: ChannelInput,
   session: CommandSession,
-): Promise<string[] | null> {
+): Promise<ChannelSettings | null> {
   const timeoutMs = Math.min(input.timeoutMs, DIFF_TIMEOUT_MS);
   try {
     return await onChannel({ ...input, timeoutMs }, settings.channel, session, async (channel) => {
       const before = await channel.configuration();
-      if (before.settledBy === settledBy) return differencesOf(before.config, settings);
+      if (before.settledBy === settledBy) return before.config;
       // Without a leader, the orderer may be the one that is out of date.
       if (!before.confirmed) return null;
       throw cairnError('CONFIG_STALE', { channel: settings.channel });
@@ -193,34 +286,51 @@ async function signedDifferences(
   }
 }
 
+export function requireSigners(input: ChannelInput, { clusterDir }: CommandSession): Signer[] {
+  const signers = loadSigners(input, clusterDir);
+  if (signers.length > 0) return signers;
+  throw usageError('--sign-with is missing: specify the seed file of an administrator.');
+}
+
+export function signedResult(
+  file: string,
+  signers: readonly Signer[],
+  approvals: readonly Approval[],
+  { effects, notes, json }: Review,
+  fields: object,
+): Result {
+  const done = `${tick} Signed as ${signers.map(keyOf).join(', ')}: ${file} has ${formatCount(approvals.length, 'signature')}.`;
+  return {
+    json: { file, approvals, ...json, ...fields },
+    text: [...indented(effects), done],
+    notes,
+  };
+}
+
 /** Adds the local signatures to the file, and drops any that predate the last edit. */
 export async function signConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const file = requireFile(input);
   const change = readChangeFile(file);
-  const signers = loadSigners(input, session.clusterDir);
-  if (signers.length === 0)
-    throw usageError('--sign-with is missing: specify the seed file of an administrator.');
-  const differences = await signedDifferences(change, input, session);
-  const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
-  const given = change.approvals.filter((approval) => !outdated.includes(approval));
-  const approvals = merged(given, signApprovals(signers, change, change.settings));
+  const { settings } = change;
+  const signers = requireSigners(input, session);
+  const base = await readBaseSettings(change, input, session);
+  const approvals = mergeApprovals(
+    validApprovals(change),
+    signApprovals(signers, change, settings),
+  );
+  const review = reviewChange(session.clusterDir, base ?? settings, settings, approvals);
   writeOutput(file, formatChangeFile({ ...change, approvals }));
-  const dropped = outdated.filter((old) => !approvals.some(({ key }) => key === old.key));
-  const unknown = `The current settings are unavailable, so the differences cannot be shown. Review ${file} yourself.`;
-  const keys = signers.map(keyOf).join(', ');
-  return {
-    json: { file, approvals, differences },
-    text: [
-      ...(differences ?? []).map((line) => `  ${line}`),
-      `${tick} Signed as ${keys}: ${file} has ${formatCount(approvals.length, 'signature')}.`,
-    ],
-    notes: [
-      ...(differences === null ? [unknown] : []),
-      ...dropped.map(
-        ({ key }) => `The change was edited after ${key} signed it, so that signature was dropped.`,
-      ),
-    ],
-  };
+  const dropped = change.approvals.filter((old) => !approvals.some(({ key }) => key === old.key));
+  const unknown = `The current settings are unavailable, so the differences cannot be shown, and signatures were counted against the file's own policy. Review ${file} yourself.`;
+  const notes = [
+    ...review.notes,
+    ...(base === null ? [unknown] : []),
+    ...dropped.map(
+      ({ key }) => `The change was edited after ${key} signed it, so that signature was dropped.`,
+    ),
+  ];
+  const differences = base && differencesOf(base, settings);
+  return signedResult(file, signers, approvals, { ...review, notes }, { differences });
 }
 
 export async function editConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
@@ -236,10 +346,20 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
     whatToDo: (path: string) => `apply it with "cairn channel config apply -f ${path}"`,
   };
   return await editUntilAccepted(session, file, (path, edited) =>
-    onChannel(input, name, session, async (channel) => {
+    onChannel(input, name, session, async (channel, connection) => {
       const change = parseChange(path, edited);
+      if (typeof input.out === 'string') {
+        const saved = { file: input.out, approvals: allApprovals(change, before, input, session) };
+        writeOutput(saved.file, formatChangeFile({ ...change, approvals: saved.approvals }));
+        return savedFileResult(
+          session,
+          saved.file,
+          reviewChange(session.clusterDir, before.config, change.settings, saved.approvals),
+        );
+      }
       try {
-        return await apply(change, channel, input, session);
+        // The user wrote this change, so signing it needs no confirmation.
+        return await apply(change, channel, connection, { ...input, yes: true }, session);
       } catch (error) {
         if (!isNotApproved(error)) throw error;
         // An earlier change may still be collecting signatures.
@@ -277,7 +397,9 @@ async function changeSettings(
 ): Promise<Result> {
   return await onChannel(input, channelIn(input), session, async (channel) => {
     const sent = await sendChange(channel, change, input, session.clusterDir);
-    if (sent.keptIn !== undefined) return savedChangeResult(session, sent.keptIn);
-    return changeResult(input, sent.before.config, sent.settings, sent);
+    return (
+      savedChangeResult(session, session.clusterDir, sent) ??
+      changeResult(input, sent.before.config, sent.settings, sent)
+    );
   });
 }

@@ -2,21 +2,23 @@
  * `cairn channel remove`: commits a final config block, then has every orderer delete its data.
  * Deletion waits until all members know about the removal, because a member that was down can learn
  * of the removal only from members that still have the channel. The orderers' replies show which
- * steps remain, so the command is safe to repeat.
+ * steps remain, so the command is safe to repeat. An organization deletes only its own copies.
  */
 import { askOrderer, leaveChannel } from '@cairn/client';
 import {
   type Connection,
   deleteCopy,
   findChannelCopies,
+  isForeignOrderer,
   isRemovedHere,
   markChannelRemoved,
+  organizationOf,
   removedId,
   sendChange,
   setChannelListed,
 } from '@cairn/cluster';
 import type { Result, Session } from '@cairn/command';
-import { savedChangeResult } from '@cairn/command/change-command';
+import { dryRunNotes, savedChangeResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
 import { withAdministration } from '@cairn/command/connection';
 import { tick } from '@cairn/command/present';
@@ -24,18 +26,14 @@ import { formatCount, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
 import { type ChannelInput, channelIn } from './config.ts';
 
-export interface RemoveInput extends ChannelInput {
-  readonly yes: boolean;
-}
-
 interface Removal {
   readonly channel: string;
-  readonly input: RemoveInput;
+  readonly input: ChannelInput;
   readonly session: Session;
   readonly connection: Connection;
 }
 
-export async function removeChannel(input: RemoveInput, session: Session): Promise<Result> {
+export async function removeChannel(input: ChannelInput, session: Session): Promise<Result> {
   const channel = channelIn(input);
   return await withAdministration(input, session, (connection) =>
     remove({ channel, input, session, connection }),
@@ -54,16 +52,24 @@ async function remove(removal: Removal): Promise<Result> {
       message: `No responding orderer has a channel named ${channel}. Run "cairn channel list" to list the channels.`,
     });
   }
-  const names = holders.map(({ orderer }) => orderer);
+  const isShared = organizationOf(clusterDir) !== null;
+  const ownOf = (all: readonly string[]) =>
+    all.filter((name) => !isForeignOrderer(clusterDir, name));
+  const names = ownOf(holders.map(({ orderer }) => orderer));
+  const confirmRemaining = async (): Promise<void> => {
+    const loss = `${channel} was already removed. Its remaining blocks on ${names.join(', ')} will be deleted.`;
+    if (names.length > 0) await confirm(session, { loss, word: channel, yes });
+  };
   // The members have deleted the channel. Only orderers that missed the removal still have it.
   if (stale.length === holders.length) {
     const withheld = resultWithoutDeleting(removal);
     if (withheld !== null) return withheld;
     if (!stale.every(({ channelId }) => channelId === removedId(clusterDir, channel))) {
-      const loss = `${channel} was already removed. Its remaining blocks on ${names.join(', ')} will be deleted.`;
-      await confirm(session, { loss, word: channel, yes });
+      await confirmRemaining();
     }
-    return await deleteAll(removal, names, stale);
+    const result = await deleteAll(removal, names, stale);
+    if (isShared) await forgetChannel(removal);
+    return result;
   }
   const before = await client.channel(channel).configuration();
   const members = before.config.members.map(({ name }) => `${name}`);
@@ -73,29 +79,36 @@ async function remove(removal: Removal): Promise<Result> {
       const { archivedHeight } = await client.channel(channel).info();
       const rest = `To archive the latest blocks first, run "cairn archive -c ${channel} --to DIRECTORY --once".`;
       const loss =
-        `${formatCount(height, 'block')} of ${channel} will be deleted on ${members.join(', ')}. This cannot be undone.` +
+        `${formatCount(height, 'block')} of ${channel} will be deleted on ${ownOf(members).join(', ')}. This cannot be undone.` +
         (archivedHeight === undefined ? '' : ` ${rest}`);
       await confirm(session, { loss, word: channel, yes });
     }
-    const { keptIn } = await sendChange(
+    const sent = await sendChange(
       client.channel(channel),
       (settings) => ({ ...settings, removed: true }),
       input,
       clusterDir,
     );
-    if (keptIn !== undefined) return savedChangeResult(session, keptIn);
+    const saved = savedChangeResult(session, clusterDir, sent);
+    if (saved !== null) return saved;
+    if (dryRun) return { ...resultOf(removal, 'would be removed'), notes: dryRunNotes(sent) };
+  } else if (isShared && resultWithoutDeleting(removal) === null) {
+    // The other organizations may have decided the removal without this one.
+    await confirmRemaining();
   }
-  if (!dryRun && input.out === undefined) {
-    markChannelRemoved(clusterDir, channel);
-    await setChannelListed(clusterDir, channel, false);
-  }
+  if (!dryRun && input.out === undefined) await forgetChannel(removal);
   const withheld = resultWithoutDeleting(removal);
   if (withheld !== null) return withheld;
   // A member that was still waiting for its invitation never learns of the removal.
   const { stale: unaware } = await findChannelCopies(channel, connection);
   const reachable = members.filter((name) => !unaware.some(({ orderer }) => orderer === name));
   await waitUntilKnown(removal, reachable);
-  return await deleteAll(removal, [...new Set([...members, ...names])], unaware);
+  return await deleteAll(removal, [...new Set([...ownOf(members), ...names])], unaware);
+}
+
+async function forgetChannel({ channel, connection: { clusterDir } }: Removal): Promise<void> {
+  markChannelRemoved(clusterDir, channel);
+  await setChannelListed(clusterDir, channel, false);
 }
 
 /** Returns the result if an option forbids deleting blocks, however far an earlier run got. */
@@ -148,7 +161,7 @@ async function deleteAll(
       const answer =
         copy === undefined
           ? await leaveChannel(name, channel, connection)
-          : await deleteCopy(copy, input, connection);
+          : await deleteCopy(copy, { ...input, removesChannel: true }, connection);
       if (answer !== null) return [name];
       terminal.note(`${name} did not respond.`);
     } catch (error) {

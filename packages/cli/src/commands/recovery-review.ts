@@ -1,0 +1,88 @@
+/**
+ * Shows a signer what a recovery would keep and lose. The survivor's replies are unsigned, so its
+ * latest block is compared with the copies on the signer's own orderers.
+ */
+import { type Connection, readClusterFile, readOwnCopy } from '@cairn/cluster';
+import { type Review, reviewSignatures } from '@cairn/command/review';
+import type { Approval } from '@cairn/ledger';
+import { formatCount } from '@cairn/toolkit';
+import { CairnError, type RecoverReply } from '@cairn/transport';
+
+export interface Recovery {
+  readonly channel: string;
+  readonly survivors: readonly RecoverReply[];
+  readonly chosen: RecoverReply;
+  /** The responding orderers that have blocks beyond those of `chosen`, even in a damaged copy. */
+  readonly abandoned: readonly { readonly orderer: string; readonly blocks: number }[];
+  /** Whether no other orderer is known to the channel or to the cluster. */
+  readonly isAlone: boolean;
+}
+
+/** Returns whether `holder` serves the latest block of `copy`. Only committed blocks are served. */
+async function servesLatestBlock(
+  holder: RecoverReply,
+  { channel, channelId, blocks, hash }: RecoverReply,
+  { client, timeoutMs }: Connection,
+): Promise<boolean> {
+  try {
+    // The hash covers the block's number and predecessor, so a match needs no signature check.
+    const reader = client.channel(channel, { channelId, verify: false });
+    return (
+      (await reader.blockOf(holder.orderer, blocks - 1, { timeoutMs, waitMs: 0 })).hash === hash
+    );
+  } catch (error) {
+    if (error instanceof CairnError) return false;
+    throw error;
+  }
+}
+
+/** Returns how the survivor's copy relates to one of the signer's, or null if that is unknown. */
+async function compareCopies(
+  own: RecoverReply,
+  chosen: RecoverReply,
+  connection: Connection,
+): Promise<string | null> {
+  if (own.hash === chosen.hash) return `Your orderer ${own.orderer} has the same latest block.`;
+  if (await servesLatestBlock(own, chosen, connection)) {
+    return `Your orderer ${own.orderer} has that block, and later ones that will be lost.`;
+  }
+  const isAhead =
+    own.blocks < chosen.blocks &&
+    (await servesLatestBlock(chosen, own, connection)) &&
+    (await servesLatestBlock(chosen, chosen, connection));
+  return isAhead
+    ? `${chosen.orderer} has the latest block of your orderer ${own.orderer}, and later ones.`
+    : null;
+}
+
+export async function reviewRecovery(
+  { channel, chosen, survivors, abandoned }: Recovery,
+  approvals: readonly Approval[],
+  connection: Connection,
+): Promise<Review> {
+  const { clusterDir } = connection;
+  const effects = [
+    `${chosen.orderer} will continue as the only voter in ${channel}, after block ${chosen.blocks - 1} (${chosen.hash}).`,
+  ];
+  const warnings = abandoned.map(
+    ({ orderer, blocks }) =>
+      `This recovery loses ${formatCount(blocks, 'block')} that ${orderer} has, starting with block ${chosen.blocks}.`,
+  );
+  const names = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const copies = survivors.filter(({ orderer }) => names.includes(orderer));
+  for (const own of copies) {
+    const relation = await compareCopies(own, chosen, connection);
+    if (relation !== null) effects.push(relation);
+    else
+      warnings.push(
+        `Your orderer ${own.orderer} has ${formatCount(own.blocks, 'block')}, and some may be lost: the two copies differ, or end with uncommitted blocks that cannot be compared.`,
+      );
+  }
+  if (copies.length === 0) {
+    warnings.push(
+      `None of your orderers responded with a copy of ${channel}. Compare the block number with your latest receipt: any later blocks will be lost.`,
+    );
+  }
+  const { config } = await readOwnCopy(chosen, connection);
+  return { effects, ...reviewSignatures(clusterDir, [config, config], approvals, warnings) };
+}

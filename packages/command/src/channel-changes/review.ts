@@ -1,0 +1,73 @@
+/** Shows a signer what a change file would do, whose signatures it has, and how many are missing. */
+import {
+  type ClusterDirectory,
+  describeKey,
+  governanceWarnings,
+  knownOrganizations,
+} from '@cairn/cluster';
+import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
+import { formatCount } from '@cairn/toolkit';
+import { warningLine } from '../terminal.ts';
+import { differencesOf } from './differences.ts';
+
+export interface Review {
+  /** The effect of the file, one line for each setting. */
+  readonly effects: readonly string[];
+  /** The signatures and the warnings. */
+  readonly notes: readonly string[];
+  readonly json: {
+    readonly signedBy: readonly string[];
+    /** The number of further signatures that the least satisfied policy needs. */
+    readonly missing: number;
+    readonly warnings: readonly string[];
+  };
+}
+
+/** `approvals` must be valid. A change to the administrators has to satisfy both policies. */
+export function reviewSignatures(
+  clusterDir: ClusterDirectory,
+  [before, after]: readonly [ChannelSettings, ChannelSettings],
+  approvals: readonly Approval[],
+  warnings: readonly string[],
+): Omit<Review, 'effects'> {
+  const organizations = knownOrganizations(clusterDir);
+  const signedBy = approvals.map(({ key }) => key);
+  const approvers = approversOf(before, after);
+  const keyLines = [...new Set([...signedBy, ...approvers])].map((key) => {
+    const state = signedBy.includes(key) ? 'signed    ' : 'not signed';
+    const remark = approvers.includes(key) ? '' : ', which is not an administrator';
+    return `  ${state}  ${describeKey(organizations, key)}${remark}`;
+  });
+  const [current, next] = [before.policies.admins, after.policies.admins];
+  const isNew = next?.required !== current?.required || `${next?.keys}` !== `${current?.keys}`;
+  const counts = [current, isNew ? next : undefined].flatMap((policy) => {
+    if (policy === undefined) return [];
+    const { keys, required } = policy;
+    const missing = Math.max(0, required - keys.filter((key) => signedBy.includes(key)).length);
+    const which = policy === current ? 'current' : 'new';
+    const line = `  The ${which} policy requires ${formatCount(required, 'signature')}: ${missing || 'none'} missing.`;
+    return [{ missing, line }];
+  });
+  return {
+    notes: [...keyLines, ...counts.map(({ line }) => line), ...warnings.map(warningLine)],
+    json: { signedBy, missing: Math.max(0, ...counts.map(({ missing }) => missing)), warnings },
+  };
+}
+
+export function reviewChange(
+  clusterDir: ClusterDirectory,
+  before: ChannelSettings,
+  after: ChannelSettings,
+  approvals: readonly Approval[],
+): Review {
+  const organizations = knownOrganizations(clusterDir);
+  const effects = differencesOf(before, after).map((line) =>
+    line.replace(/\bU[A-Z2-7]{55}\b/g, (key) => describeKey(organizations, key)),
+  );
+  const warnings = after.removed
+    ? [`This change permanently removes ${after.channel}, and lets its members delete the blocks.`]
+    : governanceWarnings(organizations, after);
+  return { effects, ...reviewSignatures(clusterDir, [before, after], approvals, warnings) };
+}
+
+export const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
