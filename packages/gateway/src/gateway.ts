@@ -263,7 +263,7 @@ function addRoute(
     const found = users.identify(authorization, env.caller.arrivedAtMs);
     const identity = found instanceof Promise ? await found : found;
     const request = routeRequest(req, env, 'error' in identity ? nobody : identity);
-    recorder.began(env, route, request);
+    const slot = recorder.began(env, route, request);
     const denial = denialOf(identity, channel);
     let response = denial ?? (await handleRoute(route, context, request, req.method));
     // A read can wait for a block that is committed after its user was removed.
@@ -272,7 +272,7 @@ function addRoute(
       if (lateDenial !== null) await response.body?.cancel();
       response = lateDenial ?? response;
     }
-    return recorder.answered(env, response, route, request);
+    return recorder.answered(env, response, route, request, slot);
   });
 }
 

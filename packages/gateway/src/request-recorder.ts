@@ -42,8 +42,12 @@ export class RequestRecorder {
   /** The number of responses by operation and status. */
   readonly counts = new Map<string, Map<number, number>>();
   readonly #patterns: readonly (readonly [Route, RegExp])[];
-  /** The submissions in progress, as they would be logged if the process stopped now. */
-  readonly #unanswered = new Map<RouteRequest | undefined, AnsweredRequest>();
+  /**
+   * The submissions in progress, as they would be logged if the process stopped now. This is not a
+   * Map, whose discarded tables keep finished requests alive and double the cost of collection.
+   */
+  readonly #unanswered: (AnsweredRequest | null)[] = [];
+  readonly #freeSlots: number[] = [];
   #file: AccessLogFile | null;
   readonly #logsReads: boolean;
 
@@ -71,10 +75,13 @@ export class RequestRecorder {
     this.#record({ route, incoming, address, channel: pattern?.exec(url)?.[1], status, reply });
   }
 
-  began({ incoming }: Bindings, route: Route, request: RouteRequest): void {
-    if (this.#file === null || route.method !== 'POST') return;
+  /** Returns the slot to pass to `answered`. */
+  began({ incoming }: Bindings, route: Route, request: RouteRequest): number | undefined {
+    if (this.#file === null || route.method !== 'POST') return undefined;
     const { address } = request.caller;
-    this.#unanswered.set(request, { route, incoming, address, request, status: CALLER_GONE });
+    const slot = this.#freeSlots.pop() ?? this.#unanswered.length;
+    this.#unanswered[slot] = { route, incoming, address, request, status: CALLER_GONE };
+    return slot;
   }
 
   /** Returns `response`. */
@@ -83,16 +90,20 @@ export class RequestRecorder {
     response: JsonResponse,
     route?: Route,
     request?: RouteRequest,
+    slot?: number,
   ): Response {
     const { status, value: reply } = response;
-    this.#unanswered.delete(request);
+    if (slot !== undefined) {
+      this.#unanswered[slot] = null;
+      this.#freeSlots.push(slot);
+    }
     this.#record({ route, incoming, address, request, status, reply });
     return response;
   }
 
   /** Logs the submissions that a shutdown interrupted, because they may still be committed. */
   async close(): Promise<void> {
-    for (const unanswered of this.#unanswered.values()) this.#record(unanswered);
+    for (const unanswered of this.#unanswered) if (unanswered) this.#record(unanswered);
     const file = this.#file;
     this.#file = null;
     await file?.close();
@@ -130,13 +141,14 @@ function lineOf(answered: AnsweredRequest, operation: string): string {
   const listed = isWrite ? (reply.outcomes ?? reply.receipts) : undefined;
   // A rejected atomic batch reports only its first id, and a disconnected caller gets no reply.
   const ownIds = isWrite && reply.id !== undefined && ids.length <= 1 ? [reply.id] : ids;
-  const results: Result[] = listed ?? ownIds.map((id) => ({ ...reply, id }));
-  const transactions = results.map((result) => ({
-    id: result.id?.slice(0, ID_LENGTH_MAX),
+  const describe = (result: Result, id = result.id) => ({
+    id: id?.slice(0, ID_LENGTH_MAX),
     outcome: outcomeOf(result, status, true),
     block: result.block,
     code: listed && result.error?.code,
-  }));
+  });
+  const transactions =
+    listed?.map((each) => describe(each)) ?? ownIds.map((id) => describe(reply, id));
   const outcome = transactions[0]?.outcome ?? outcomeOf(reply, status, isWrite);
   const line = JSON.stringify({
     time: new Date().toISOString(),
