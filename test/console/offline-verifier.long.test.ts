@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { checkout } from '../docs/checkout.ts';
 import { ModelChannel } from '../support/model-channel.ts';
 import { chromiumProgram, hasChromium } from '../support/page-bundles.ts';
+import { witnessed } from '../support/witnessed.ts';
 import { violationsIn } from './accessibility.ts';
 import { chooseFile, judgeVectors, vectors } from './proof-form.ts';
 
@@ -75,6 +76,24 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
     expect(await violationsIn(page)).toEqual([]);
     await page.getByLabel('Witness keys').fill('not-a-key');
     await page.locator('.verdict.bad').waitFor();
+    expect(await violationsIn(page)).toEqual([]);
+  }, 60_000);
+
+  test("applies a policy, shows the witnesses' time first, and names a missing witness", async () => {
+    const page = await open();
+    await chooseFile(page, 'Proof', 'payment.tlog-proof', witnessed.backdated);
+    await chooseFile(page, 'Block 0', 'mychannel.genesis', witnessed.genesis);
+    await chooseFile(page, 'Policy', 'audit.policy', witnessed.policy);
+    expect(await page.locator('.report').textContent()).toMatch(
+      /Witnessed before2026-12-27 09:47:43 UTC.*Recorded before2020-.*audit\.policy/,
+    );
+    const margin = { top: '1.5cm', bottom: '1.5cm', left: '1.5cm', right: '1.5cm' };
+    const pdf = (await page.pdf({ format: 'Letter', margin })).toString('latin1');
+    expect(pdf.match(/\/Type \/Page\b/g)).toHaveLength(1);
+    await chooseFile(page, 'Proof', 'partial.tlog-proof', witnessed.withoutQuorum);
+    expect(await page.locator('.report').textContent()).toMatch(
+      /^✗ partial.tlog-proof does not meet the policy.*missing from lite.example\/w\./,
+    );
     expect(await violationsIn(page)).toEqual([]);
   }, 60_000);
 

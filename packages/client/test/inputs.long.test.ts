@@ -241,6 +241,7 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'LightClient now': probe(() => Number(FAR_FUTURE), /^failed STALE/),
   'update maxAgeMs': probe(-1e9, /^failed STALE/),
   'verifyProof witnesses': probe(['no-such-witness'], /^failed/),
+  'verifyProof policy': probe('quorum nobody', /^failed VERIFICATION_FAILED/),
   'verifyProof transaction': probe(
     { id: 'seat@1', payload: 'forged' },
     /^failed VERIFICATION_FAILED/,

@@ -17,16 +17,23 @@ export type ProofVerdict =
   | { readonly kind: 'valid'; readonly proof: VerifiedProof }
   /** The file refers to a different channel, where it may be valid. */
   | { readonly kind: 'elsewhere'; readonly why: string; readonly channelId: string }
-  /** `unchecked` means that block 0 or the trusted state is unusable. */
-  | { readonly kind: 'false' | 'damaged' | 'no proof' | 'unchecked'; readonly why: string };
+  /**
+   * `unchecked` means that block 0, the trusted state or the policy is unusable. `unwitnessed` means
+   * that the voters signed the proof, but the policy is not met.
+   */
+  | {
+      readonly kind: 'false' | 'damaged' | 'no proof' | 'unchecked' | 'unwitnessed';
+      readonly why: string;
+    };
 
 export interface TrustAnchors {
   readonly genesis: Uint8Array;
   readonly state?: string | undefined;
   readonly witnesses?: readonly string[];
+  readonly policy?: string | undefined;
 }
 
-export type FileKind = 'proof' | 'genesis' | 'state';
+export type FileKind = 'proof' | 'genesis' | 'state' | 'policy';
 
 /** Larger than any valid proof. */
 export const PROOF_BYTES_MAX = 32 * 1024 * 1024;
@@ -74,9 +81,11 @@ export function genesisIn(bytes: Uint8Array): Uint8Array {
 /** Detects the kind of a file from its content, because users can easily mix up the files. */
 export function kindOf(bytes: Uint8Array): FileKind | null {
   if (genesisIn(bytes)[0] === FIRST_BYTE_OF_BLOCKS) return 'genesis';
-  const text = textIn(bytes);
+  // The comments of a policy can mention anything.
+  const text = textIn(bytes).replace(/^[ \t]*#.*/gm, '');
   if (text.includes(FIRST_LINE)) return 'proof';
-  return text.includes('"configBlock"') ? 'state' : null;
+  if (text.includes('"configBlock"')) return 'state';
+  return /^[ \t]*(log|witness|quorum)[ \t]/m.test(text) ? 'policy' : null;
 }
 
 /**
@@ -84,21 +93,28 @@ export function kindOf(bytes: Uint8Array): FileKind | null {
  * a failure.
  */
 export function checkProofFile(text: string, anchors: TrustAnchors): ProofVerdict {
-  const { genesis, state, witnesses = [] } = anchors;
+  const { genesis, state, policy, witnesses = [] } = anchors;
   let channelId: string | null = null;
   try {
     channelId = toHex(trustIn(nobleCrypto, genesis).channelId);
-    const options = { genesis, witnesses, ...(state !== undefined && { state }) };
+    const options = {
+      genesis,
+      witnesses,
+      ...(state !== undefined && { state }),
+      ...(policy !== undefined && { policy }),
+    };
     return { kind: 'valid', proof: verifyProof(text, options) };
   } catch (error) {
     const { cause, message } = error as Error;
     const code = cause instanceof LedgerError ? cause.code : null;
-    if (channelId === null || code === 'BAD_STATE') {
+    if (channelId === null || code === 'BAD_STATE' || code === 'BAD_POLICY') {
       return {
         kind: 'unchecked',
         why: cause instanceof Error && channelId ? sentence(cause.message) : message,
       };
     }
+    if (code === 'POLICY_NOT_MET')
+      return { kind: 'unwitnessed', why: sentence((cause as Error).message) };
     const advice = code === 'OTHER_HISTORY' ? RECOVERY_ADVICE : '';
     return findWrongFile(text, channelId) ?? { kind: 'false', why: message + advice };
   }

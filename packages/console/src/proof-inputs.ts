@@ -42,7 +42,7 @@ export async function openFiles(chosen: Iterable<File>, expected: FileKind): Pro
     return { kind: kindOf(bytes) ?? expected, name, bytes };
   };
   const all = await Promise.all([...chosen].map(read));
-  // Any number of proofs can be verified, but only against one block 0 and one state.
+  // Any number of proofs can be verified, but only against one block 0, state and policy.
   const added = all.filter(
     (file) => file.kind === 'proof' || file === all.find(({ kind }) => kind === file.kind),
   );

@@ -20,6 +20,7 @@ const headlines = {
   damaged: 'was altered or damaged',
   'no proof': 'is not a proof',
   unchecked: 'cannot be verified',
+  unwitnessed: 'does not meet the policy',
   elsewhere: 'belongs to another channel',
 };
 
@@ -28,6 +29,7 @@ export interface Sources {
   readonly proof: string;
   readonly genesis: string;
   readonly state: string | undefined;
+  readonly policy: string | undefined;
 }
 
 export function ProofReport(props: {
@@ -90,14 +92,20 @@ function PrintedPayload({ payload }: { readonly payload: Uint8Array }) {
 
 function factsOf(proof: VerifiedProof, sources: Sources): readonly (Field | false)[] {
   const { block, index, timestampMs, existedAtMs, author, payload, voters, witnesses } = proof;
+  const { witnessedAtMs } = proof;
   const names = (signers: typeof voters) =>
     namesText(signers.map(({ name }) => name.replace(/^cairn\//, '')));
   return [
     ['Position', `transaction ${numberText(index)} of block ${numberText(block)}`],
+    witnessedAtMs !== null && [
+      'Witnessed before',
+      timeText(witnessedAtMs, 0),
+      'by the clocks of the witnesses',
+    ],
     existedAtMs !== null && [
       'Recorded before',
       timeText(existedAtMs, 0),
-      'by the clocks of a majority of the signers',
+      'by the clocks of a majority of the voters',
     ],
     ['Block time', timeText(timestampMs, 0), 'according to a single server, and not proved'],
     ['Signed by', names(voters) || 'nobody', 'the servers that keep this ledger, called voters'],
@@ -109,7 +117,7 @@ function factsOf(proof: VerifiedProof, sources: Sources): readonly (Field | fals
   ];
 }
 
-function assumptionsOf({ restsOn, witnesses }: VerifiedProof, { state }: Sources) {
+function assumptionsOf({ restsOn, witnessedAtMs }: VerifiedProof, { state, policy }: Sources) {
   const assumptions: readonly (readonly [claim: string, advice: string] | false)[] = [
     [
       'The channel id is the right one.',
@@ -127,7 +135,11 @@ function assumptionsOf({ restsOn, witnesses }: VerifiedProof, { state }: Sources
           : 'Keys that were replaced before the trusted state do not count.'
       }`,
     ],
-    witnesses.length === 0
+    policy !== undefined && [
+      'The policy is your own.',
+      'It decides which history and which witnesses count, so never take it from the sender of a proof.',
+    ],
+    witnessedAtMs === null
       ? [
           'Everyone is shown the same ledger.',
           'A majority of the voters could sign a second version. The key of an independent witness would guard against that.',

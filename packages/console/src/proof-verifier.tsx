@@ -21,6 +21,10 @@ const slots: Readonly<Record<FileKind, readonly [label: string, help: string]>> 
     'Trusted state (optional)',
     'A .state file from an administrator. It lists the current keys, so that replaced keys cannot forge a proof.',
   ],
+  policy: [
+    'Policy (optional)',
+    "Your own .policy file, never the sender's. It lists the outside witnesses that must have signed.",
+  ],
 };
 
 interface VerifierProps {
@@ -34,17 +38,19 @@ export function ProofVerifier({ defaultGenesis, noteOn }: VerifierProps) {
   const { files, witnessKeys } = useProofInputs();
   const genesis = files.find(({ kind }) => kind === 'genesis') ?? defaultGenesis;
   const state = files.find(({ kind }) => kind === 'state');
+  const policy = files.find(({ kind }) => kind === 'policy');
   const proofs = files.filter(({ kind }) => kind === 'proof');
   const reports = useMemo(() => {
     if (genesis === undefined) return [];
     const anchors = {
       genesis: genesisIn(genesis.bytes),
       state: state && textIn(state.bytes),
+      policy: policy && textIn(policy.bytes),
       witnesses: witnessKeys.match(/[^\s,]+/g) ?? [],
     };
     return proofs.map(({ name, bytes }) => ({
       verdict: checkProofFile(textIn(bytes), anchors),
-      sources: { proof: name, genesis: genesis.name, state: state?.name },
+      sources: { proof: name, genesis: genesis.name, state: state?.name, policy: policy?.name },
     }));
   }, [files, genesis, witnessKeys]);
   return (
@@ -55,6 +61,7 @@ export function ProofVerifier({ defaultGenesis, noteOn }: VerifierProps) {
           <Slot kind="proof" files={files} />
           <Slot kind="genesis" files={files} fallback={defaultGenesis?.name} />
           <Slot kind="state" files={files} />
+          <Slot kind="policy" files={files} />
         </div>
         <label class="witnesses">
           Witness keys (optional)

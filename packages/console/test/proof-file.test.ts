@@ -10,6 +10,7 @@ import {
   signatureTypes,
 } from '@cairn/ledger';
 import { answersOf, firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
+import { witnessed } from '@cairn/test/support/witnessed';
 import { expect, test } from 'vitest';
 import { checkProofFile, genesisIn, kindOf, textIn } from '../src/proof-file.ts';
 
@@ -132,4 +133,17 @@ test("a witness's signature is reported if present, and required if its key is g
   );
   const line = `\u2014 ${name} ${Buffer.concat([keyId, signature]).toString('base64')}\n`;
   expect(checkProofFile(proof + line, anchors)).toMatchObject({ proof: { witnesses: [{ name }] } });
+});
+
+test('a policy from Windows is recognized and applied, and its faults are not blamed on the proof', () => {
+  const text = `\ufeff# For c2sp.org/tlog-proof@v1\n${witnessed.policy}`.replaceAll('\n', '\r\n');
+  const bytes = Buffer.from(text, 'utf16le');
+  expect(kindOf(bytes)).toBe('policy');
+  const anchors = { genesis: witnessed.genesis, policy: textIn(bytes) };
+  expect(checkProofFile(witnessed.proof, anchors).kind).toBe('valid');
+  expect(checkProofFile(witnessed.withoutQuorum, anchors).kind).toBe('unwitnessed');
+  expect(checkProofFile(witnessed.proof, { ...anchors, policy: '' })).toEqual({
+    kind: 'unchecked',
+    why: expect.stringMatching(/^The policy is not valid: line 1: /),
+  });
 });

@@ -3,7 +3,9 @@ import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/v
 import { type Result, shellWord } from '@cairn/command';
 import {
   genesisSourceOf,
+  policyFileError,
   readGenesis,
+  readPolicy,
   requireKind,
   stateIn,
   type TrustInput,
@@ -25,6 +27,7 @@ export interface ProofInput extends TrustInput {
   readonly dir: string;
   readonly signatures?: number | undefined;
   readonly witnesses?: readonly string[] | undefined;
+  readonly policy?: string | undefined;
 }
 
 /** The channel name comes from an untrusted proof, so it is echoed only if it is shell-safe. */
@@ -42,7 +45,7 @@ function explained(
   error: unknown,
   path: string,
   proof: string,
-  { state, signatures }: ProofInput,
+  { state, signatures, policy }: ProofInput,
 ): unknown {
   if (!(error instanceof Error && error.cause instanceof LedgerError)) return error;
   const { message, cause } = error;
@@ -53,6 +56,8 @@ function explained(
       return verificationFailed(
         `${message} If the channel was recovered, ask an administrator for the latest output of "cairn channel info --state" and pass it with --state.`,
       );
+    case 'BAD_POLICY':
+      return policyFileError(policy!, cause);
     case 'OLD_KEYS': {
       const files = `--state ${shellWord(state ?? 'FILE')} --out ${shellWord(path)}`;
       return verificationFailed(
@@ -80,13 +85,17 @@ function explained(
 }
 
 export function verifyProofFile(path: string, input: ProofInput): Result {
-  const { genesis, signatures, witnesses = [] } = input;
+  const { genesis, signatures, witnesses = [], policy } = input;
   requireKind(path, 'proof');
   const proof = readTextOrFail(path);
   if (genesis === undefined) throw genesisMissing(proof, input.dir);
   const state = stateIn(input.state);
   const options = { genesis: readGenesis(genesis).bytes, witnesses, crypto: nodeCrypto };
-  const given = { ...(signatures !== undefined && { signatures }), ...(state && { state }) };
+  const given = {
+    ...(signatures !== undefined && { signatures }),
+    ...(state && { state }),
+    ...(policy !== undefined && { policy: readPolicy(policy).text }),
+  };
   let found: VerifiedProof;
   try {
     found = verifyProof(proof, { ...options, ...given });
@@ -95,7 +104,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   }
   const { id, index, block, channel } = found;
   const payload = Buffer.from(found.payload).toString('base64');
-  const facts = factsOf(found).map(
+  const facts = factsOf(found, policy).map(
     ([name, value]) => `  ${name.padEnd(COLUMN)}${value.replaceAll('\n', `\n${INDENT}`)}`,
   );
   return {
@@ -131,14 +140,19 @@ export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array) {
 const COLUMN = 12;
 const INDENT = ' '.repeat(2 + COLUMN);
 
-function factsOf(proof: VerifiedProof): readonly (readonly [name: string, value: string])[] {
+function factsOf(
+  proof: VerifiedProof,
+  policy?: string,
+): (readonly [name: string, value: string])[] {
   const { payload, author, voters, witnesses, channelId } = proof;
   const names = [...voters, ...witnesses].map(({ name }) => name.replace(/^cairn\//, ''));
+  const caveat = proof.witnessedAtMs === null ? ', but without relying on an outside witness' : '';
   return [
     ['payload', payloadText(payload)],
     ...(author === null ? [] : [['author', author] as const]),
     ['time', timeText(proof)],
     ['signed by', names.join(', ') || 'nobody'],
+    ...(policy === undefined ? [] : [['policy', `${policy} is met${caveat}`] as const]),
     ['based on', basisText(proof)],
     ['channel id', channelId],
   ];
@@ -158,14 +172,21 @@ function payloadText(payload: Uint8Array): string {
 const TOLERANCE_MS = 10_000;
 
 /**
- * Formats the transaction's time. The block timestamp comes from a single orderer, whereas the
- * voters' signatures prove only that the block existed before a certain time.
+ * Formats the transaction's times, starting with the one that the operator can influence least. The
+ * block timestamp comes from a single orderer, whereas signatures prove only that the block existed
+ * before a certain time.
  */
-function timeText({ timestampMs, existedAtMs }: VerifiedProof): string {
-  const dated = `${new Date(timestampMs).toISOString()}, according to a single orderer`;
-  if (existedAtMs === null) return dated;
-  const proved = `before ${new Date(existedAtMs).toISOString()}, by the clocks of the voters`;
-  return timestampMs < existedAtMs + TOLERANCE_MS ? `${proved}\n${dated}` : proved;
+function timeText({ timestampMs, existedAtMs, witnessedAtMs }: VerifiedProof): string {
+  const bounds = Object.entries({ witnesses: witnessedAtMs, voters: existedAtMs });
+  const proved = bounds.flatMap(([signers, timeMs]) =>
+    timeMs === null
+      ? []
+      : `before ${new Date(timeMs).toISOString()}, by the clocks of the ${signers}`,
+  );
+  if (bounds.every(([, timeMs]) => timeMs === null || timestampMs < timeMs + TOLERANCE_MS)) {
+    proved.push(`${new Date(timestampMs).toISOString()}, according to a single orderer`);
+  }
+  return proved.join('\n');
 }
 
 export function verifyEvidenceFile(path: string, input: TrustInput): Result {

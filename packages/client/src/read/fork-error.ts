@@ -29,10 +29,10 @@ const isLedgerError = (error: unknown): error is LedgerError =>
 export function unverified(what: string, error: unknown, channel?: string): unknown {
   if (!isLedgerError(error)) return error;
   const { code, message: why } = error;
-  // These codes indicate a problem with the trusted state, so the message must not blame the data
-  // that was being verified.
-  const isOfState = code === 'OLD_KEYS' || code === 'BAD_STATE';
-  const message = isOfState ? `${why[0]!.toUpperCase()}${why.slice(1)}.` : `${what}: ${why}.`;
+  // These codes indicate a problem with the trusted state or the policy, so the message must not
+  // blame the data that was being verified.
+  const isOfAnchor = code === 'OLD_KEYS' || code === 'BAD_STATE' || code === 'BAD_POLICY';
+  const message = isOfAnchor ? `${why[0]!.toUpperCase()}${why.slice(1)}.` : `${what}: ${why}.`;
   if (!(error instanceof TwoHistoriesError)) {
     return cairnError('VERIFICATION_FAILED', { channel, message }, error);
   }

@@ -56,6 +56,11 @@ export interface VerifyProofOptions {
   /** Witnesses that must all have signed as well. */
   readonly witnesses?: readonly (Witness | string)[];
   /**
+   * The text of a policy file (C2SP `tlog-policy`). One of its log keys and its quorum of witnesses
+   * must have signed as well. Never accept a policy from the sender of the proof.
+   */
+  readonly policy?: string;
+  /**
    * The expected transaction. Pass it if the proof omits the transaction, or to check that it
    * matches.
    */
@@ -74,6 +79,7 @@ export const PROOF_OPTIONS: readonly (keyof VerifyProofOptions)[] = [
   'state',
   'signatures',
   'witnesses',
+  'policy',
   'transaction',
   'crypto',
 ];
@@ -91,6 +97,7 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
     state,
     signatures,
     witnesses = [],
+    policy,
     transaction,
     crypto = nobleCrypto,
   } = Object(options);
@@ -103,11 +110,14 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
     'signatures must be an integer: the number of voters that must have signed',
   );
   requireInput(Array.isArray(witnesses), 'witnesses must be an array of keys');
+  const isText = policy === undefined || typeof policy === 'string';
+  requireInput(isText, 'policy must be the text of a policy file');
   return verified('The proof is not valid', () =>
     checkProof(proof, {
       crypto,
       genesis,
       signatures,
+      policy,
       witnesses: witnesses.map((each: Witness | string) => Object(each).vkey ?? String(each)),
       transaction: transaction && given(transaction),
       state: state == null ? undefined : parseState(crypto, first, state),

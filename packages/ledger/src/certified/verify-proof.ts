@@ -23,11 +23,18 @@ import {
 import {
   type Cosignature,
   type Cosigner,
-  cosignaturesOf,
+  isCosignerName,
   parseOrigin,
   type SignedCheckpoint,
 } from './checkpoint.ts';
 import { parseNoteKey, signatureTypes } from './note.ts';
+import {
+  checkPolicy,
+  type Policy,
+  parsePolicy,
+  quorumTimeS,
+  witnessCosignaturesOf,
+} from './policy.ts';
 import {
   alteredProof,
   type ParsedProof,
@@ -55,6 +62,8 @@ export interface ProofOptions {
   readonly state?: Root | undefined;
   readonly signatures?: number | undefined;
   readonly witnesses?: readonly string[] | undefined;
+  /** The text of a C2SP `tlog-policy`, which applies in addition to the voters' majority. */
+  readonly policy?: string | undefined;
   readonly transaction?: Transaction | undefined;
 }
 
@@ -80,12 +89,18 @@ export interface VerifiedProof {
    * the trusted state's own checkpoint.
    */
   readonly existedAtMs: number | null;
+  /**
+   * A time by which the block existed according to the required witnesses, which the voters cannot
+   * choose. Null if the proof was accepted without relying on an outside witness.
+   */
+  readonly witnessedAtMs: number | null;
   readonly payload: Uint8Array;
   /** The author's key (`U...`) if the transaction has a valid signature; otherwise null. */
   readonly author: string | null;
   /** Number of blocks that the checkpoint covers. */
   readonly height: number;
   readonly voters: readonly ProofSignature[];
+  /** The listed witnesses that have signed. The channel's own orderers are never among them. */
   readonly witnesses: readonly ProofSignature[];
   /**
    * What an attacker would need in order to forge this proof: the signing keys of `keys` voters,
@@ -103,8 +118,9 @@ export const checkProof = (text: string, options: ProofOptions): VerifiedProof |
   attempt(() => check(text, options));
 
 function check(text: string, options: ProofOptions): VerifiedProof {
-  const { crypto, genesis, witnesses = [] } = options;
+  const { crypto, genesis, state } = options;
   const first = orThrow(trustGenesis(crypto, genesis));
+  const policy = options.policy === undefined ? null : orThrow(parsePolicy(crypto, options.policy));
   const proof = orThrow(parseProof(crypto, text));
   const { content, checkpoint } = proof;
   if (content.kind !== 'transaction') {
@@ -113,7 +129,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const { bytes, transaction } = transactionIn(content, options.transaction);
   const place = placeOf(crypto, proof, content, bytes, first);
   const certified = certify(options, first, content.handovers, checkpoint, transaction);
-  const seen = witnessesOf(crypto, proof, witnesses);
+  const trusts = [first, state?.trust ?? first, certified.trust];
   const { id, payload, author } = transaction;
   const isSigned = authorsOf(crypto).isSigned(transaction, first.channelId);
   return {
@@ -126,7 +142,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
     author: author && isSigned ? encodeKey(author) : null,
     height: checkpoint.size,
     voters: certified.cosignatures.map(signatureOf),
-    witnesses: seen.map(signatureOf),
+    ...checkWitnesses(options, policy, checkpoint, trusts),
     restsOn: certified.weakest && keysIn(certified.weakest),
   };
 }
@@ -213,9 +229,11 @@ function certify(
 function existedAtMs({ trust: { cosigners }, cosignatures }: Certified): number | null {
   const times = cosignatures.map(({ timeS }) => timeS).sort((left, right) => left - right);
   const timeS = times[majorityOf(cosigners.length) - 1];
-  // Round up, because the signature's timestamp is truncated to whole seconds.
-  return timeS === undefined ? null : (timeS + 1) * 1000;
+  return timeS === undefined ? null : upperBoundMs(timeS);
 }
+
+/** Rounds up, because a signature's timestamp is truncated to whole seconds. */
+const upperBoundMs = (timeS: number): number => (timeS + 1) * 1000;
 
 const keysIn = ({ cosigners: { length }, number }: Trust) => ({
   keys: majorityOf(length),
@@ -223,9 +241,40 @@ const keysIn = ({ cosigners: { length }, number }: Trust) => ({
   block: number,
 });
 
+/** Applies the list of witnesses and the policy. `trusts` supply the keys of the orderers. */
+function checkWitnesses(
+  { crypto, witnesses = [] }: ProofOptions,
+  policy: Policy | null,
+  checkpoint: SignedCheckpoint,
+  trusts: readonly Trust[],
+): Pick<VerifiedProof, 'witnesses' | 'witnessedAtMs'> {
+  const required = witnessesOf(crypto, checkpoint, witnesses);
+  const listed = policy === null ? [] : orThrow(checkPolicy(crypto, policy, checkpoint));
+  const ownKeys = [
+    ...trusts.flatMap(({ config }) => [...config.members, ...config.nodes].map(({ key }) => key)),
+    ...(policy?.logs ?? []).map(({ verifier }) => encodeKey(verifier.publicKey)),
+  ];
+  const isOutside = ({ name, publicKey }: Cosignature): boolean =>
+    !isCosignerName(name) && !ownKeys.includes(encodeKey(publicKey));
+  // A policy may list voters. Their signatures count toward its quorum, but the operator could have
+  // given them any date, so they get the earliest one.
+  const dated = listed.map((each) => (isOutside(each) ? each : { ...each, timeS: 0 }));
+  const times = required.filter(isOutside).map(({ timeS }) => timeS);
+  const timeS = Math.max((policy && quorumTimeS(policy, dated)) ?? 0, ...times);
+  return {
+    witnesses: onePerKey([...required, ...listed].filter(isOutside)).map(signatureOf),
+    witnessedAtMs: timeS === 0 ? null : upperBoundMs(timeS),
+  };
+}
+
+const onePerKey = (all: readonly Cosignature[]): Cosignature[] =>
+  all.filter(
+    (each, at) => at === all.findIndex(({ publicKey }) => equalBytes(publicKey, each.publicKey)),
+  );
+
 function witnessesOf(
   crypto: Crypto,
-  { checkpoint }: ParsedProof,
+  checkpoint: SignedCheckpoint,
   witnesses: readonly string[],
 ): Cosignature[] {
   const cosigners = witnesses.map((text): Cosigner => {
@@ -235,7 +284,7 @@ function witnessesOf(
     }
     throw new LedgerError('BAD_KEY', `the key of ${name} is not a witness key`);
   });
-  const found = orThrow(cosignaturesOf(crypto, checkpoint, cosigners));
+  const found = onePerKey(orThrow(witnessCosignaturesOf(crypto, checkpoint, cosigners)));
   // Compare keys too, because witnesses choose their own names and two might choose the same name.
   const hasSigned = ({ name, verifier }: Cosigner): boolean =>
     found.some((each) => each.name === name && equalBytes(each.publicKey, verifier.publicKey));

@@ -6,6 +6,7 @@ import {
   encodeBodyTransaction,
   encodeKey,
   formatNoteKey,
+  formatPolicy,
   formatProof,
   noteSignatureOf,
   orThrow,
@@ -19,6 +20,7 @@ import {
   signTransaction,
   toHex,
   transactionAt,
+  trustGenesis,
   utf8,
   type VerifiedProof,
 } from '@cairn/ledger';
@@ -73,6 +75,7 @@ describe('a transaction proof', () => {
         timestampMs: channel.timeS * 1000,
       })),
       witnesses: [],
+      witnessedAtMs: null,
       restsOn: { keys: 2, voters: 3, block: 0 },
     });
   });
@@ -170,6 +173,51 @@ describe('a transaction proof', () => {
     expect(valid(validate(lines, both)).witnesses).toHaveLength(2);
     const oneKey = [keyAs('a.example/w', liar), keyAs('b.example/w', liar)];
     expectReturned(validate([lineOf('a.example/w', liar)], oneKey), 'TOO_FEW_SIGNATURES');
+  });
+
+  describe('with voters and outside witnesses', () => {
+    const type = signatureTypes.cosignature;
+    const signers = { early: [8, 100], late: [9, 200], disguised: [1, 50] } as const;
+    const keyOf = (name: keyof typeof signers) =>
+      formatNoteKey(crypto, { name, type, publicKey: signerOf(signers[name][0]).publicKey });
+    const lines = Object.entries(signers).map(([name, [id, timeS]]) =>
+      noteSignatureOf(crypto, cosign(signerOf(id), name, checkpoint, timeS)),
+    );
+    const proof = changed(() => ({
+      checkpoint: { ...checkpoint, signatures: [...checkpoint.signatures, ...lines] },
+    }));
+    const ofVoters = formatPolicy(crypto, orThrow(trustGenesis(crypto, options.genesis)));
+    const policyOf = (rule: string) =>
+      ofVoters.replace(
+        'quorum voters',
+        `witness early ${keyOf('early')}\nwitness late ${keyOf('late')}\ngroup g ${rule}\nquorum g`,
+      );
+
+    test.each([
+      ['all voters', null],
+      ['any voters early', null],
+      ['2 voters early late', 101_000],
+      ['all voters late', 201_000],
+      ['any early late', 101_000],
+    ])('takes the time of the group "%s" only from outside witnesses', (rule, witnessedAtMs) => {
+      expect(valid(checkProof(proof, { ...options, policy: policyOf(rule) }))).toMatchObject({
+        witnessedAtMs,
+        witnesses: [{ name: 'early' }, { name: 'late' }],
+      });
+    });
+
+    test('does not present a voter under another name as a witness', () => {
+      const found = valid(checkProof(proof, { ...options, witnesses: [keyOf('disguised')] }));
+      expect(found).toMatchObject({ witnessedAtMs: null, witnesses: [] });
+    });
+
+    test('has the latest time of the policy and the listed witnesses', () => {
+      const both = { witnesses: [keyOf('late')], policy: policyOf('any early') };
+      expect(valid(checkProof(proof, { ...options, ...both }))).toMatchObject({
+        witnessedAtMs: 201_000,
+        witnesses: [{ name: 'late' }, { name: 'early' }],
+      });
+    });
   });
 
   test('is rejected with an explanation if a witness has an ML-DSA-44 key', () => {

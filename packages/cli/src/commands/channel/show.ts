@@ -10,9 +10,11 @@ import { withTypedCommands } from '@cairn/command/typed-commands';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport/errors';
 import { certificateOf } from '../../verify/channel.ts';
 import { statusOf } from '../status.ts';
 import { type ChannelInput, channelIn } from './config.ts';
+import { comparison, findCurrentState } from './state.ts';
 
 const namesOf = (members: readonly { readonly name: string }[]): string[] =>
   members.map(({ name }) => name);
@@ -105,10 +107,20 @@ function factsOf({ channel, createdMs, batch, raft, policies, ...config }: Chann
 /** Prints the current voters' keys, verified from the genesis block, for third-party verifiers. */
 export async function showPolicy(input: ChannelInput, session: Session): Promise<Result> {
   const channel = channelIn(input);
-  return await withConnection(input, session, async ({ client }) => {
-    const light = await client.channel(channel).light();
-    await light.update();
-    const policy = formatPolicy(nodeCrypto, light.trust);
+  return await withConnection(input, session, async (connection) => {
+    const votersSince = async (options: { readonly state?: string }) => {
+      const light = await connection.client.channel(channel).light(options);
+      await light.update();
+      return light.trust;
+    };
+    const trust = await votersSince({}).catch(async (error: unknown) => {
+      if (!(error instanceof CairnError && error.code === 'PIN_NEEDED')) throw error;
+      // After a recovery, no handovers lead to the voters, so find them as `--state` does.
+      const { found } = await findCurrentState(connection, channel);
+      if (!found.isProved) session.terminal.note(comparison(found, 'policy', null).join('\n'));
+      return await votersSince({ state: found.state });
+    });
+    const policy = formatPolicy(nodeCrypto, trust);
     return { json: { channel, policy }, text: policy.trimEnd() };
   });
 }

@@ -6,7 +6,7 @@
 
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
-import { type ClusterDirectory, publicKeyOf } from '@cairn/cluster';
+import { type ClusterDirectory, type Connection, publicKeyOf } from '@cairn/cluster';
 import type { Result, Session } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
 import { readGenesis } from '@cairn/command/given-file';
@@ -18,25 +18,31 @@ import { type ChannelInput, channelIn } from './config.ts';
 
 export async function showState(input: ChannelInput, session: Session): Promise<Result> {
   const name = channelIn(input);
-  return await withConnection(input, session, async ({ client, cluster, clusterDir }) => {
-    const genesisFile = clusterDir.genesis(name);
-    const known = existsSync(genesisFile) ? readGenesis(genesisFile) : null;
-    // A different cluster may have a channel with the same name.
-    const isOwn =
-      known !== null &&
-      (cluster !== null || (await client.channel(name).info()).channelId === known.channelId);
-    const channel = client.channel(name, isOwn ? { genesis: known.bytes } : {});
-    const before = isOwn ? stateBefore(clusterDir, name, known.channelId) : null;
-    const found = await channel.findState(before);
-    const isProved = found.isProved || areOwnKeys(clusterDir, found);
-    if (isOwn && isProved) writeFile(clusterDir.state(name), `${found.state}\n`);
+  return await withConnection(input, session, async (connection) => {
+    const { found, file } = await findCurrentState(connection, name);
+    if (file !== null && found.isProved) writeFile(file, `${found.state}\n`);
     const notes = found.lost === null ? [] : [lossText(found.lost)];
-    if (!isProved) notes.push(...comparison(found, isOwn ? clusterDir.state(name) : null));
+    if (!found.isProved) notes.push(...comparison(found, 'state', file));
     // The state is already JSON, so the output is the same with --json.
     for (const note of notes) session.terminal.note(note);
     session.terminal.print(found.state);
     return {};
   });
+}
+
+/** `file` is where the state belongs, or null if it is not stored on this machine. */
+export async function findCurrentState({ client, cluster, clusterDir }: Connection, name: string) {
+  const genesisFile = clusterDir.genesis(name);
+  const known = existsSync(genesisFile) ? readGenesis(genesisFile) : null;
+  // A different cluster may have a channel with the same name.
+  const isOwn =
+    known !== null &&
+    (cluster !== null || (await client.channel(name).info()).channelId === known.channelId);
+  const channel = client.channel(name, isOwn ? { genesis: known.bytes } : {});
+  const before = isOwn ? stateBefore(clusterDir, name, known.channelId) : null;
+  const found = await channel.findState(before);
+  const isProved = found.isProved || areOwnKeys(clusterDir, found);
+  return { found: { ...found, isProved }, file: isOwn ? clusterDir.state(name) : null };
 }
 
 /**
@@ -71,7 +77,7 @@ const lossText = ([first, last]: readonly [first: number, last: number]): string
  * Returns instructions for checking the keys by hand. `file` is where to save the state afterward,
  * or null if it is not stored on this machine.
  */
-function comparison({ voters }: FoundState, file: string | null): string[] {
+export function comparison({ voters }: FoundState, printed: string, file: string | null): string[] {
   const next =
     file === null
       ? ''
@@ -79,6 +85,6 @@ function comparison({ voters }: FoundState, file: string | null): string[] {
   return [
     'These voters are not backed by a handover or by administrator approval. Compare their keys with the keys of the orderers:',
     columns(voters.map(({ name, key }) => [`  ${name}`, key])),
-    `If a key differs, do not use this state.${next}`,
+    `If a key differs, do not use this ${printed}.${next}`,
   ];
 }
