@@ -10,6 +10,7 @@ import { invariantMutants } from './invariant-mutants.ts';
 import { logMutants } from './log-mutants.ts';
 import { membershipMutants } from './membership-mutants.ts';
 import type { Mutant } from './mutant.ts';
+import { operatorMutants } from './operator-mutants.ts';
 import { ordererMutants } from './orderer-mutants.ts';
 import { peerMutants } from './peer-mutants.ts';
 import { releaseMutants, soundReleases } from './release-mutants.ts';
@@ -25,6 +26,7 @@ export const mutants: readonly Mutant[] = [
   ...atomicMutants,
   ...diskMutants,
   ...writerMutants,
+  ...operatorMutants,
   ...certificateMutants,
   ...archiveMutants,
   ...releaseMutants,

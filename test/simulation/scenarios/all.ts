@@ -6,6 +6,7 @@ import { electionScenarios } from './election-scenarios.ts';
 import { indexScenarios } from './index-scenarios.ts';
 import { keyScenarios } from './key-scenarios.ts';
 import { membershipScenarios } from './membership-scenarios.ts';
+import { operatorScenarios } from './operator-scenarios.ts';
 import { refusalScenarios } from './refusal-scenarios.ts';
 import { releaseScenarios } from './release-scenarios.ts';
 import { removalScenarios } from './removal-scenarios.ts';
@@ -24,6 +25,7 @@ export const scenarios: readonly Scenario[] = [
   ...keyScenarios,
   ...catchUpScenarios,
   ...writerScenarios,
+  ...operatorScenarios,
   ...certificateScenarios,
   ...releaseScenarios,
 ];

@@ -46,6 +46,8 @@ export interface ClusterOptions {
   readonly raft?: RaftConfig;
   /** Restricts the channels to one writer, `Cluster.writer`. */
   readonly hasWriters?: boolean;
+  /** The `operators` setting of every orderer. */
+  readonly operators?: readonly string[];
   readonly limits?: OrdererOptions['limits'];
   /** The number of archives. The default is 0, which disables pruning. */
   readonly archives?: number;
@@ -120,6 +122,7 @@ export class Cluster {
       observer,
       crypto,
       limits,
+      operators: options.operators,
       genesis,
       channelNamed,
       isWatched,

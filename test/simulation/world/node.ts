@@ -40,6 +40,7 @@ export interface NodeOptions {
   readonly observer: Observer;
   readonly crypto: Crypto;
   readonly limits: OrdererOptions['limits'];
+  readonly operators: OrdererOptions['operators'];
   /** Block 0 of each channel. */
   readonly genesis: readonly Block[];
   /** Looks up a channel by the hash of its block 0. Returns null for an unknown channel. */
@@ -195,6 +196,7 @@ export class SimulatedNode {
         version: '0.0.0',
         crypto,
         signer,
+        operators: this.#options.operators,
         newDirectory,
         newIndexKey,
       };

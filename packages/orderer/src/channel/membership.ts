@@ -263,6 +263,11 @@ export class Membership {
     return this.#channel.log.known;
   }
 
+  /** Returns whether only a configuration that is not in the local log could list this node id. */
+  isFuture(node: number): boolean {
+    return node >= this.#newest.nextNodeId;
+  }
+
   /**
    * Returns the node that sent a frame, or null if no node of the channel could have sent it. A
    * node that is not in the local log yet is accepted only if it is the leader or no leader is
@@ -271,7 +276,7 @@ export class Membership {
   senderOf(sender: FrameSender): MemberId | null {
     const { log, raft, nodes, peers } = this.#channel;
     const id = log.senderOf(sender);
-    if (id === null || id < this.#newest.nextNodeId) return id;
+    if (id === null || !this.isFuture(id)) return id;
     const { leader } = raft;
     if (id !== leader && leader !== NO_MEMBER && peers.isActive(leader)) return null;
     nodes.noteUnconfirmed(id, sender.name);

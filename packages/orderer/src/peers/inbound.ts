@@ -223,8 +223,11 @@ export class Inbound {
     if (checked === null || typeof checked === 'string') return checked;
     const { frame } = checked;
     if (!frame.isOfChannel(channel.channelId)) return 'otherChannel';
-    if (isMemberNotice(frame.kind)) return this.#receiveMemberNotice(channel, address.from, frame);
-    const { node, directory } = frame;
+    const { node, directory, kind } = frame;
+    // An acknowledgement carries the receiver's own seal, so it is proof no matter who returns it.
+    const isClaim = isMemberNotice(kind) ? kind !== 'acknowledged' : membership.isFuture(node);
+    if (isClaim && this.#isFormerMember(channel, checked.peer)) return 'notMember';
+    if (isMemberNotice(kind)) return this.#receiveMemberNotice(channel, address.from, frame);
     const from = membership.senderOf({ name: address.from, node, directory });
     if (from === null) {
       invitations.notifyIfRemoved(channel, address.from);
@@ -237,6 +240,17 @@ export class Inbound {
     return reassembly.kind === 'frame'
       ? this.#receiveComplete(channel, from, reassembly.frame)
       : null;
+  }
+
+  /**
+   * A former member's key still authenticates its frames, so that it can be told of its removal, but
+   * its notices and future node ids are not believed. It may have been added again, so this looks
+   * for a newer configuration.
+   */
+  #isFormerMember(channel: Channel, peer: Peer): boolean {
+    if (this.#needs.table.isListed(channel, peer)) return false;
+    this.#needs.newerConfigs.unauthenticated(peer.name);
+    return true;
   }
 
   /**
@@ -416,6 +430,7 @@ export class Inbound {
     // sender's name.
     if (this.#needs.table.of(channel, sender.name) !== sender) return 'badCode';
     const { membership } = channel;
+    if (membership.isFuture(node) && this.#isFormerMember(channel, sender)) return 'notMember';
     const from = membership.senderOf({ name: sender.name, node, directory });
     if (from === null) return 'notMember';
     // This fast path matters because a thousand idle channels send nothing but heartbeats.

@@ -9,7 +9,13 @@
  * lists an orderer's name with another key would let the holder of that key impersonate the orderer
  * in every channel.
  */
-import { type ConfigAt, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledger';
+import {
+  type ChannelConfig,
+  type ConfigAt,
+  decodeGenesis,
+  equalBytes,
+  LedgerError,
+} from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import { keyIn } from '../channel/membership.ts';
@@ -94,12 +100,25 @@ export class PeerTable {
   }
 
   #keyIn(channel: Channel, name: string): string | null {
+    const newer = this.#newerConfig(channel);
+    return (newer && keyIn(newer, name)) ?? channel.membership.keyOf(name);
+  }
+
+  /** Returns whether the latest verified configuration of a channel lists this peer. */
+  isListed(channel: Channel, { name, key }: Peer): boolean {
+    const newer = this.#newerConfig(channel);
+    const configs = newer ? [newer] : [channel.log.newest.state.config.config, channel.config];
+    return configs.some((config) => keyIn(config, name) === key);
+  }
+
+  /** Returns the learned configuration if it is newer than those in the channel's log. */
+  #newerConfig(channel: Channel): ChannelConfig | null {
     const learned = this.#learned.get(channel.name);
     const isNewer =
       learned !== undefined &&
       equalBytes(learned.channelId, channel.channelId) &&
       learned.config.number > channel.log.newest.state.config.number;
-    return (isNewer ? keyIn(learned.config.config, name) : null) ?? channel.membership.keyOf(name);
+    return isNewer ? learned.config.config : null;
   }
 
   /** Returns the peers with this name across all local channels. There is usually just one. */
