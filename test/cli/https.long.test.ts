@@ -185,7 +185,7 @@ test.each(kinds)('after SIGHUP, the %s logs who did what to a new file', async (
   await batch('atomic-batches', `${kind}-19`, id);
   await call(server, `${CHANNEL}/keys/${kind}?after=0`, { body: '{"eventId":"secret"}' });
   await call(server, `${CHANNEL}/blocks/1?access_token=secret`, { user: 'auditor' });
-  await call(server, '/nothing', { body: 'secret' });
+  await call(server, '/nothing&access_token=secret', { body: 'secret' });
   const read = { user: 'auditor', method: 'GET', path: `${CHANNEL}/blocks/1`, outcome: 'served' };
   const expected = [
     { user: 'shop', outcome: 'committed', transactions: [{ id, outcome: 'committed', block }] },

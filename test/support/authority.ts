@@ -14,6 +14,7 @@ export interface CertificateFiles {
 
 export interface Authority {
   readonly caFile: string;
+  readonly caKeyFile: string;
   /** `names` lists the subject alternative names, such as `DNS:localhost,IP:127.0.0.1`. */
   certify(name: string, names: string, days?: number): CertificateFiles;
 }
@@ -43,9 +44,12 @@ function issue(
   return { certFile, keyFile };
 }
 
-export function makeAuthority(directory: string, name = 'ca'): Authority {
-  const issuer = issue(directory, name, ['basicConstraints=critical,CA:TRUE']);
+/** With a `parent`, the result is an intermediate authority. */
+export function makeAuthority(directory: string, name = 'ca', parent?: Authority): Authority {
+  const signer = parent && { issuer: { certFile: parent.caFile, keyFile: parent.caKeyFile } };
+  const issuer = issue(directory, name, ['basicConstraints=critical,CA:TRUE'], signer);
   return {
+    caKeyFile: issuer.keyFile,
     caFile: issuer.certFile,
     certify: (owner, names, days) =>
       issue(directory, owner, [`subjectAltName=${names}`, 'basicConstraints=CA:FALSE'], {

@@ -54,6 +54,19 @@ export class HttpUsers {
     this.refresh();
   }
 
+  /** Returns each reason why an API with this users file would reject valid tokens. */
+  static async problemsOf(path: string): Promise<string[]> {
+    const problems: string[] = [];
+    const users = new HttpUsers(path, {
+      changed: () => {},
+      unusable: (reason) => problems.push(`The REST API rejects every request: ${reason}`),
+      keysUnavailable: (issuer, reason) =>
+        problems.push(`Cannot load the keys of ${issuer} from ${reason}`),
+    });
+    await users.#issuers.refreshIfDue();
+    return problems;
+  }
+
   /** The number of issuers whose latest key refresh failed. */
   get failingKeyRefreshes(): number {
     return this.#issuers.failingCount;
@@ -62,7 +75,7 @@ export class HttpUsers {
   /** Call this regularly. It also refreshes the keys of issuers when they are due. */
   poll(): void {
     this.refresh();
-    this.#issuers.refreshIfDue();
+    void this.#issuers.refreshIfDue();
   }
 
   refresh(): void {

@@ -37,8 +37,8 @@ export class IssuerKeys {
     return isUsable ? (this.#keys?.find ?? null) : null;
   }
 
-  refreshIfDue(): void {
-    if (performance.now() >= this.#dueAtMs) void this.#refresh();
+  async refreshIfDue(): Promise<void> {
+    if (performance.now() >= this.#dueAtMs) await this.#refresh();
   }
 
   /** Looks for a key that the provider has added since the last refresh. Never rejects. */

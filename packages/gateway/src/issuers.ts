@@ -51,11 +51,12 @@ export class Issuers {
     });
     this.#byName = new Map(issuers);
     this.#verified.clear();
-    this.refreshIfDue();
+    void this.refreshIfDue();
   }
 
-  refreshIfDue(): void {
-    for (const { keys } of this.#byName.values()) keys.refreshIfDue();
+  /** Never rejects. */
+  async refreshIfDue(): Promise<void> {
+    await Promise.all(Array.from(this.#byName.values(), ({ keys }) => keys.refreshIfDue()));
   }
 
   get failingCount(): number {

@@ -22,6 +22,8 @@ const DENIED_STATUSES = [401, 403, 421];
 /** Longer than any valid id or path. */
 const ID_LENGTH_MAX = 128;
 const PATH_LENGTH_MAX = 512;
+/** Callers sometimes start a query with an ampersand by mistake. */
+const QUERY_START = /[?#&]/;
 
 interface AnsweredRequest {
   readonly route: Route | undefined;
@@ -156,11 +158,11 @@ function lineOf(answered: AnsweredRequest, operation: string): string {
     address,
     method: incoming?.method,
     path: incoming?.url
-      ?.split(/[?#]/, 1)[0]
+      ?.split(QUERY_START, 1)[0]
       ?.replace(/^(\w+:\/\/)[^/]*@/, '$1')
       .slice(0, PATH_LENGTH_MAX),
     operation,
-    channel: channel?.slice(0, ID_LENGTH_MAX),
+    channel: channel?.split(QUERY_START, 1)[0]?.slice(0, ID_LENGTH_MAX),
     status,
     code: reply.error?.code,
     outcome: transactions.every((each) => each.outcome === outcome) ? outcome : 'mixed',

@@ -44,7 +44,10 @@ const issuerSchema = z
   .strictObject({
     issuer: text,
     audience: text,
-    jwksUri: z.url({ protocol: /^https$/, error: 'must be an https:// URL' }).optional(),
+    jwksUri: z
+      .url({ protocol: /^https$/, error: 'must be an https:// URL' })
+      .regex(/^[^/]*\/\/[^/@]*(\/|$)/, 'must not contain a user name or password')
+      .optional(),
     /** A relative path is relative to the access file. */
     jwksFile: text.optional(),
     grants: z.array(grantSchema),

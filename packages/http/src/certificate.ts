@@ -20,6 +20,8 @@ interface PemPair {
   readonly key: string;
 }
 
+type ParsedPair = PemPair & { readonly chain: readonly X509Certificate[] };
+
 export class CertificateError extends Error {
   override readonly name = 'CertificateError';
   readonly code = 'CONFIG_INVALID';
@@ -28,7 +30,7 @@ export class CertificateError extends Error {
 
 export class Certificate {
   readonly #files: CertificateFiles;
-  #pair: PemPair;
+  #pair: ParsedPair;
 
   /** Throws `CONFIG_INVALID`. Accepts an expired certificate, so that an orderer can still start. */
   constructor(files: CertificateFiles) {
@@ -37,7 +39,7 @@ export class Certificate {
   }
 
   get pair(): PemPair {
-    return this.#pair;
+    return { cert: this.#pair.cert, key: this.#pair.key };
   }
 
   /** The earliest expiry time in the chain that is in use. */
@@ -64,10 +66,15 @@ export class Certificate {
   #reread(): boolean {
     const pair = readPair(this.#files);
     if (pair.cert === this.#pair.cert) return false;
-    const { validFrom, validTo } = new X509Certificate(pair.cert);
+    const { certFile } = this.#files;
+    const [own, ...issuers] = pair.chain;
+    const { validFrom, validTo } = own!;
     if (Date.now() < Date.parse(validFrom) || Date.now() > Date.parse(validTo)) {
-      const { certFile } = this.#files;
       throw new CertificateError(`${certFile} is valid only from ${validFrom} to ${validTo}.`);
+    }
+    const isNeeded = (each: X509Certificate) => own!.checkIssued(each) && !each.checkIssued(each);
+    if (issuers.length === 0 && this.#pair.chain.some(isNeeded)) {
+      throw new CertificateError(`${certFile} lacks the intermediate certificate of its issuer.`);
     }
     this.#pair = pair;
     return true;
@@ -75,17 +82,21 @@ export class Certificate {
 }
 
 /** Node.js accepts an empty file or a key of another type, and then fails every handshake. */
-function readPair({ certFile, keyFile }: CertificateFiles): PemPair {
-  const chain = readPem(certFile, 'CERTIFICATE');
+function readPair({ certFile, keyFile }: CertificateFiles): ParsedPair {
+  const blocks = readPem(certFile, 'CERTIFICATE');
   const [key] = readPem(keyFile, 'PRIVATE KEY');
-  const pair = { cert: chain.join(''), key: key! };
+  const pair = { cert: blocks.join(''), key: key! };
   try {
     const privateKey = createPrivateKey(pair.key);
-    const at = chain.findIndex((pem) => new X509Certificate(pem).checkPrivateKey(privateKey));
+    const chain = blocks.map((pem) => new X509Certificate(pem));
+    const at = chain.findIndex((each) => each.checkPrivateKey(privateKey));
     if (at < 0) throw new Error('the key does not belong to the certificate');
     if (at > 0) throw new Error("the server's certificate must come first in the chain");
+    if (chain.length > 1 && !chain.some((each) => chain[0]!.checkIssued(each))) {
+      throw new Error("no certificate in the chain issued the server's certificate");
+    }
     createSecureContext(pair);
-    return pair;
+    return { ...pair, chain };
   } catch (error) {
     const reason = (error as Error).message;
     throw new CertificateError(`Cannot use ${certFile} with ${keyFile} for HTTPS: ${reason}.`);

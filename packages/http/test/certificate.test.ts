@@ -57,11 +57,30 @@ describe('certificate files', () => {
     ['a key of another type', { key: privateKey.export(pkcs8) }, /does not belong/],
     ['an encrypted key', { key: encrypted }, /tls.key.*passphrase/],
     ['a reversed chain', { cert: ca + first.cert }, /must come first/],
+    ['the chain of another certificate', { cert: first.cert + second.cert }, /issued the server/],
     ['a truncated chain', { cert: first.cert + ca.slice(0, 200) }, /incomplete/],
     ['DER', { cert: new X509Certificate(first.cert).raw }, /Convert a DER/],
   ])('are rejected with %s', (_, change, message) => {
     save({ ...first, ...change });
     expect(() => new Certificate(files)).toThrow(message);
+  });
+
+  test('are not replaced by a renewal that omits the intermediate certificate', () => {
+    const intermediate = makeAuthority(folder, 'intermediate', authority);
+    const certify = (name: string, chain: string) => {
+      const { certFile, keyFile } = intermediate.certify(name, 'IP:127.0.0.1');
+      save({ cert: readFileSync(certFile, 'utf8') + chain, key: readFileSync(keyFile) });
+    };
+    certify('complete', readFileSync(intermediate.caFile, 'utf8'));
+    const certificate = new Certificate(files);
+    const before = certificate.pair;
+    certify('alone', '');
+    vi.useFakeTimers();
+    const rejected = vi.fn();
+    certificate.watch(() => {}, rejected);
+    vi.advanceTimersByTime(10_000);
+    expect(rejected).toHaveBeenCalledWith(expect.stringContaining('lacks the intermediate'));
+    expect(certificate.pair).toEqual(before);
   });
 
   test('replace the pair only when they are valid, and each problem is reported once', () => {

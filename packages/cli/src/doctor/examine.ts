@@ -28,7 +28,13 @@ import {
   type Greeting,
   loginRemedy,
 } from './nats.ts';
-import { examineData, examineListeners, examineOrdererFiles, genesisIn } from './orderer.ts';
+import {
+  examineData,
+  examineListeners,
+  examineOrdererFiles,
+  examineTokens,
+  genesisIn,
+} from './orderer.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
 import { ordererEnvironment } from './systemd-unit.ts';
 
@@ -72,6 +78,7 @@ export async function* examine(
   const running: string[] = [];
   for (const config of configs) {
     yield await examineData(config, expectedChannels(clusterDir, cluster, config));
+    yield await examineTokens(config.name, config.http.usersFile);
     const listeners = await examineListeners(config);
     const isRunning = listeners.some(({ check }) => check === 'readiness');
     if (isRunning) running.push(config.name);

@@ -78,6 +78,15 @@ export function examineCertificate(name: string, tls: OrdererConfig['http']['tls
   }
 }
 
+export async function examineTokens(name: string, usersFile?: string): Promise<Finding[]> {
+  if (usersFile === undefined) return [];
+  const { HttpUsers } = await import('@cairn/gateway');
+  const remedy =
+    'See docs/operations/access.md. A running orderer reads the files again by itself.';
+  const problems = await HttpUsers.problemsOf(usersFile);
+  return problems.map((message) => finding('configuration', name, 'problem', message, remedy));
+}
+
 function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
   const signing = publicKeyOf(keys.signingSeedFile);
   const { loginSeedFile: login } = keys;

@@ -1,11 +1,12 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, onTestFinished, test } from 'vitest';
-import { examineAccess, examineCertificate } from '../../src/doctor/orderer.ts';
+import { examineAccess, examineCertificate, examineTokens } from '../../src/doctor/orderer.ts';
 
 function secureServer(answer: RequestListener) {
   const { certFile, keyFile } = makeAuthority(temporaryFolder()).certify('api', 'DNS:example.com');
@@ -38,4 +39,22 @@ test('the HTTPS certificate is rated by its key and its expiry', () => {
   const all = [valid, expiring, { ...valid, keyFile: expiring.keyFile }, undefined];
   const states = all.map((tls) => examineCertificate('orderer1', tls)[0]?.state);
   expect(states).toEqual(['ok', 'warning', 'problem', undefined]);
+});
+
+const issuer = { issuer: 'https://id.invalid', audience: 'cairn-api', grants: [] };
+
+test.each([
+  ['an empty access file', '{}', /^$/],
+  ['a truncated access file', '{', /rejects every request/],
+  ['a missing key set', { ...issuer, jwksFile: 'missing.json' }, /Cannot load .*missing.json/],
+  ['a password in a URL', { ...issuer, jwksUri: 'https://u:secret@127.0.0.1/keys' }, /password/],
+])('the token check handles %s', async (_, content, expected) => {
+  const folder = temporaryFolder();
+  const usersFile = join(folder, 'http-users.json');
+  writeFileSync(usersFile, JSON.stringify({ tokensRequired: true, users: [] }));
+  const text = typeof content === 'string' ? content : JSON.stringify({ issuers: [content] });
+  writeFileSync(join(folder, 'http-access.json'), text);
+  const messages = (await examineTokens('orderer1', usersFile)).map(({ message }) => message);
+  expect(messages.join()).toMatch(expected);
+  expect(messages.join()).not.toContain('secret');
 });
