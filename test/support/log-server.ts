@@ -19,7 +19,7 @@ export const serving =
 /** Starts a server that runs until the test ends. Tests can replace its `handle`. */
 export async function startLog(channel: ModelChannel, handle = serving(answersOf(channel))) {
   const log = { handle, url: '' };
-  const prefix = `/v1/channels/mychannel/log/${channel.channelId}/`;
+  const prefix = `/v1/channels/${channel.config.channel}/log/${channel.channelId}/`;
   const server = createServer(({ url = '', headers }, response) => {
     const isKnown = headers.authorization === `Bearer ${LOG_TOKEN}` && url.startsWith(prefix);
     if (!isKnown) return void response.writeHead(401).end();

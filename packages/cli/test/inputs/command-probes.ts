@@ -137,6 +137,10 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   ],
   'archive --channel': [`${C} --to {archive} --once`, /✓ mychannel: \d+ blocks in/],
   'archive --serve': ['--to {archive} --serve 127.0.0.1:0', /Serving/],
+  'witness --registration': [
+    '--genesis {genesis} --log-key {scratch}/log.nk --registration',
+    /day +8640/,
+  ],
   'witness --from': [`${WITNESS} --from {http}`, /mychannel: signed/],
   witness: [WITNESS, /mychannel: signed/],
   'fabric serve': [`${ADAPTER} --operations-port {busy}`, /in use/],
@@ -331,10 +335,13 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'witness --data': '{table}',
   'witness --name': ['auditor', /^auditor\+/m, '--data {scratch}/named-witness'],
   'witness --checkpoint': '{missing}',
+  'witness --log-key': testedIn('packages/integrations/witness/test/outside-witnesses.long'),
+  'witness --policy': testedIn('packages/integrations/witness/test/outside-witnesses.long'),
+  'witness --registration --interval-ms': ['60000', /day +1440/],
   'witness --host': 'localhost',
   'witness --port': '{busy}',
-  'witness --interval-ms': testedIn('packages/integrations/witness/test/witness.long'),
-  'witness --from --timeout-ms': testedIn('packages/integrations/witness/test/witness.long'),
+  'witness --interval-ms': { testedIn: 'packages/integrations/witness/test/support.ts' },
+  'witness --from --timeout-ms': { testedIn: 'packages/integrations/witness/test/support.ts' },
   'fabric --msp-dir': '{scratch}/no-msp',
   'fabric --tls-dir': '{scratch}/no-tls',
   'fabric --author': '{scratch}/no-author',
@@ -386,7 +393,8 @@ const OFFLINE = [
     (flag) => `verify --${flag}`,
   ),
   ...['config print', 'orderer rotate-key', 'orderer'].map((name) => `${name} --config`),
-  ...['logs -', 'orderer restore', 'orderer downgrade', 'archive --serve', 'witness --from'],
+  ...['logs -', 'orderer restore', 'orderer downgrade', 'archive --serve'],
+  ...['witness --from', 'witness --registration'],
 ];
 
 /**

@@ -1,6 +1,7 @@
 /**
  * `cairn witness`: cosigns channel checkpoints from outside the cluster, after verifying that each
- * is consistent with the previous one. Runs until SIGTERM or Ctrl-C.
+ * is consistent with the previous one. With `--policy`, it also collects the cosignatures of outside
+ * witnesses. Runs until SIGTERM or Ctrl-C.
  *
  * A fork or other problem does not stop the witness. It reports the problem once, keeps serving the
  * last checkpoint that it signed, and returns 503 from `/healthz`.
@@ -8,10 +9,10 @@
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
-import { fetchFromLog, LightClient } from '@cairn/client/verification';
+import { fetchFromLog, LightClient, parseState, trustIn } from '@cairn/client/verification';
 import { defineCommand, type Result, type Session } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
-import { readGenesis, stateIn } from '@cairn/command/given-file';
+import { readGenesis, readPolicy, stateIn, withStateFileName } from '@cairn/command/given-file';
 import {
   connectionOptions,
   connects,
@@ -19,10 +20,11 @@ import {
   list,
   option,
   text,
+  toggle,
   wholeNumber,
 } from '@cairn/command/options';
 import { urlOf } from '@cairn/command/present';
-import { formatNote } from '@cairn/ledger';
+import { equalBytes, formatNote, LedgerError, parseOrigin } from '@cairn/ledger';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import {
   describeFailure,
@@ -36,10 +38,16 @@ import { z } from 'zod';
 import {
   type Answer,
   boundedGet,
+  Collector,
   checkpointPath,
+  createKeyFile,
   fetchFromAny,
   jsonAnswer,
   openWitnessKey,
+  type Problem,
+  readKeyFile,
+  readLogKey,
+  registrationOf,
   serveWitness,
   textAnswer,
   WitnessedChannel,
@@ -79,6 +87,18 @@ const schema = z.object({
   checkpoint: text(
     'Start from this checkpoint, vouched for by an administrator, instead of --state',
     { excludes: 'state' },
+  ),
+  logKey: text(
+    'File with the key under which outside witnesses know the channel; keep it outside --data, and back it up',
+    variable('LOG_KEY'),
+  ),
+  policy: option(
+    list.optional(),
+    'Collect cosignatures from the outside witnesses in this policy file; list one file for each --genesis, in the same order',
+    variable('POLICY'),
+  ),
+  registration: toggle(
+    'Create --log-key if it is missing, print the details that outside witnesses need, and exit',
   ),
   host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on', variable('HOST')),
   port: option(
@@ -148,40 +168,115 @@ function readTrustAnchors(
   return anchors.set(only!.channelId, given);
 }
 
+function readAllGenesis(input: Input): GivenGenesis[] {
+  const all = input.genesis.map(readGenesis);
+  if (new Set(all.map(({ channelId }) => channelId)).size === all.length) return all;
+  throw usageError('--genesis lists the same channel twice.');
+}
+
+/** Returns the origin that a light client follows from a trust anchor. */
+function originOf(input: Input, { bytes, channel }: GivenGenesis, anchor?: TrustAnchor): string {
+  const genesis = trustIn(nodeCrypto, bytes);
+  if (anchor === undefined) return genesis.origin;
+  try {
+    if (anchor.state !== null) return parseState(nodeCrypto, genesis, anchor.state).trust.origin;
+  } catch (error) {
+    throw withStateFileName(error, `The trusted state of ${channel}`);
+  }
+  const [origin = ''] = anchor.checkpoint!.trim().split(/\s/, 1);
+  if (isOriginOf(channel, origin)) return origin;
+  throw usageError(`${input.checkpoint} is not a checkpoint of ${channel}.`);
+}
+
+function isOriginOf(channel: string, origin: string): boolean {
+  const parsed = parseOrigin(origin);
+  return !(parsed instanceof LedgerError) && parsed.channel === channel;
+}
+
+function register(input: Input): Result {
+  const { logKey: path, intervalMs } = input;
+  if (path === undefined) throw usageError('--registration requires --log-key FILE.');
+  const all = readAllGenesis(input);
+  const anchors = readTrustAnchors(input, all);
+  const origins = all.map((each) => originOf(input, each, anchors.get(each.channelId)));
+  const isNew = createKeyFile(path);
+  const key = readKeyFile(path);
+  const logs = origins.map((origin) => registrationOf(origin, key, intervalMs));
+  const blocks = logs.map(
+    ({ origin, vkey, requestsPerDay }) =>
+      `origin            ${origin}\nvkey              ${vkey}\nrequests per day  ${requestsPerDay}`,
+  );
+  const created = `Created the log key ${path}. Back it up, because a witness may never accept another key for the same origin.`;
+  const next = `Send these details to the operator of each witness, and add "log VKEY" to the channel's policy.`;
+  const notes = isNew ? [created, next] : [next];
+  return { json: { isNew, logs }, text: blocks.join('\n\n'), notes };
+}
+
+/** Reads the policy of each channel. Returns an empty list without `--policy`. */
+function readPolicies({ logKey: keyFile, policy: files, data }: Input, channelCount: number) {
+  if (keyFile === undefined && files === undefined) return [];
+  if (keyFile === undefined || files === undefined) {
+    throw usageError('Collecting cosignatures requires both --log-key and --policy.');
+  }
+  if (files.length !== channelCount) {
+    throw usageError('--policy must list one file for each file in --genesis, in the same order.');
+  }
+  const logKey = readLogKey(keyFile, data);
+  return files.map((path) => {
+    const { policy } = readPolicy(path);
+    const unusable = policy.witnesses.find(({ url }) => !witnessAddress.safeParse(url).success);
+    if (unusable !== undefined) {
+      throw usageError(
+        `${path}, line ${unusable.line}: the witness ${unusable.label} needs an http or https URL after its key, without a login or a query string.`,
+      );
+    }
+    // A policy lists a public key only once, so it selects one origin.
+    const log = policy.logs.find(({ verifier }) =>
+      equalBytes(verifier.publicKey, logKey.publicKey),
+    );
+    return { path, policy, logKey, origin: log?.name };
+  });
+}
+
+const witnessAddress = httpAddress.regex(/^\w+:\/\/[^/?#@]+(\/[^?#]*)?$/);
+
 /** A witnessed channel, and the problem that currently prevents signing, if any. */
 interface Watched {
   readonly genesis: GivenGenesis;
   readonly witnessed: WitnessedChannel;
-  problem: { readonly code: string; readonly message: string } | null;
+  readonly collector: Collector | null;
+  problem: Problem | null;
 }
 
 async function witness(input: Input, session: Session, openLight: OpenLight): Promise<Result> {
   const { terminal, signal } = session;
   const { host, port, json, data: directory } = input;
-  const all = input.genesis.map(readGenesis);
-  if (new Set(all.map(({ channelId }) => channelId)).size < all.length) {
-    throw usageError('--genesis lists the same channel twice.');
-  }
+  const all = readAllGenesis(input);
   const anchors = readTrustAnchors(input, all);
+  const policies = readPolicies(input, all.length);
   const key = openWitnessKey(directory, input.name);
   const watched: Watched[] = [];
-  for (const genesis of all) {
+  for (const [at, genesis] of all.entries()) {
     const { channel, channelId } = genesis;
     const given = anchors.get(channelId);
+    const outside = policies[at];
     const witnessed = await WitnessedChannel.open({
       channel,
       channelId,
       directory,
       key,
       now: Date.now,
+      origin: outside?.origin,
       beginsAtGenesis: given === undefined,
       // Opens the light client. A saved state takes precedence over the command-line trust anchor,
       // because the witness must stay consistent with the checkpoints that it has signed.
       openLight: (state) =>
         openLight(genesis, (state === null && given) || { state, checkpoint: null }),
     });
+    const origin = outside && (witnessed.signed?.origin ?? originOf(input, genesis, given));
+    const collector = outside ? openCollector(input, session, genesis, outside, origin!) : null;
     const problem = { code: 'STARTING', message: 'No checkpoint has been verified since startup.' };
-    watched.push({ genesis, witnessed, problem });
+    watched.push({ genesis, witnessed, collector, problem });
   }
   const server = await serveWitness({ host, port }, (path) => handleRequest(path, watched));
   const { port: bound } = server.address() as AddressInfo;
@@ -196,20 +291,52 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
     );
   for (const each of watched) void watch(each, input, session, url);
   await untilInterrupted(signal);
+  for (const { collector } of watched) collector?.close();
   server.close();
   server.closeAllConnections();
   return {};
 }
 
+function openCollector(
+  { data: directory, intervalMs, timeoutMs, json }: Input,
+  { terminal }: Session,
+  { channel, channelId }: GivenGenesis,
+  { path, policy, logKey, origin: listed }: ReturnType<typeof readPolicies>[number],
+  origin: string,
+): Collector {
+  const registration = registrationOf(origin, logKey, intervalMs);
+  if (listed !== origin) {
+    throw usageError(
+      `${path} does not have the line "log ${registration.vkey}". Check --log-key and --genesis. After a recovery, also pass the new trusted state with --state.`,
+    );
+  }
+  return new Collector({
+    ...{ directory, policy, logKey, registration, intervalMs, timeoutMs },
+    stem: `${channel}-${channelId}`,
+    clock: () => performance.now(),
+    report: (event) => {
+      if (json) terminal.print(JSON.stringify({ ...event, channel }));
+      terminal.note(`cairn: ${channel}: ${event.message}`);
+    },
+  });
+}
+
+/** With a policy, a checkpoint is served only after it has met the quorum. */
+const servedBy = ({ witnessed, collector }: Watched) =>
+  collector === null ? witnessed.published : collector.witnessed;
+
 function handleRequest(path: string, watched: readonly Watched[]): Answer | null {
   if (path === '/healthz') {
     const isHealthy = watched.every(({ problem }) => problem === null);
-    const channels = watched.map(({ genesis: { channel, channelId }, witnessed, problem }) => {
-      return { channel, channelId, height: witnessed.signed?.size ?? 0, problem };
+    const channels = watched.map((each) => {
+      const { genesis, collector, problem } = each;
+      const { channel, channelId } = genesis;
+      const height = servedBy(each)?.size ?? 0;
+      return { channel, channelId, height, problem, ...collector?.health };
     });
     return jsonAnswer(isHealthy ? 200 : 503, { channels });
   }
-  const signed = watched.map(({ witnessed }) => witnessed.signed);
+  const signed = watched.flatMap((each) => [servedBy(each), ...(each.collector?.previous ?? [])]);
   const found = signed.find((each) => each !== null && path === checkpointPath(each.origin));
   return found ? textAnswer(200, formatNote(found)) : null;
 }
@@ -218,32 +345,45 @@ function handleRequest(path: string, watched: readonly Watched[]): Answer | null
 async function watch(watched: Watched, input: Input, session: Session, url: string) {
   const { intervalMs, json } = input;
   const { terminal, signal } = session;
-  const { genesis, witnessed } = watched;
-  const { channel } = genesis;
+  const { channel } = watched.genesis;
   while (!signal.aborted) {
-    const before = watched.problem?.code;
-    try {
-      const { height } = await witnessed.update();
-      watched.problem = null;
-      if (before !== undefined) {
-        const address = `${url}${checkpointPath(witnessed.signed!.origin)}`;
-        const sentence = `${channel}: signed, with ${formatCount(height, 'block')}: ${address}`;
-        const event = { event: 'signing', channel, height, url: address };
-        terminal.print(json ? JSON.stringify(event) : sentence);
-      }
-    } catch (error) {
-      const { code, message: cause } = describeFailure(error);
-      const isWithoutToken = code === 'NOT_AUTHENTICATED' && input.tokenFile === undefined;
-      const message = isWithoutToken ? `${cause} Specify a token file with --token-file.` : cause;
-      watched.problem = { code, message };
-      if (before !== code && !signal.aborted) {
-        if (json) terminal.print(JSON.stringify({ event: 'problem', channel, code, message }));
-        terminal.note(`cairn: ${message}`);
-      }
+    const problem = await poll(watched, input);
+    if (signal.aborted) return;
+    const hasChanged = problem?.code !== watched.problem?.code;
+    watched.problem = problem;
+    if (hasChanged && problem !== null) {
+      if (json) terminal.print(JSON.stringify({ event: 'problem', channel, ...problem }));
+      terminal.note(`cairn: ${problem.message}`);
+    } else if (hasChanged) {
+      const { origin, size: height } = servedBy(watched)!;
+      const address = `${url}${checkpointPath(origin)}`;
+      const sentence = `${channel}: signed, with ${formatCount(height, 'block')}: ${address}`;
+      const event = { event: 'signing', channel, height, url: address };
+      terminal.print(json ? JSON.stringify(event) : sentence);
     }
     await pause(intervalMs, signal);
   }
 }
+
+async function poll({ genesis, witnessed, collector }: Watched, input: Input) {
+  try {
+    await witnessed.update();
+    const problem = (await collector?.collect(witnessed.published!, witnessed.tree)) ?? null;
+    return problem && { ...problem, message: `${genesis.channel}: ${problem.message}` };
+  } catch (error) {
+    const { code, message } = describeFailure(error);
+    if (code === 'NOT_AUTHENTICATED' && input.tokenFile === undefined) {
+      return { code, message: `${message} Specify a token file with --token-file.` };
+    }
+    if (code !== 'PIN_NEEDED' || collector === null) return { code, message };
+    const advice =
+      'After a recovery, also register the new origin, which --registration prints for that state, and replace the "log" line of the policy.';
+    return { code, message: `${message} ${advice}` };
+  }
+}
+
+/** The options that only a running witness uses. */
+const serves = ['data', 'name', 'policy', 'host', 'port'] as const;
 
 export const witnessCommand = defineCommand({
   name: 'witness',
@@ -265,14 +405,24 @@ export const witnessCommand = defineCommand({
       'cairn witness --genesis a.genesis,b.genesis --from http://10.0.0.1:8080',
       'witness two channels',
     ],
+    [
+      'cairn witness --genesis mychannel.genesis --log-key log.nk --registration',
+      'create the log key, and print the details for outside witnesses',
+    ],
+    [
+      'cairn witness --genesis mychannel.genesis --from http://127.0.0.1:8081 --log-key log.nk --policy audit.policy',
+      'collect the cosignatures of outside witnesses',
+    ],
   ],
   handlesInterrupt: true,
   schema,
   modes: {
-    '--from': ['tokenFile', 'timeoutMs'],
-    '': connects,
+    '--registration': [],
+    '--from': [...serves, 'tokenFile', 'timeoutMs'],
+    '': [...serves, ...connects],
   },
   run: async (input, session) => {
+    if (input.registration) return register(input);
     if (input.from !== undefined) return await witness(input, session, overHttp(input));
     return await withConnection(input, session, ({ client }) =>
       witness(input, session, ({ bytes: genesis, channel, channelId }, anchor) =>

@@ -33,11 +33,20 @@ export async function boundedGet(
   headers: Readonly<Record<string, string>> = {},
 ): Promise<Response> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const asked = { headers, signal, redirect: 'manual' } as const;
-  const { body, status, headers: given } = await fetch(url, asked);
-  // A `Response` with status 204 or 304 cannot have a body, not even an empty one.
-  if (body === null) return new Response(null, { status, headers: given });
-  const bytes = await readAtMost(body, ANSWER_BYTES_MAX);
-  if (bytes !== null) return new Response(bytes, { status, headers: given });
+  const response = await boundedFetch(url, { headers, signal }, ANSWER_BYTES_MAX);
+  if (response !== null) return response;
   throw cairnError('BAD_REPLY', { message: `The response from ${url} exceeds 16 MiB.` });
+}
+
+/** Fetches a whole response without following redirects. Returns null if it is too large. */
+export async function boundedFetch(
+  url: string,
+  request: RequestInit,
+  bytesMax: number,
+): Promise<Response | null> {
+  const { body, status, headers } = await fetch(url, { ...request, redirect: 'manual' });
+  // A `Response` with status 204 or 304 cannot have a body, not even an empty one.
+  if (body === null) return new Response(null, { status, headers });
+  const bytes = await readAtMost(body, bytesMax);
+  return bytes && new Response(bytes, { status, headers });
 }

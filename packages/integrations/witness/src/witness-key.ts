@@ -3,16 +3,12 @@
  * the key id in every signature is derived from it.
  */
 
-import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import {
-  decodeSeed,
-  encodeSeed,
   formatNoteKey,
   LedgerError,
-  orThrow,
   parseNoteKey,
   SEED_BYTES,
   type Signer,
@@ -20,8 +16,8 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import { readSeedFile } from '@cairn/settings';
-import { listFileStems, readTextOrFail, usageError, writeSecret } from '@cairn/toolkit';
+import { listFileStems, readTextOrFail, usageError } from '@cairn/toolkit';
+import { createKeyFile, readKeyFile } from './log-key.ts';
 
 export interface WitnessKey {
   readonly name: string;
@@ -60,12 +56,9 @@ export function openWitnessKey(directory: string, requested: string | undefined)
       `The witness in ${directory} is called ${name}. A different name requires a new key, so use a different --data directory.`,
     );
   }
-  const isNew = !existsSync(seedFile);
-  if (isNew) {
-    requireName(name);
-    writeSecret(seedFile, `${encodeSeed(randomBytes(SEED_BYTES))}\n`);
-  }
-  const signer = nodeCrypto.createSigner(orThrow(decodeSeed(readSeedFile(seedFile))));
+  if (!existsSync(seedFile)) requireName(name);
+  const isNew = createKeyFile(seedFile);
+  const signer = readKeyFile(seedFile);
   const vkey = vkeyOf(name, signer);
   if (known === null) writeFile(publicFile, `${vkey}\n`);
   else if (known !== vkey) {

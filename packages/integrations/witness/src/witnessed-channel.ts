@@ -5,13 +5,21 @@
  *   <channel>-<channel id>.signed     marks that the state was saved, so that its loss is noticed
  *   <channel>-<channel id>.evidence   evidence of a fork; nothing is signed while it exists
  *
+ * To collect outside cosignatures after a recovery, the new origin gets `.json` and `.signed` files
+ * of its own, whose names end with the origin's hash.
+ *
  * Invariants: a signature is served only after it is on disk. A later signature never has a smaller
  * size, an earlier time or a different history.
  */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type CertifiedHead, ForkError, type LightClient } from '@cairn/client/verification';
+import {
+  type CertifiedHead,
+  ForkError,
+  type LightClient,
+  type TreeSource,
+} from '@cairn/client/verification';
 import {
   assert,
   type Cosignature,
@@ -38,13 +46,15 @@ import { parseJsonFile } from '@cairn/settings';
 import { type CommandError, readTextOrFail, refused, verificationFailed } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import type { WitnessKey } from './witness-key.ts';
+import { VOTERS, type WitnessKey } from './witness-key.ts';
 
 export interface WitnessedChannelOptions {
   readonly channel: string;
   readonly channelId: string;
   readonly directory: string;
   readonly key: WitnessKey;
+  /** The origin to follow, even if the saved state has another. By default, the saved origin. */
+  readonly origin?: string | undefined;
   /** True if the witness was first started without a trusted state. */
   readonly beginsAtGenesis: boolean;
   /**
@@ -73,6 +83,8 @@ export class WitnessedChannel {
   readonly #stateFile: string;
   readonly #markerFile: string;
   readonly #evidenceFile: string;
+  /** True if the key has signed another origin of this channel. */
+  readonly #isRecovered: boolean;
   /** Null until a checkpoint has been signed with this key. */
   #signed: Signed | null = null;
   /** The last verified checkpoint, kept so that each checkpoint is signed only once. */
@@ -89,12 +101,15 @@ export class WitnessedChannel {
     this.#light = light;
     this.#stateFile = `${files}.json`;
     this.#markerFile = `${files}.signed`;
-    this.#evidenceFile = `${files}.evidence`;
+    this.#evidenceFile = `${filesOf(options)}.evidence`;
+    this.#isRecovered = files !== filesOf(options);
   }
 
-  static async open(options: WitnessedChannelOptions): Promise<WitnessedChannel> {
-    const { directory, channel, channelId, key, openLight } = options;
-    const files = join(directory, `${channel}-${channelId}`);
+  static async open(
+    options: WitnessedChannelOptions,
+    files = filesOf(options),
+  ): Promise<WitnessedChannel> {
+    const { origin, key, openLight } = options;
     const path = `${files}.json`;
     if (!existsSync(path)) {
       if (existsSync(`${files}.signed`)) throw damaged(`${path} is missing.`);
@@ -107,6 +122,9 @@ export class WitnessedChannel {
     const state = parseJsonFile(path, text, stateSchema, damaged);
     const checkpoint = parseCheckpoint(state.checkpoint);
     if (checkpoint instanceof LedgerError) throw damaged(`${path}: ${checkpoint.message}.`);
+    if (origin !== undefined && origin !== checkpoint.origin) {
+      return await WitnessedChannel.open(options, `${files}-${historyOf(origin)}`);
+    }
     const opened = new WitnessedChannel(options, await openLight(state.light), files);
     opened.#stateText = text;
     const verifier = nodeCrypto.createVerifier(key.signer.publicKey);
@@ -119,6 +137,21 @@ export class WitnessedChannel {
   /** The latest checkpoint that this witness has signed and saved to disk. */
   get signed(): SignedCheckpoint | null {
     return this.#signed?.checkpoint ?? null;
+  }
+
+  /**
+   * `signed`, for publication. Clients trust this key to sign a single history of a channel, so its
+   * signature is withheld from a history that began with a later recovery.
+   */
+  get published(): SignedCheckpoint | null {
+    const { signed } = this;
+    if (signed === null || !this.#isRecovered) return signed;
+    const signatures = signed.signatures.filter(({ name }) => name.startsWith(VOTERS));
+    return { ...signed, signatures };
+  }
+
+  get tree(): TreeSource {
+    return this.#light.tree;
   }
 
   /**
@@ -192,6 +225,12 @@ export class WitnessedChannel {
     );
   }
 }
+
+const filesOf = ({ directory, channel, channelId }: WitnessedChannelOptions): string =>
+  join(directory, `${channel}-${channelId}`);
+
+/** Returns the last part of an origin: the hash of the block that begins its history. */
+export const historyOf = (origin: string): string => origin.slice(origin.lastIndexOf('/') + 1);
 
 const keysOf = ({ trust }: LightClient): string =>
   trust.cosigners

@@ -26,14 +26,21 @@ const ANSWER_TIMEOUT_MS = 5_000;
 export async function proveWithWitness(options: WitnessedProofOptions): Promise<string> {
   const { url, prove, fetch, timeoutMs } = options;
   const { origin } = orThrow(parseProof(nodeCrypto, await prove())).checkpoint;
-  const address = `${url.replace(/\/+$/, '')}${checkpointPath(origin)}`;
+  const base = url.replace(/\/+$/, '');
+  const address = `${base}${checkpointPath(origin)}`;
   const finish = async (): Promise<string> => {
     const checkpoint = await readCheckpoint(address);
     // Fetch the proof after the checkpoint, so that the proof includes every voter change up to
     // that checkpoint.
     return await addWitness(await prove(), checkpoint, fetch, nodeCrypto);
   };
-  return await retryOnCode('NOT_CERTIFIED', timeoutMs, finish, { everyMs: PAUSE_MS });
+  try {
+    return await retryOnCode('NOT_CERTIFIED', timeoutMs, finish, { everyMs: PAUSE_MS });
+  } catch (error) {
+    if (!(error instanceof CairnError) || error.code !== 'NOT_CERTIFIED') throw error;
+    const message = `${error.message} Check ${base}/healthz, or raise --timeout-ms to cover the witness's --interval-ms.`;
+    throw cairnError('NOT_CERTIFIED', { message }, error);
+  }
 }
 
 /**

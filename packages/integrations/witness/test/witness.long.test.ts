@@ -3,85 +3,18 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync 
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { LightClient, verifyEvidence, verifyProof } from '@cairn/client/verification';
-import {
-  formatNote,
-  orThrow,
-  parseCheckpoint,
-  proveTransaction,
-  type SignedCheckpoint,
-} from '@cairn/ledger';
+import { formatNote, proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { type HandleLog, LOG_TOKEN, serving, startLog } from '@cairn/test/support/log-server';
-import { answersOf, ModelChannel } from '@cairn/test/support/model-channel';
+import { answersOf, type ModelChannel } from '@cairn/test/support/model-channel';
 import { channelWithoutHandover } from '@cairn/test/support/recovered-channel';
 import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { checkpointPath, serveWitness, textAnswer } from '../src/server.ts';
+import { serveWitness, textAnswer } from '../src/server.ts';
 import { proveWithWitness } from '../src/witnessed-proof.ts';
-
-function newChannel(note = ''): ModelChannel {
-  const channel = new ModelChannel();
-  channel.timeS = Math.floor(Date.now() / 1000);
-  channel.grow(9);
-  channel.grow(3, note);
-  return channel;
-}
-
-/** Runs the command in this process until the returned `stop` is called. */
-async function startWitness(
-  folder: string,
-  genesis: Uint8Array,
-  urls: readonly string[],
-  more: readonly string[] = [],
-) {
-  const [genesisFile, tokenFile] = [join(folder, 'block0'), join(folder, 'token')];
-  writeFileSync(genesisFile, genesis);
-  writeFileSync(tokenFile, `${LOG_TOKEN}\n`);
-  const { terminal, out, notes } = recordingTerminal();
-  const controller = new AbortController();
-  const words = ['witness', '--genesis', genesisFile, '--from', urls.join(',')];
-  words.push('--token-file', tokenFile, '--data', join(folder, 'witness'), '--port', '0');
-  words.push('--interval-ms', '100', '--timeout-ms', '2000', '--json', ...more);
-  const ended = run(words, { terminal, signal: controller.signal });
-  const stop = (): Promise<number> => {
-    controller.abort();
-    return ended;
-  };
-  onTestFinished(async () => void (await stop()));
-  const { url, vkey } = await until('the witness serves', async () =>
-    out.length > 0 ? JSON.parse(out[0]!) : null,
-  );
-  const health = async () => {
-    const response = await fetch(`${url}/healthz`);
-    // biome-ignore lint/suspicious/noExplicitAny: what comes back is what is being tested.
-    return { status: response.status, channel: ((await response.json()) as any).channels[0] };
-  };
-  return {
-    url,
-    vkey,
-    notes,
-    stop,
-    health,
-    checkpoint: async (origin: string): Promise<SignedCheckpoint | null> => {
-      const response = await fetch(`${url}${checkpointPath(origin)}`);
-      return response.ok ? orThrow(parseCheckpoint(await response.text())) : null;
-    },
-    problem: (code: string) =>
-      until(`the witness reports ${code}`, async () => {
-        const found = await health();
-        return found.channel.problem?.code === code ? found : null;
-      }),
-    signed: (size: number) =>
-      until(`${size} blocks are signed`, async () => {
-        const { status, channel } = await health();
-        return status === 200 && channel.height === size ? true : null;
-      }),
-  };
-}
-
-const originOf = (channel: ModelChannel): string => channel.checkpoint().origin;
+import { newChannel, originOf, startWitness } from './support.ts';
 
 test('a witness reports a new key on its first start only', async () => {
   const channel = newChannel();
