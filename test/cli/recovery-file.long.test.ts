@@ -21,7 +21,7 @@ test('a recovery is written to a file, reviewed, signed in turn and applied', as
   const { own } = JSON.parse(await done('admin', 'list', ...channel, '--json'));
   await done('admin', 'add', own[0], '--required', '2', ...channel, '--out', at('policy.yaml'));
   expect((await config('diff', 'policy.yaml')).stderr).toMatch(
-    /current policy requires 1 signature: none missing.*new policy requires 2 signatures: 1 missing/s,
+    /current policy requires 1 signature: no more needed.*new policy requires 2 signatures: 1 more needed/s,
   );
   await config('sign', 'policy.yaml', ...other);
   expect(await config('apply', 'policy.yaml')).toMatchObject({ exitCode: 0 });
@@ -51,7 +51,9 @@ test('a recovery is written to a file, reviewed, signed in turn and applied', as
     stdout: expect.stringMatching(
       `orderer1 will continue as the only voter in mychannel, after block ${block} `,
     ),
-    stderr: expect.stringMatching(/signed +U\w+\n +not signed +U\w+\n.*2 signatures: 1 missing/),
+    stderr: expect.stringMatching(
+      /signed +U\w+\n +not signed +U\w+\n.*2 signatures: 1 more needed/,
+    ),
   });
   expect((await config('apply', 'change.yaml', '--yes')).stderr).toContain('lacks approval');
   const text = readFileSync(at('change.yaml'), 'utf8');
@@ -69,7 +71,7 @@ test('a recovery is written to a file, reviewed, signed in turn and applied', as
     stdout: expect.stringMatching(
       /latest block of your orderer orderer3, and later.*2 signatures/s,
     ),
-    stderr: expect.stringMatching(/none missing\.\n$/),
+    stderr: expect.stringMatching(/no more needed\.\n$/),
   });
   expect((await config('apply', 'change.yaml')).stderr).toContain('Add --yes');
   expect((await config('apply', 'change.yaml', '--dry-run')).stdout).toContain('enough signatures');

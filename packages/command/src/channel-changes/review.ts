@@ -45,7 +45,7 @@ export function reviewSignatures(
     const { keys, required } = policy;
     const missing = Math.max(0, required - keys.filter((key) => signedBy.includes(key)).length);
     const which = policy === current ? 'current' : 'new';
-    const line = `  The ${which} policy requires ${formatCount(required, 'signature')}: ${missing || 'none'} missing.`;
+    const line = `  The ${which} policy requires ${formatCount(required, 'signature')}: ${missing || 'no'} more needed.`;
     return [{ missing, line }];
   });
   return {
