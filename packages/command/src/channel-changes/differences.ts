@@ -17,6 +17,8 @@ const byName = (members: readonly Member[]) =>
   Object.fromEntries(members.map(({ name, role, key }) => [`members.${name}`, `${role} ${key}`]));
 
 function displayAsJson(value: unknown): string | object {
-  const isSection = typeof value === 'object' && value !== null && !Array.isArray(value);
+  // The lists of a policy are sets of keys, whose order in a file means nothing.
+  if (Array.isArray(value)) return JSON.stringify(value.toSorted());
+  const isSection = typeof value === 'object' && value !== null;
   return isSection ? value : JSON.stringify(value);
 }
