@@ -144,6 +144,10 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'test/docs/personal-data.long.test.ts',
     commands: [/payment-1[78]\.part|mychannel-2\.yaml/],
   },
+  {
+    where: 'test/docs/organizations.long.test.ts',
+    commands: [/^cairn organization |\$ORG\b|ORG=|\btrade\b|initech/],
+  },
   { where: 'test/docs/readme.test.ts', commands: [/^export PATH=/] },
   {
     where: 'test/docs/recipes.long.test.ts',

@@ -20,6 +20,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { type ClusterFile, requireClusterFile } from './directory/cluster-file.ts';
+import { builtInLogin } from './directory/own-organization.ts';
 import { administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
 import { prefixInEffect } from './directory/prefix.ts';
 
@@ -92,11 +93,12 @@ export async function runAndClose<T>(connection: Connection, work: Work<T>): Pro
  */
 export async function withClusterUser<T>(
   clusterDir: ClusterDirectory,
-  user: typeof clientName | typeof administratorName,
+  role: typeof clientName | typeof administratorName,
   work: Work<T>,
 ): Promise<T> {
   const cluster = requireClusterFile(clusterDir);
-  const isClient = user === clientName;
+  const isClient = role === clientName;
+  const user = builtInLogin(clusterDir, role);
   const nkeySeed = readSeedFile(isClient ? cluster.creds : clusterDir.loginSeed(user));
   const servers = [cluster.nats];
   const bus = await connectNatsBus({

@@ -9,6 +9,7 @@ import {
 } from '@cairn/client';
 import {
   administratorName,
+  builtInLogin,
   type Connection,
   type ConnectionTarget,
   clusterDirectoryAt,
@@ -115,10 +116,12 @@ export const withConnection = async <T>(
 
 function asAdministrator<Input extends ConnectionInput>(input: Input): Input {
   const isGiven = [input.creds, input.nkey, input.context].some((each) => each !== undefined);
-  const nkey = existingLoginSeed(clusterDirectoryAt(input.dir), administratorName);
+  const clusterDir = clusterDirectoryAt(input.dir);
+  const user = builtInLogin(clusterDir, administratorName);
+  const nkey = existingLoginSeed(clusterDir, user);
   if (isGiven || nkey === null) return input;
   // Override CAIRN_USER, which is meant for non-administrative commands.
-  return { ...input, nkey, user: administratorName };
+  return { ...input, nkey, user };
 }
 
 /** Connects as the cluster's administrator, unless other credentials are given. */

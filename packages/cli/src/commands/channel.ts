@@ -2,8 +2,9 @@
 
 import { readChangeFile, readRecoveryFile } from '@cairn/cluster';
 import { type CommandSession, defineCommand, type Result } from '@cairn/command';
-import { changeOptions, outOption } from '@cairn/command/change-command';
+import { changeOptions } from '@cairn/command/change-command';
 import { createChannels, readDefinitions } from '@cairn/command/create-channels';
+import { readGenesis } from '@cairn/command/given-file';
 import {
   argument,
   connectionOptions,
@@ -12,6 +13,7 @@ import {
   optionalChannelOption,
   optionalText,
   setting,
+  text,
   toggle,
   wholeNumber,
 } from '@cairn/command/options';
@@ -26,12 +28,22 @@ import {
   showConfig,
   signConfig,
 } from './channel/config.ts';
+import { join } from './channel/join.ts';
 import { runRecoveryStep } from './channel/recovery-file.ts';
 import { removeChannel } from './channel/remove.ts';
 import { listChannels, showChannel, showPolicy } from './channel/show.ts';
 import { showState } from './channel/state.ts';
 
-const actions = ['create', 'list', 'info', 'config', 'freeze', 'unfreeze', 'remove'] as const;
+const actions = [
+  'create',
+  'join',
+  'list',
+  'info',
+  'config',
+  'freeze',
+  'unfreeze',
+  'remove',
+] as const;
 const steps = ['show', 'set', 'edit', 'diff', 'sign', 'apply'] as const;
 
 const schema = z.object({
@@ -52,7 +64,7 @@ const schema = z.object({
   ),
   channel: optionalChannelOption,
   file: inputFile(
-    'For create: a channel definition (YAML) or a directory of them; for config: the change or recovery file',
+    'For create: a channel definition (YAML) or a directory of them; for join: the genesis block; for config: the change or recovery file',
     { alias: 'f' },
   ),
   members: setting(
@@ -63,13 +75,16 @@ const schema = z.object({
     wholeNumber(1, 99).optional(),
     'For create: number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
   ),
-  yes: toggle('For remove and config apply: skip the confirmation prompt', { alias: 'y' }),
+  yes: toggle('For join, remove and config apply: skip the confirmation prompt', { alias: 'y' }),
   policy: toggle("For info: print the voters' keys as a C2SP policy for third-party verifiers"),
   state: toggle(
     'For info: print the trusted state to pass to --state in prove, verify and witness',
   ),
   ...changeOptions,
-  out: outOption,
+  out: text(
+    'Write the change to this file for other administrators to sign, instead of applying it; for create: write the genesis block for "channel join"',
+    { excludes: 'dryRun' },
+  ),
   ...connectionOptions,
 });
 
@@ -81,7 +96,9 @@ function requireSameChannel({ action, file, channel }: Input, { typed }: Command
   const found =
     action === 'create'
       ? readDefinitions(file)
-      : [readRecoveryFile(file)?.recovery ?? readChangeFile(file).settings];
+      : action === 'join'
+        ? [readGenesis(file)]
+        : [readRecoveryFile(file)?.recovery ?? readChangeFile(file).settings];
   const other = found.find((each) => each.channel !== channel);
   if (other === undefined) return;
   throw usageError(`${file} is for the channel ${other.channel}, but --channel is ${channel}.`);
@@ -95,6 +112,11 @@ async function run(input: Input, session: CommandSession): Promise<Result | numb
       if (file !== undefined) return await createChannels({ ...input, file }, session);
       throw usageError(
         '--file is missing: write "channel: NAME" into NAME.yaml, then "cairn channel create -f NAME.yaml".',
+      );
+    case 'join':
+      if (file !== undefined) return await join({ ...input, file }, session);
+      throw usageError(
+        '--file is missing: pass the genesis block from "cairn channel create --out".',
       );
     case 'list':
       return await listChannels(input, session);
@@ -143,6 +165,10 @@ export const channelCommand = defineCommand({
       'cairn channel create -f definitions --replicas 3',
       'create several channels, each on the three orderers with the fewest channels',
     ],
+    [
+      'cairn channel join -f trade.genesis',
+      'consent to a channel that you share with other organizations',
+    ],
     ['cairn channel info -c mychannel', 'show its members, limits and policies'],
     ['cairn channel config set batch.maxTransactions=500 -c mychannel', 'change a numeric setting'],
     ['cairn channel config edit -c mychannel', 'change its settings in your editor'],
@@ -162,7 +188,8 @@ export const channelCommand = defineCommand({
   ],
   schema,
   modes: {
-    create: ['channel', 'file', 'members', 'replicas'],
+    create: ['channel', 'file', 'members', 'replicas', 'out'],
+    join: ['channel', 'file', 'yes'],
     list: [],
     'info --state': ['channel'],
     'info --policy': ['channel'],

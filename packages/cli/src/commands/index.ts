@@ -26,6 +26,7 @@ import { logsCommand } from './logs.ts';
 import { memberCommand } from './member.ts';
 import { killCommand, restartCommand, startCommand, stopCommand } from './one-orderer.ts';
 import { ordererCommand } from './orderer.ts';
+import { organizationCommand } from './organization.ts';
 import { proveCommand } from './prove.ts';
 import { recoverCommand } from './recover.ts';
 import { statusCommand } from './status.ts';
@@ -65,6 +66,7 @@ export const topics: Readonly<Record<string, readonly Command[]>> = {
     adminCommand,
     writerCommand,
     recoverCommand,
+    organizationCommand,
   ],
   'Users and integrations': [
     userCommand,

@@ -1,8 +1,14 @@
 /** `cairn init`: creates the keys and configuration of a local cluster without starting it. */
 
-import { prepareCluster, runningNames } from '@cairn/cluster';
+import {
+  administratorName,
+  organizationNameSchema,
+  organizationOf,
+  prepareCluster,
+  runningNames,
+} from '@cairn/cluster';
 import { defineCommand, shellWord } from '@cairn/command';
-import { clusterOptions, clusterPrefixOption, dirDefault } from '@cairn/command/options';
+import { clusterOptions, clusterPrefixOption, dirDefault, option } from '@cairn/command/options';
 import { paint, warningLine } from '@cairn/command/terminal';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -23,8 +29,19 @@ export const initCommand = defineCommand({
     ['cairn init', 'set up five orderers in ./.cairn'],
     ['cairn init --orderers 3 --dir /tmp/three', 'set up three orderers in another directory'],
     ['cairn init --channels-dir ./my-channels', 'use your own channel definitions'],
+    [
+      'cairn init --organization acme',
+      'set up one orderer, for ledgers that you share with others',
+    ],
   ],
-  schema: z.object({ ...clusterOptions, prefix: clusterPrefixOption }),
+  schema: z.object({
+    ...clusterOptions,
+    prefix: clusterPrefixOption,
+    organization: option(
+      organizationNameSchema.optional(),
+      'Name of your organization, for sharing ledgers with others; creates one orderer by default, and no channel',
+    ),
+  }),
   run: async (input, { clusterDir, terminal }) => {
     if (runningNames(clusterDir).length > 0) {
       throw clusterMismatch(
@@ -34,12 +51,19 @@ export const initCommand = defineCommand({
     const report = await prepareCluster(clusterDir, input, { mustBeFree: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
     const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} created`;
-    const command =
-      input.dir === dirDefault ? 'cairn up' : `cairn up --dir ${shellWord(input.dir)}`;
+    const dir = input.dir === dirDefault ? '' : ` --dir ${shellWord(input.dir)}`;
+    const organization = organizationOf(clusterDir);
     const text = [
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
-      `Next, on this machine: ${command}, which creates the channels`,
-      'For several machines: docs/operations/deploy.md',
+      ...(organization === null
+        ? [
+            `Next, on this machine: cairn up${dir}, which creates the channels`,
+            'For several machines: docs/operations/deploy.md',
+          ]
+        : [
+            `Next: create the certificates (docs/guides/organizations.md), and run cairn organization export --route HOST:PORT --out ${organization}.yaml${dir}`,
+            `Back up ${clusterDir.signingSeed(administratorName)}, the only key that signs for ${organization}.`,
+          ]),
     ];
     if (spareAdministrator !== null) {
       text.push(

@@ -90,6 +90,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'orderer restore': ['{data} --to {restored}', /Add --force/],
   'orderer downgrade': ['{scratch}/empty', /empty/],
   'channel create': ['-f {definition}', /mychannel.*exists/],
+  'channel join': ['-f {genesis}', /will store and serve mychannel/],
   'channel list': ['', /mychannel +orderer1/],
   'channel info --state': [`${C} --state`, /"configBlock"/],
   'channel info --policy': [`${C} --policy`, /quorum/],
@@ -122,6 +123,10 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'writer list': [C, /accepts transactions from any/],
   'recover --all': ['--all', /No channels need recovery/],
   'recover --channel': [C, /needs no recovery/],
+  'organization export': ['--out {scratch}/own.yaml --dir {party}', /--route is missing/],
+  'organization add': ['{missing} --dir {party}', /missing/],
+  'organization list': ['--dir {party}', /acme \(yours\)/],
+  'organization remove': ['nobody --dir {party}', /nobody/],
   'user add --http': ['web --http --dir {users}', /token/],
   'user add': ['billing --dir {users}', /login/],
   'user rotate': ['nobody --dir {users}', /nobody/],
@@ -155,6 +160,8 @@ const imports = testedIn('test/cli/submit-input.long');
 const ownTest = testedIn('packages/cli/test/inputs/effects.long');
 const upAndDown = testedIn('test/cli/up-and-down.long');
 const fabric = testedIn('packages/integrations/fabric/test/command.long');
+const organizations = testedIn('packages/cli/test/commands/organization');
+const organizationsGuide = testedIn('test/docs/organizations.long');
 const FUTURE = '2998-01-01';
 const savesChange = ['{scratch}/out.yaml', /Wrote the change/, '--no-dry-run'] as const;
 
@@ -206,6 +213,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   ),
   'init --dir': '{scratch}/second',
   'init --prefix': ownTest,
+  'init --organization': 'acme',
   'up --channels-dir': administration,
   'tour --channels-dir': { unprobed: 'It is passed on as in "cairn up".' },
   'tour --json': { unprobed: 'The tour prints only text.' },
@@ -282,6 +290,15 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'channel config sign --dir': ['{scratch}/no-cluster', /--sign-with is missing/],
   'channel config sign --nkey': ['{missing}', /differences cannot be shown|missing/],
   'channel --replicas': ['9', /--replicas requires 9/, '-f {newDefinition}'],
+  'channel create --out': ['{scratch}/another.genesis', /Wrote/, '-f {newDefinition}'],
+  'channel join --yes': [true, /orderer1 joined mychannel/],
+  'channel join --json': [true, /"state":"active"/, '--yes'],
+  'organization --route': ['localhost:1', /no PEM certificate/],
+  'organization --out': organizations,
+  'organization --yes': organizations,
+  'organization add <target>': '{scratch}/other.yaml',
+  'organization remove <target>': 'stranger',
+  'organization remove --nkey': organizationsGuide,
   'member <by>': 'stranger',
   'member --learner': [true, /"learner"|must be a voter/, '--json'],
   'member remove --all <orderers>': ['stranger', /No channels need/],

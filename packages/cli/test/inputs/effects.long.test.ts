@@ -113,6 +113,10 @@ beforeAll(async () => {
   save('table', '1,5\n2,6\n3,7\n');
   save('another.yaml', 'channel: another\n');
   places.newDefinition = places['another.yaml']!;
+  places.party = join(scratch, 'party');
+  await done(
+    'init --organization acme --dir {party} --nats-port 0 --http-port 0 --operations-port 0',
+  );
   save('receipt', await done('submit -c mychannel --id payment-1 first --json'));
   await done('submit -c mychannel --key account --after 0 {"eventId":"a"}');
   await done('submit -c mychannel --key account --after 1 {"eventId":"b"}');
@@ -257,4 +261,16 @@ test('init uses --prefix', async () => {
   await done(`init --dir {scratch}/prefixed --orderers 1 ${ports} --prefix elsewhere`);
   const settings = await done('config print orderer1 --dir {scratch}/prefixed');
   expect(settings).toMatch(/prefix +elsewhere/);
+});
+
+test('channel create reports no difference for administrators in any order', async () => {
+  const { administrators } = JSON.parse(await done('admin list -c mychannel --json'));
+  const define = (keys: string[]) =>
+    save('shared.yaml', `channel: shared\npolicies: { admins: { keys: [${keys}] } }\n`);
+  const create = async () => (await attempt('channel create -f {scratch}/shared.yaml')).text;
+  define(administrators.toReversed());
+  expect(await create()).toContain('created shared');
+  expect(await create()).toMatch(/^[^\n]*shared exists[^\n]*$/);
+  define(administrators.slice(1));
+  expect(await create()).toContain('policies.admins.keys');
 });

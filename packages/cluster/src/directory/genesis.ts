@@ -28,6 +28,7 @@ import {
 import { type ChannelFile, invalidFile } from './channel-file.ts';
 import { withFormerDefaults } from './first-release.ts';
 import { signingKeyOf } from './keys.ts';
+import { knownOrganizations, ordererKeyOf } from './organizations.ts';
 import type { ClusterDirectory } from './paths.ts';
 
 export const invalidDefinition = (channel: string, sentence: string): CommandError =>
@@ -35,7 +36,7 @@ export const invalidDefinition = (channel: string, sentence: string): CommandErr
 
 /**
  * Resolves a definition's members. Signing keys that the definition omits come from `keyOf`, or
- * else from the cluster directory.
+ * else from the cluster directory and its organization files.
  */
 export function resolveDefinition(
   clusterDir: ClusterDirectory,
@@ -45,13 +46,16 @@ export function resolveDefinition(
 ): ChannelWish {
   const given = Object.entries(written).filter(([, policy]) => policy !== undefined);
   const policies = Object.fromEntries(given);
+  const organizations = knownOrganizations(clusterDir);
+  const knownKeyOf = (name: string) =>
+    keyOf(name) ?? signingKeyOf(clusterDir, name) ?? ordererKeyOf(organizations, name) ?? undefined;
   const named = (members === 'all' ? orderers : members).map((member) => {
     const {
       name,
       role = 'voter',
       key,
     } = typeof member === 'string' ? { name: member, key: undefined } : member;
-    return { name, role, key: key ?? keyOf(name) ?? signingKeyOf(clusterDir, name) ?? undefined };
+    return { name, role, key: key ?? knownKeyOf(name) };
   });
   return { channel, batch, raft, policies, members: named };
 }

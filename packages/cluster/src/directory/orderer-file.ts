@@ -8,6 +8,8 @@ import { parseYaml, yamlDocumentIn } from '@cairn/settings';
 import { clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
 import type { Document } from 'yaml';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
+import { ownAdministrator } from './organizations.ts';
+import { organizationOf } from './own-organization.ts';
 import type { ClusterDirectory } from './paths.ts';
 import { type OrdererPorts, portOf } from './ports.ts';
 import { runningProcess } from './processes.ts';
@@ -115,6 +117,7 @@ export function writeOrdererFile(
     set(['prefix'], prefix);
     set(['keys', 'loginSeedFile'], fromFile(clusterDir.loginSeed(name)));
     set(['keys', 'signingSeedFile'], fromFile(clusterDir.signingSeed(name)));
+    if (organizationOf(clusterDir) !== null) set(['operators'], [ownAdministrator(clusterDir)]);
     for (const [key, value] of oldBlocksSettings(clusterDir, orderers)) set([key], value);
   }
   set(['nats', 'servers'], [nats]);

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { parseJsonFile } from '@cairn/settings';
 import { clusterMismatch, listFileStems, readTextOrFail, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import type { administratorName, ClusterDirectory, clientName } from './paths.ts';
+import { administratorName, type ClusterDirectory, clientName } from './paths.ts';
 
 /** A name has no hyphen, so that no organization's prefix starts with the prefix of another. */
 export const organizationNameSchema = z
@@ -34,6 +34,12 @@ export function builtInLogin(
   const organization = organizationOf(clusterDir);
   return organization === null ? user : `${organization}-${user}`;
 }
+
+/** The plain names stay reserved in an organization, because `admin` names the signing seed. */
+export const isBuiltInLogin = (clusterDir: ClusterDirectory, name: string): boolean =>
+  ([clientName, administratorName] as const).some(
+    (user) => name === user || name === builtInLogin(clusterDir, user),
+  );
 
 /** Throws if the name of a new user or orderer lacks the prefix of the directory's organization. */
 export function requireOwnPrefix(clusterDir: ClusterDirectory, name: string): void {

@@ -29,6 +29,13 @@ export function clusterDirectoryAt(path: string) {
     natsUsers: inside('nats', 'users.conf'),
     /** The password with which clustered NATS servers authenticate each other. */
     natsRoutePassword: inside('nats', 'route.password'),
+    /** The routes to all organizations, and the certificate authorities that may open one. */
+    natsRoutes: inside('nats', 'routes.conf'),
+    natsRouteAuthorities: inside('nats', 'route-ca.pem'),
+    /** The operator provides these three files for the routes between organizations. */
+    authority: inside('tls', 'ca.pem'),
+    natsCertificate: inside('tls', 'nats.pem'),
+    natsKey: inside('tls', 'nats.key'),
     /** Names the directory's organization. A cluster with one owner has no such file. */
     ownOrganization: inside('organization.json'),
     /** Holds the files of the added organizations, and the directory's own latest export. */

@@ -13,6 +13,7 @@ import {
   isBlankFile,
   readFileOrFail,
   readTextOrFail,
+  usageError,
   writeIfDifferent,
 } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
@@ -36,6 +37,7 @@ import {
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import { entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
+import { builtInLogin, organizationOf } from '../directory/own-organization.ts';
 import {
   administratorName,
   type ClusterDirectory,
@@ -61,6 +63,7 @@ export interface ClusterSpec extends PortBases {
   readonly orderers?: number | undefined;
   readonly channelsDir?: string | undefined;
   readonly prefix?: string | undefined;
+  readonly organization?: string | undefined;
 }
 
 export interface InitReport {
@@ -89,15 +92,36 @@ export const prepareCluster = (
 ): Promise<InitReport> =>
   withFileLock(clusterDir, async () => {
     const present = readClusterFile(clusterDir);
-    const ordererCount = spec.orderers ?? present?.orderers.length ?? ORDERERS_DEFAULT;
+    const organization = chooseOrganization(clusterDir, spec);
+    const byDefault = organization === null ? ORDERERS_DEFAULT : 1;
+    const ordererCount = spec.orderers ?? present?.orderers.length ?? byDefault;
     const ports = await choosePorts(spec, ordererCount, present);
     if (mustBeFree) await requireFreePorts(ports);
+    if (organization !== null) {
+      writeIfDifferent(clusterDir.ownOrganization, `${JSON.stringify({ name: organization })}\n`);
+    }
     return initialise(clusterDir, {
       channelsDirectory: channelsDirectory(clusterDir, spec),
       ports,
       prefix: spec.prefix,
     });
   });
+
+/** Returns the directory's organization. The names of existing keys and logins cannot change. */
+function chooseOrganization(clusterDir: ClusterDirectory, spec: ClusterSpec): string | null {
+  const present = organizationOf(clusterDir);
+  const { organization = present } = spec;
+  const isUsed = present !== null || existsSync(clusterDir.keysDirectory);
+  if (isUsed && organization !== present) {
+    throw clusterMismatch(
+      `${clusterDir.directory} belongs to ${present ?? 'a cluster with one owner'}, so it cannot be used for ${organization}. Choose another --dir.`,
+    );
+  }
+  if (organization === null || spec.channelsDir === undefined) return organization;
+  throw usageError(
+    '--channels-dir is not for organizations, which create channels with "cairn channel create --out" and "cairn channel join".',
+  );
+}
 
 /**
  * Returns the directory of channel definitions. A new cluster uses `./channels` if that contains
@@ -131,15 +155,19 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
       `${clusterDir.directory} was created with ${present.orderers.length} orderers, not ${count}. Omit --orderers or choose another --dir.`,
     );
   }
+  const organization = organizationOf(clusterDir);
+  const hasOneOwner = organization === null;
+  const stem = hasOneOwner ? 'orderer' : `${organization}-`;
   const names =
-    present?.orderers.map(({ name }) => name) ?? ports.orderers.map((_, i) => `orderer${i + 1}`);
-  if (channelsDirectory === clusterDir.channelsDirectory) defineFirstChannel(clusterDir);
-  const files = readChannelFiles(channelsDirectory).filter(
+    present?.orderers.map(({ name }) => name) ?? ports.orderers.map((_, i) => `${stem}${i + 1}`);
+  const isOwnDirectory = channelsDirectory === clusterDir.channelsDirectory;
+  if (hasOneOwner && isOwnDirectory) defineFirstChannel(clusterDir);
+  const files = (hasOneOwner ? readChannelFiles(channelsDirectory) : []).filter(
     ({ channel }) => !isRemovedHere(clusterDir, channel),
   );
   requireKeysOfMembers(clusterDir, names);
   const isNew = present === null && knownChannels(clusterDir).length === 0;
-  const spareAdministrator = isNew ? generateSpareAdministrator(clusterDir) : null;
+  const spareAdministrator = isNew && hasOneOwner ? generateSpareAdministrator(clusterDir) : null;
   // Release 0.1 had no console, administrator or list of REST API users.
   const isFirstRelease = present?.console === null;
   const { generated, warnings } = ensureKeys(clusterDir, names);
@@ -148,20 +176,19 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   if (!isNew && !isFirstRelease) warnings.push(...replaced.map(replacedKeyWarning));
   recordAdministrators(clusterDir);
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
-  copyDefinitions(clusterDir, channelsDirectory);
+  if (hasOneOwner) copyDefinitions(clusterDir, channelsDirectory);
   const channels = new Set([...knownChannels(clusterDir), ...files.map(({ channel }) => channel)]);
   const cluster = {
     nats: `nats://127.0.0.1:${ports.nats}`,
     console: `http://127.0.0.1:${ports.console}`,
-    creds: clusterDir.loginSeed(clientName),
+    creds: clusterDir.loginSeed(builtInLogin(clusterDir, clientName)),
     orderers: names.map((name, i) => entryOf(clusterDir, name, ports.orderers[i]!)),
     channels: [...channels].sort(),
     // A cluster created without definitions looks for later ones in `./channels`, relative to the
     // working directory at the time of creation.
-    channelsDirectory:
-      channelsDirectory === clusterDir.channelsDirectory
-        ? (present?.channelsDirectory ?? resolve('channels'))
-        : channelsDirectory,
+    channelsDirectory: isOwnDirectory
+      ? (present?.channelsDirectory ?? resolve('channels'))
+      : channelsDirectory,
   };
   const prefix = choosePrefix(clusterDir, cluster, options.prefix, warnings);
   writeNatsConfiguration(clusterDir, cluster, prefix);
@@ -185,13 +212,13 @@ const predatesRoutePassword = ({ natsConfiguration: path }: ClusterDirectory): b
  */
 function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
   const { administrators, spareAdministrator, controlsKey } = clusterDir;
-  const login = clusterDir.loginSeed(administratorName);
+  const login = clusterDir.loginSeed(builtInLogin(clusterDir, administratorName));
   const seed = clusterDir.signingSeed(administratorName);
   const isListed = existsSync(administrators) && !isBlankFile(administrators);
   const isInUse = existsSync(spareAdministrator) && knownChannels(clusterDir).length > 0;
   const isAbsent = !existsSync(seed) && (isListed || isInUse);
   const generated = [
-    ...generateMissingKeys(clusterDir, [...orderers, clientName]),
+    ...generateMissingKeys(clusterDir, [...orderers, builtInLogin(clusterDir, clientName)]),
     ...(isAbsent ? [login] : [login, seed]).filter((path) => generateSeed(path)),
     ...(generateRoutePassword(clusterDir) ? [clusterDir.natsRoutePassword] : []),
   ];

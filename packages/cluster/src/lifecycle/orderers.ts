@@ -13,13 +13,8 @@ import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.
 import { generateMissingKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import { dataDirectoryOf, entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
-import {
-  administratorName,
-  type ClusterDirectory,
-  clientName,
-  consoleName,
-  natsServerName,
-} from '../directory/paths.ts';
+import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
+import { type ClusterDirectory, consoleName, natsServerName } from '../directory/paths.ts';
 import { chooseNextPorts } from '../directory/ports.ts';
 import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
@@ -77,8 +72,8 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
   if (name === consoleName || name === natsServerName) {
     throw usageError(`The name ${name} belongs to a process of the cluster. Choose another name.`);
   }
-  const others = [administratorName, clientName, ...listUsers(clusterDir).map((user) => user.name)];
-  if (others.includes(name))
+  requireOwnPrefix(clusterDir, name);
+  if (isBuiltInLogin(clusterDir, name) || listUsers(clusterDir).some((user) => user.name === name))
     throw usageError(`The name ${name} belongs to a user. Choose another name.`);
 }
 

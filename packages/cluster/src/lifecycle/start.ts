@@ -10,6 +10,7 @@ import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
 import { existingLoginSeed, readKeyFile } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
+import { builtInLogin } from '../directory/own-organization.ts';
 import {
   administratorName,
   type ClusterDirectory,
@@ -347,7 +348,8 @@ async function findStaleChannels(
   orderer: string,
   channels: readonly ChannelAnswers[],
 ): Promise<string[]> {
-  if (existingLoginSeed(clusterDir, administratorName) === null) return [];
+  if (existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName)) === null)
+    return [];
   return await withClusterUser(clusterDir, administratorName, async (connection) => {
     const judged = channels.map(async ({ channel }) => {
       const { stale } = await findChannelCopies(channel, connection, [orderer]);

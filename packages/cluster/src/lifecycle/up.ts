@@ -3,7 +3,7 @@
  * stops the cluster when the command exits.
  */
 
-import { channelStatus } from '@cairn/client';
+import { type ChannelAnswers, canFormQuorum, channelStatus, surveyChannel } from '@cairn/client';
 import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';
 import { forEachConcurrently } from '../channels/administration.ts';
@@ -16,6 +16,7 @@ import {
 import { knownChannels } from '../directory/genesis.ts';
 import { withProcessLock } from '../directory/lock.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import {
   type ClusterDirectory,
   clientName,
@@ -151,6 +152,35 @@ async function startConsoleIfNeeded(
   );
 }
 
+/**
+ * An organization's channels need its consent, so `cairn up` creates none. Returns the joined
+ * channels that can elect a leader, once the routes to the other members have had time to connect.
+ */
+async function assessJoinedChannels(
+  clusterDir: ClusterDirectory,
+  { channels }: ClusterFile,
+  empty: readonly string[],
+) {
+  let joined: ChannelAnswers[] = [];
+  await withClusterUser(clusterDir, clientName, (connection) =>
+    until(ELECTION_MS, async () => {
+      joined = await Promise.all(channels.map((name) => surveyChannel(connection, name, [])));
+      return joined.every(canFormQuorum) ? true : null;
+    }),
+  );
+  const problems = joined
+    .map(channelStatus)
+    .flatMap(({ channel, members }) =>
+      members
+        .filter(({ name }) => empty.includes(name))
+        .map(
+          ({ name }) =>
+            `${name} has no data for ${channel}. To fetch it, run "cairn channel join -f ${clusterDir.genesis(channel)}".`,
+        ),
+    );
+  return { able: joined.filter(canFormQuorum).map(({ channel }) => channel), problems };
+}
+
 async function startAll(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
@@ -169,13 +199,16 @@ async function startAll(
   const failures = await startOrderers(clusterDir, cluster, progress);
   const isNew = knownChannels(clusterDir).length === 0;
   if (failures.length > 0 && (isNew || failures.length === names.length)) throw failures[0];
-  const created = await createChannels(
-    clusterDir,
-    cluster,
-    channelsDirectory(clusterDir, spec),
-    empty,
-    progress,
-  );
+  const created =
+    organizationOf(clusterDir) === null
+      ? await createChannels(
+          clusterDir,
+          cluster,
+          channelsDirectory(clusterDir, spec),
+          empty,
+          progress,
+        )
+      : await assessJoinedChannels(clusterDir, cluster, empty);
   if (created.able.length > 0) progress(`waiting for leaders of ${created.able.join(', ')}`);
   const { leaders, ...led } = await waitForLeaders(clusterDir, created.able);
   const now = requireClusterFile(clusterDir);

@@ -32,12 +32,8 @@ import {
   replacedKeyWarning,
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
-import {
-  administratorName,
-  type ClusterDirectory,
-  clientName,
-  natsServerName,
-} from '../directory/paths.ts';
+import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
+import { type ClusterDirectory, clientName, natsServerName } from '../directory/paths.ts';
 import { prefixInEffect, requirePrefix } from '../directory/prefix.ts';
 import { findProcess, runningProcess } from '../directory/processes.ts';
 import {
@@ -73,6 +69,7 @@ export function addUser(clusterDir: ClusterDirectory, spec: UserSpec) {
   requireUserName(name);
   return withFileLock(clusterDir, () => {
     const cluster = readClusterFile(clusterDir);
+    requireOwnPrefix(clusterDir, name);
     requireUser(clusterDir, cluster, { name, kind: 'nats', access });
     const prefix = requirePrefix(clusterDir, cluster, spec.prefix);
     const before = readUsers(clusterDir);
@@ -279,7 +276,8 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, fa
     return failures.length === 0;
   };
   const isBuiltIn =
-    [clientName, administratorName].includes(name) || existsSync(clusterDir.ordererFile(name));
+    tolerate(damage, () => isBuiltInLogin(clusterDir, name)) ||
+    existsSync(clusterDir.ordererFile(name));
   const isRevoked =
     (isListed && cluster && tolerate(damage, regenerate)) ||
     (!isBuiltIn && deleteNatsEntry(clusterDir, name, save));
@@ -345,8 +343,9 @@ function requireUser(
 ): void {
   const isOrderer =
     ORDERER_NAME.test(name) || cluster?.orderers.some((orderer) => orderer.name === name);
-  if (name === clientName || isOrderer) {
-    const whose = isOrderer ? 'an orderer' : "the cluster's built-in client";
+  if (isBuiltInLogin(clusterDir, name) || isOrderer) {
+    const role = name.endsWith(clientName) ? 'client' : 'administrator';
+    const whose = isOrderer ? 'an orderer' : `the cluster's built-in ${role}`;
     throw usageError(`The name ${name} belongs to ${whose}. Choose another name.`);
   }
   const present = listUsers(clusterDir).find((user) => user.name === name);
@@ -362,7 +361,7 @@ function requireUser(
  * Finds the NATS server even if its pid file is missing. The server must reload its configuration,
  * or a removed user would keep access.
  */
-const natsServerOf = (clusterDir: ClusterDirectory) =>
+export const natsServerOf = (clusterDir: ClusterDirectory) =>
   runningProcess(clusterDir, natsServerName) ?? findProcess(clusterDir, natsServerName);
 
 /** Tells the cluster's NATS server to reload its users. Returns false if it is not running. */

@@ -17,8 +17,13 @@ import {
   type Connection,
   createChannel,
   describeCreation,
+  describeKey,
   forEachConcurrently,
+  governanceWarnings,
+  knownOrganizations,
+  type Organization,
   ordererNames,
+  proposeChannel,
   readChannelFile,
   readChannelFiles,
   readClusterFile,
@@ -37,11 +42,12 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { writeFile } from '@cairn/platform/files';
 import { usageError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { type Result, type Session, show } from '../command.ts';
 import { type ConnectionInput, withAdministration } from '../connection.ts';
-import { tick } from '../present.ts';
+import { factTable, tick } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { warningLine } from '../terminal.ts';
 import { differencesOf } from './differences.ts';
@@ -50,6 +56,7 @@ export interface CreateInput extends ConnectionInput {
   readonly file: string;
   readonly members?: readonly string[] | undefined;
   readonly replicas?: number | undefined;
+  readonly out?: string | undefined;
   readonly json: boolean;
 }
 
@@ -83,8 +90,10 @@ async function planChannels(
     }));
   }
   const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const shared = knownOrganizations(clusterDir).flatMap(({ orderers }) => Object.keys(orderers));
+  const all = [...new Set([...own, ...shared])];
   return files.map((file) => {
-    const wish = resolveDefinition(clusterDir, file, members ?? own);
+    const wish = resolveDefinition(clusterDir, file, members ?? all);
     const acceptsAnyMembers = file.members === 'all' && members === undefined;
     if (wish.members.length > 0) return { ...wish, acceptsAnyMembers };
     const how = 'list them in its definition or with --members, or set a count with --replicas';
@@ -215,10 +224,74 @@ async function warnAboutState(
   );
 }
 
+/** Shows everything that an organization agrees to by joining, and the owner of each key. */
+export function describeProposal(
+  organizations: readonly Organization[],
+  channelId: string,
+  config: ChannelConfig,
+): string {
+  const { channel, members, batch, raft, policies } = config;
+  const { admins, writers } = policies;
+  const keyRows = (label: string, keys: readonly string[] = []) =>
+    keys.map((key) => [label, describeKey(organizations, key)]);
+  const numbers = (section: object) =>
+    Object.entries(section)
+      .map((pair) => pair.join('='))
+      .join(' ');
+  const rows = [
+    ['channel', `${channel}${config.frozen ? ' (frozen)' : ''}`],
+    ['channel id', channelId],
+    ...members.flatMap(({ name, role, key }) => keyRows(`${role} ${name}`, [key])),
+    ...keyRows('administrator', admins?.keys),
+    ...(admins ? [['signatures', `${admins.required} of ${admins.keys.length} for a change`]] : []),
+    ...(writers?.keys ?? []).map((key) => ['writer', key]),
+    ['batch', numbers(batch)],
+    ['raft', numbers(raft)],
+  ];
+  return [factTable(rows), ...governanceWarnings(organizations, config).map(warningLine)].join(
+    '\n',
+  );
+}
+
+/** Writes the genesis block to a file for `cairn channel join`, and changes no orderer. */
+async function propose(
+  [wish, ...others]: readonly ChannelPlan[],
+  out: string,
+  connection: Connection,
+): Promise<Result> {
+  if (others.length > 0) throw usageError('--out requires the definition of a single channel.');
+  await rejectNameConflict(wish!, connection);
+  const { block, config } = await proposeChannel(wish!, connection);
+  const [organizations, channelId] = [knownOrganizations(connection.clusterDir), toHex(block.hash)];
+  writeFile(out, block.bytes);
+  const warnings = governanceWarnings(organizations, config);
+  return {
+    json: { channel: config.channel, channelId, file: out, config, warnings },
+    text: [
+      describeProposal(organizations, channelId, config),
+      `${tick} Wrote ${out}. To create the channel, every member's owner, including you, runs "cairn channel join -f ${out}".`,
+    ],
+  };
+}
+
+/** Another organization's orderer would refuse, after this one's orderers were already prepared. */
+function requireOwnMembers(wishes: readonly ChannelPlan[], { clusterDir }: Connection): void {
+  const [own] = knownOrganizations(clusterDir);
+  for (const { channel, members } of wishes) {
+    const foreign = own && members.find(({ name }) => !Object.hasOwn(own.orderers, name));
+    if (foreign === undefined) continue;
+    throw usageError(
+      `${foreign.name} is not one of your orderers, so its owner must consent to ${channel}. Add --out ${channel}.genesis, and send that file to every organization.`,
+    );
+  }
+}
+
 export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
   withAdministration(input, session, async (connection) => {
     const { terminal } = session;
     const wishes = await planChannels(input, connection, session);
+    if (input.out !== undefined) return await propose(wishes, input.out, connection);
+    requireOwnMembers(wishes, connection);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
     const reports = new Map<ChannelPlan, FoundingReport>();
     let hasFailed = false;

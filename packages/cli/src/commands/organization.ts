@@ -1,0 +1,168 @@
+/** `cairn organization`: exchanges public files with the other organizations that share a ledger. */
+import {
+  addOrganization,
+  describeAllChannels,
+  exportOrganization,
+  fingerprintOf,
+  knownOrganizations,
+  type Organization,
+  type OrganizationChange,
+  ownerOf,
+  readOrganizationFiles,
+  removeOrganization,
+  requireAddedOrganization,
+  requireOrganization,
+  routeSchema,
+} from '@cairn/cluster';
+import { type CommandSession, defineCommand, type Result } from '@cairn/command';
+import { confirm } from '@cairn/command/confirm';
+import { withConnection } from '@cairn/command/connection';
+import {
+  argument,
+  connectionOptions,
+  connects,
+  list,
+  option,
+  optionalText,
+  text,
+  toggle,
+} from '@cairn/command/options';
+import { factTable, tick } from '@cairn/command/present';
+import { warningLine } from '@cairn/command/terminal';
+import { describeFailure, usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+
+const schema = z.object({
+  action: argument(
+    z.enum(['export', 'add', 'list', 'remove']),
+    'Action: export, add, list or remove',
+  ),
+  target: argument(optionalText, "For add: the organization's file; for remove: its name"),
+  route: option(
+    list.pipe(z.array(routeSchema)).optional(),
+    'For export: comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
+  ),
+  out: text('For export: the file to write'),
+  yes: toggle('For remove: skip the confirmation prompt', { alias: 'y' }),
+  ...connectionOptions,
+});
+
+type Input = z.output<typeof schema>;
+
+const describe = (organization: Organization & { readonly routes: readonly string[] }): string =>
+  factTable([
+    ['fingerprint', fingerprintOf(organization)],
+    ['administrator', organization.administrator],
+    ...Object.entries(organization.orderers),
+    ['routes', organization.routes.join(', ') || 'not exported yet'],
+  ]);
+
+function natsNotes({ nats }: OrganizationChange, { clusterDir }: CommandSession): string[] {
+  if (nats === 'unchanged') return [];
+  if (nats === 'restarted') return ['Restarted the NATS server with the new routes.'];
+  return [
+    `"cairn up" will use the new routes. If you run your own NATS servers, copy ${clusterDir.natsRoutes} and ${clusterDir.natsRouteAuthorities} to them, and restart them.`,
+  ];
+}
+
+async function exportOwn({ route, out }: Input, session: CommandSession): Promise<Result> {
+  if (out === undefined) throw usageError('--out is missing. See "cairn organization --help".');
+  const { file, ...change } = await exportOrganization(session.clusterDir, route, out);
+  return {
+    json: { ...file, fingerprint: fingerprintOf(file), ...change },
+    text: [
+      `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`,
+      describe(file),
+    ],
+    notes: natsNotes(change, session),
+  };
+}
+
+async function add(path: string, session: CommandSession): Promise<Result> {
+  const { file, ...change } = await addOrganization(session.clusterDir, path);
+  const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
+  return {
+    json: { ...file, fingerprint: fingerprintOf(file), ...change },
+    text: [`${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`, describe(file)],
+    notes: [...(change.isNew ? [check] : []), ...natsNotes(change, session)],
+  };
+}
+
+function listAll({ clusterDir }: CommandSession): Result {
+  const own = requireOrganization(clusterDir);
+  const files = readOrganizationFiles(clusterDir);
+  const organizations = knownOrganizations(clusterDir, files).map(
+    ({ name, administrator, orderers }) => {
+      const { routes = [] } = files.find((file) => file.name === name) ?? {};
+      const fingerprint = fingerprintOf({ name, administrator });
+      return { name, isOwn: name === own, fingerprint, administrator, orderers, routes };
+    },
+  );
+  const sections = organizations.map(
+    (each) => `${each.name}${each.isOwn ? ' (yours)' : ''}\n${describe(each)}`,
+  );
+  return { json: { organizations }, text: sections.join('\n\n') };
+}
+
+/** Returns a sentence for each channel that still lists a key of the organization, or might. */
+const findRemainingRoles = (organization: Organization, input: Input, session: CommandSession) =>
+  withConnection(input, session, async (connection) => {
+    const sentences: string[] = [];
+    for (const { channel } of await describeAllChannels(connection, (it) => sentences.push(it))) {
+      const { config } = await connection.client.channel(channel).configuration();
+      const { admins, writers } = config.policies;
+      const isListed = (keys: readonly string[] = []) =>
+        keys.some((key) => ownerOf([organization], key));
+      const roles = [
+        ...new Set([...config.members, ...config.nodes].map(({ name }) => `${name}`)),
+      ].filter((name) => name.startsWith(`${organization.name}-`));
+      if (isListed(admins?.keys)) roles.push(`the administrator of ${organization.name}`);
+      if (isListed(writers?.keys)) roles.push(`a writer key of ${organization.name}`);
+      if (roles.length > 0) sentences.push(`${channel} still lists ${roles.join(' and ')}.`);
+    }
+    return sentences;
+  }).catch((error) => [`Cannot check the channels: ${describeFailure(error).message}`]);
+
+async function remove(name: string, input: Input, session: CommandSession): Promise<Result> {
+  const organization = requireAddedOrganization(session.clusterDir, name);
+  const remaining = await findRemainingRoles(organization, input, session);
+  if (remaining.length > 0) {
+    const loss = `${remaining.join(' ')} Disconnecting a voter can cost a channel its quorum.`;
+    await confirm(session, { loss, word: name, yes: input.yes });
+  }
+  const change = await removeOrganization(session.clusterDir, name);
+  return {
+    json: { name, remaining, ...change },
+    text: `${tick} Removed ${name}. It keeps some access until every other organization has removed it too.`,
+    notes: [...remaining.map(warningLine), ...natsNotes(change, session)],
+  };
+}
+
+export const organizationCommand = defineCommand({
+  name: 'organization',
+  summary: 'Share ledgers with other organizations by exchanging public files',
+  examples: [
+    [
+      'cairn organization export --route nats.acme.example:6222 --out acme.yaml',
+      'write your public keys, route and CA certificate to a file',
+    ],
+    ['cairn organization add globex.yaml', "record another organization's keys, and connect to it"],
+    ['cairn organization list', 'show the fingerprints, keys and routes'],
+    ['cairn organization remove globex', 'forget its keys, and disconnect it'],
+  ],
+  schema,
+  modes: {
+    export: ['route', 'out'],
+    add: ['target'],
+    list: [],
+    remove: ['target', 'yes', ...connects],
+  },
+  run: async (input, session) => {
+    const { action, target } = input;
+    if (action === 'export') return await exportOwn(input, session);
+    if (action === 'list') return listAll(session);
+    if (target === undefined)
+      throw usageError('<target> is missing. See "cairn organization --help".');
+    return action === 'add' ? await add(target, session) : await remove(target, input, session);
+  },
+});

@@ -1,0 +1,179 @@
+/**
+ * Creates a channel whose members have different owners. One owner proposes a genesis block, and
+ * each owner prepares only its own orderers. The last owner to join starts its orderers, whose Raft
+ * messages then start the other members.
+ *
+ * Unlike in `cairn channel create`, a saved genesis block shows only that this directory's orderers
+ * were prepared. They are never prepared again, because they may have voted since.
+ */
+import { existsSync } from 'node:fs';
+import { askOrderer, type ChannelWish } from '@cairn/client';
+import {
+  type ChannelConfig,
+  equalBytes,
+  type Genesis,
+  genesisBlock,
+  initialConfig,
+  LedgerError,
+  parseChannelName,
+  parseOrdererName,
+  toBase64,
+  toHex,
+} from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
+import { writeFile } from '@cairn/platform/files';
+import { readFileOrFail, refused, until } from '@cairn/toolkit';
+import { cairnError, type JoinReply } from '@cairn/transport';
+import { noAnswerError, requestFrom } from '../channels/administration.ts';
+import type { Connection } from '../connection.ts';
+import { requireClusterFile, setChannelListed } from '../directory/cluster-file.ts';
+import { invalidDefinition } from '../directory/genesis.ts';
+import { administratorsOf } from '../directory/keys.ts';
+import { knownOrganizations, ownerOf } from '../directory/organizations.ts';
+
+type Answers = ReadonlyMap<string, JoinReply | null>;
+
+const namesOf = (items: readonly { readonly name: string }[]): string[] =>
+  items.map(({ name }) => name);
+
+async function askAll(names: readonly string[], channel: string, { patient }: Connection) {
+  const ask = async (name: string) => [name, await askOrderer(name, channel, patient)] as const;
+  return new Map(await Promise.all([...new Set(names)].map(ask)));
+}
+
+/** Throws if an orderer serves a channel with this name and an id other than `channelId`. */
+function rejectOtherChannel(answers: Answers, channelId: string | null): void {
+  const other = [...answers.values()].find(
+    (answer) => answer?.state === 'active' && answer.channelId !== channelId,
+  );
+  if (other == null) return;
+  const { orderer, channel } = other;
+  const message = `${orderer} already serves a channel named ${channel} (${other.channelId}). Join it with its own genesis block, or choose another name.`;
+  throw cairnError('CHANNEL_EXISTS', { channel, message });
+}
+
+/**
+ * Builds a genesis block without changing any orderer. By default, a change needs a majority of the
+ * organizations that run members.
+ */
+export async function proposeChannel(spec: ChannelWish, connection: Connection): Promise<Genesis> {
+  const { channel } = spec;
+  const organizations = knownOrganizations(connection.clusterDir);
+  const answers = await askAll(namesOf(spec.members), channel, connection);
+  rejectOtherChannel(answers, null);
+  const members = spec.members.map(({ name, role, key }) => {
+    if (key === undefined) {
+      throw invalidDefinition(
+        channel,
+        `the key of ${name} is unknown: add its organization's file`,
+      );
+    }
+    const answer = answers.get(name);
+    if (answer == null) {
+      const message = `${name} did not respond. All members must be running, and every organization must have added the files of the others. Run "cairn logs nats-server" to check the routes.`;
+      throw cairnError('NO_ANSWER', { channel, message });
+    }
+    if (answer.key === key) return { name: parseOrdererName(name), role, key };
+    throw refused(
+      `${name} reports the key ${answer.key}, not ${key}. Ask its owner to export again.`,
+    );
+  });
+  const owners = organizations.filter((each) => members.some(({ key }) => ownerOf([each], key)));
+  const keys = owners.map(({ administrator }) => administrator);
+  const admins =
+    spec.policies?.admins ??
+    (keys.length > 0
+      ? { keys, required: Math.floor(keys.length / 2) + 1 }
+      : administratorsOf(connection.clusterDir));
+  const policies = { ...spec.policies, ...(admins && { admins }) };
+  const createdMs = connection.clock.wallMs();
+  try {
+    const config = initialConfig(
+      { ...spec, channel: parseChannelName(channel), createdMs, members, policies },
+      (name) => answers.get(name)!.directory,
+    );
+    return { config, block: genesisBlock(config, nodeCrypto) };
+  } catch (error) {
+    throw error instanceof LedgerError ? invalidDefinition(channel, error.message) : error;
+  }
+}
+
+export interface JoinReport {
+  readonly channel: string;
+  readonly channelId: string;
+  readonly orderers: readonly string[];
+  /** `prepared` until every founding member is, and `invited` until a leader contacts `orderers`. */
+  readonly state: 'prepared' | 'invited' | 'active';
+  /** The members that are not prepared yet. */
+  readonly waitingFor: readonly string[];
+}
+
+/** Joins this directory's orderers to a channel. `consent` sees the settings before any change. */
+export async function joinChannel(
+  genesis: Genesis,
+  connection: Connection,
+  consent: (config: ChannelConfig, orderers: readonly string[]) => Promise<void>,
+): Promise<JoinReport> {
+  const { clusterDir, client, patient } = connection;
+  const { channel, members, nodes } = genesis.config;
+  const { bytes, hash } = genesis.block;
+  const [channelId, path] = [toHex(hash), clusterDir.genesis(channel)];
+  const own = namesOf(requireClusterFile(clusterDir).orderers);
+  const before = await askAll([...own, ...namesOf(members)], channel, connection);
+  rejectOtherChannel(before, channelId);
+  const isSaved = existsSync(path) && equalBytes(readFileOrFail(path), bytes);
+  // Only a proposal that has not started may be replaced.
+  if (existsSync(path) && !isSaved && !own.some((name) => before.get(name)?.state === 'prepared')) {
+    const message = `${path} is the genesis block of another channel named ${channel}. If that channel no longer exists, delete the file.`;
+    throw cairnError('CHANNEL_EXISTS', { channel, message });
+  }
+  const founders = nodes.filter(({ name }) => own.includes(name));
+  const isStarted = [...before.values()].some((answer) => answer?.state === 'active');
+  const isLost = founders.some(({ name, directory }) => {
+    const answer = before.get(name);
+    return answer && (answer.directory !== directory || (isSaved && answer.state === 'none'));
+  });
+  if (!isStarted && (isLost || founders.length === 0)) {
+    const why = isLost
+      ? 'one of your orderers no longer has the data directory that the genesis block lists'
+      : 'the genesis block lists none of your orderers';
+    // The founding members may all have been replaced.
+    await client.info(channel).catch(() => {
+      const message = `No orderer serves ${channel}, and ${why}. If the channel has not started, it needs a new genesis block. Otherwise, check "cairn status".`;
+      throw cairnError('NO_ANSWER', { channel, message });
+    });
+  }
+  const isRunning = isStarted || isLost || founders.length === 0;
+  const { config } = isRunning
+    ? await client.channel(channel, { genesis: bytes }).configuration()
+    : genesis;
+  const orderers = namesOf(config.members).filter((name) => own.includes(name));
+  if (orderers.length === 0) {
+    throw refused(
+      `None of your orderers is a member of ${channel}. Its administrators must first add one with "cairn member add".`,
+    );
+  }
+  const silent = orderers.find((name) => before.get(name) === null);
+  if (silent !== undefined) throw noAnswerError(silent);
+  await consent(config, orderers);
+
+  const send = (name: string, step: object) => requestFrom(name, 'join', step, patient);
+  for (const name of orderers) {
+    const instead = before.get(name)!.channelId;
+    if (!isRunning) await send(name, { step: 'prepare', genesis: toBase64(bytes), instead });
+    else if (instead !== channelId) await send(name, { step: 'expect', channel, channelId });
+  }
+  writeFile(path, bytes);
+  await setChannelListed(clusterDir, channel, true);
+  const report = { channel, channelId, orderers };
+  // Asking after preparing ensures that one of two concurrent joins sees both.
+  const after = await askAll(isRunning ? [] : namesOf(members), channel, connection);
+  const waitingFor = [...after.keys()].filter((name) => after.get(name)?.channelId !== channelId);
+  if (waitingFor.length > 0) return { ...report, state: 'prepared', waitingFor };
+  for (const name of orderers) await send(name, { step: 'begin', channel, channelId });
+  const isActive = await until(patient.timeoutMs, async () => {
+    const answers = [...(await askAll(orderers, channel, connection)).values()];
+    return answers.every((answer) => answer?.state === 'active') ? true : null;
+  });
+  return { ...report, state: isActive ? 'active' : 'invited', waitingFor };
+}

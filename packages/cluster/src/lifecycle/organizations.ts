@@ -1,0 +1,167 @@
+/** Exports, adds and removes organizations. Every check comes before the first write. */
+import { existsSync } from 'node:fs';
+import { removeFile, writeFile } from '@cairn/platform/files';
+import { notFound, readFileOrFail, refused, usageError } from '@cairn/toolkit';
+import { loadSigners } from '../channels/change.ts';
+import { requireClusterFile } from '../directory/cluster-file.ts';
+import { withFileLock, withProcessLock } from '../directory/lock.ts';
+import {
+  certificatesIn,
+  fingerprintOf,
+  type OrganizationFile,
+  organizationText,
+  readOrganizationFile,
+  signOrganization,
+} from '../directory/organization-file.ts';
+import { knownOrganizations, readOrganizationFiles } from '../directory/organizations.ts';
+import { organizationOf } from '../directory/own-organization.ts';
+import { administratorName, type ClusterDirectory, natsServerName } from '../directory/paths.ts';
+import { prefixInEffect } from '../directory/prefix.ts';
+import { stopProcess } from '../directory/processes.ts';
+import { readOwnAuthority, routeFiles } from '../directory/routes.ts';
+import { sortedByName, writeNatsConfiguration } from '../directory/user-lists.ts';
+import { findNatsServer } from './nats-server.ts';
+import { startNatsServer } from './start.ts';
+import { natsServerOf } from './users.ts';
+
+export interface OrganizationChange {
+  /** `stale` means that the routes changed, and that Cairn runs no NATS server to restart. */
+  readonly nats: 'unchanged' | 'restarted' | 'stale';
+}
+
+export function requireOrganization(clusterDir: ClusterDirectory): string {
+  const name = organizationOf(clusterDir);
+  if (name !== null) return name;
+  throw usageError(
+    `${clusterDir.directory} does not belong to an organization. Create a directory with "cairn init --organization NAME", or select one with --dir.`,
+  );
+}
+
+/** Lists the values that no two organizations may share, each with its description. */
+const claimsOf = ({ administrator, orderers, routes, ca }: OrganizationFile) =>
+  new Map<string, string>([
+    ...[administrator, ...Object.values(orderers)].map((key) => [key, `the key ${key}`] as const),
+    ...routes.map((route) => [route.toLowerCase(), `the route ${route}`] as const),
+    ...certificatesIn(ca).map(
+      ({ publicKey }) =>
+        [
+          `${publicKey.export({ type: 'spki', format: 'pem' })}`,
+          'a certificate authority',
+        ] as const,
+    ),
+  ]);
+
+/** Stores the file of the organization `name`, or deletes it if `file` is null. */
+async function store(
+  clusterDir: ClusterDirectory,
+  name: string,
+  file: OrganizationFile | null,
+): Promise<OrganizationChange> {
+  const cluster = requireClusterFile(clusterDir);
+  const others = readOrganizationFiles(clusterDir, name);
+  for (const other of others) {
+    const taken = claimsOf(other);
+    const [, claim] = [...(file ? claimsOf(file) : [])].find(([value]) => taken.has(value)) ?? [];
+    if (claim === undefined) continue;
+    throw refused(`${name} and ${other.name} both list ${claim}. Each organization needs its own.`);
+  }
+  const files = sortedByName(file === null ? others : [...others, file]);
+  const isChanged = routeFiles(clusterDir, files).some(
+    ([path, text]) => !existsSync(path) || `${readFileOrFail(path)}` !== text,
+  );
+  const server = isChanged ? natsServerOf(clusterDir) : null;
+  const program = server && findNatsServer(process.env, clusterDir);
+  if (server !== null && program === null) {
+    throw refused('Cannot restart NATS, because nats-server was not found. Set NATS_SERVER_BIN.');
+  }
+  // A reload would keep established routes open. Stopping first also means that an interrupted
+  // removal cannot leave a server running that still trusts the removed organization.
+  if (server !== null) await stopProcess(clusterDir, natsServerName, { identity: server });
+  try {
+    await withFileLock(clusterDir, () => {
+      if (file === null) removeFile(clusterDir.organization(name));
+      else writeFile(clusterDir.organization(name), organizationText(file));
+      writeNatsConfiguration(clusterDir, cluster, prefixInEffect(clusterDir, cluster));
+    });
+  } finally {
+    if (program !== null) await startNatsServer(clusterDir, program);
+  }
+  return { nats: program !== null ? 'restarted' : isChanged ? 'stale' : 'unchanged' };
+}
+
+const storedFile = (clusterDir: ClusterDirectory, name: string) =>
+  readOrganizationFiles(clusterDir).find((file) => file.name === name);
+
+/** Signs the directory's current orderers and CA. `routes` defaults to the previous export's. */
+export function exportOrganization(
+  clusterDir: ClusterDirectory,
+  given: readonly string[] | undefined,
+  out: string,
+) {
+  const name = requireOrganization(clusterDir);
+  return withProcessLock(clusterDir, async () => {
+    const before = storedFile(clusterDir, name);
+    const routes = [...new Set(given ?? before?.routes)];
+    if (routes.length === 0) {
+      throw usageError('--route is missing: the first export needs your NATS server as HOST:PORT.');
+    }
+    const { administrator, orderers } = knownOrganizations(clusterDir)[0]!;
+    const [signer] = loadSigners({ signWith: undefined }, clusterDir);
+    if (signer === undefined) {
+      throw notFound(
+        `Exporting requires ${clusterDir.signingSeed(administratorName)}. Restore it.`,
+      );
+    }
+    const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
+    const ca = readOwnAuthority(clusterDir, routes[0]!);
+    // Other organizations reject an older file, so the time must not go back with the clock.
+    const exportedMs = Math.max(Date.now(), before ? Date.parse(before.exportedAt) + 1 : 0);
+    const exportedAt = new Date(exportedMs).toISOString();
+    const content = { name, exportedAt, prefix, administrator, orderers, routes, ca };
+    const file = signOrganization(content, signer);
+    const change = await store(clusterDir, name, file);
+    writeFile(out, organizationText(file));
+    return { file, ...change };
+  });
+}
+
+/** Adds an organization, or updates it from a later file with the same administrator. */
+export function addOrganization(clusterDir: ClusterDirectory, path: string) {
+  const own = requireOrganization(clusterDir);
+  const file = readOrganizationFile(path, 'Ask its organization to send the exported file again.');
+  const { name } = file;
+  if (name === own) throw refused(`${path} is for ${own}, which is your own organization's name.`);
+  return withProcessLock(clusterDir, async () => {
+    const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
+    if (file.prefix !== prefix) {
+      throw refused(
+        `${name} uses the subject prefix "${file.prefix}", but ${own} uses "${prefix}". All organizations need the same prefix.`,
+      );
+    }
+    const before = storedFile(clusterDir, name);
+    if (before !== undefined && before.administrator !== file.administrator) {
+      throw refused(
+        `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has ${fingerprintOf(before)}. If ${name} confirms that it has a new administrator key, run "cairn organization remove ${name}" first.`,
+      );
+    }
+    if (before !== undefined && before.exportedAt > file.exportedAt) {
+      throw refused(
+        `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
+      );
+    }
+    return { file, isNew: before === undefined, ...(await store(clusterDir, name, file)) };
+  });
+}
+
+/** Throws unless `name` is another organization whose file was added. */
+export function requireAddedOrganization(clusterDir: ClusterDirectory, name: string) {
+  if (name === requireOrganization(clusterDir)) {
+    throw refused(`${name} is your own organization. To leave, remove all the others.`);
+  }
+  const file = storedFile(clusterDir, name);
+  if (file !== undefined) return file;
+  throw notFound(`There is no organization "${name}". Run "cairn organization list" to list them.`);
+}
+
+export const removeOrganization = (clusterDir: ClusterDirectory, name: string) =>
+  withProcessLock(clusterDir, () => store(clusterDir, name, null));

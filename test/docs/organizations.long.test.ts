@@ -1,0 +1,336 @@
+/**
+ * Runs docs/guides/organizations.md with four organizations, each with its own directory, CA and NATS
+ * server. The tests follow the page in order, and depend on each other.
+ */
+import { execFile, spawnSync } from 'node:child_process';
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { connect } from '@cairn/client';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type ClusterJson, commandsIn } from '../cli/support.ts';
+import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
+import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { findNatsServer } from '../support/nats-server.ts';
+import { freePorts } from '../support/ports.ts';
+import { until } from '../support/until.ts';
+import { checkout } from './checkout.ts';
+import { wordsOf } from './transcript.ts';
+
+const page = readFileSync(join(checkout, 'docs', 'guides', 'organizations.md'), 'utf8');
+const founders = ['acme', 'globex', 'initech'];
+const everyone = [...founders, 'umbrella'];
+
+/** Returns the scripts of a section, except the one in which readers set their own variables. */
+function scriptsIn(heading: string) {
+  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`))!;
+  return [...section.matchAll(/^```sh\n# (.*)\n([\s\S]*?)^```$/gm)]
+    .filter(([, , script]) => !script!.startsWith('export '))
+    .map(([, who = '', script = '']) => ({
+      parties: who === 'Every organization' ? founders : who.split(', '),
+      script,
+    }));
+}
+
+/** Records each command, and gives each organization its own ports. */
+const wrapper = `#!/bin/sh
+echo "$*" >> commands.txt
+case "$*" in
+  init*) set -- "$@" --nats-port $((PORT + 1)) --http-port $((PORT + 2)) --operations-port $((PORT + 5)) ;;
+esac
+exec "${process.execPath}" "${cairnProgram}" "$@" --dir "$CAIRN_DIR"
+`;
+
+const hasOpenSsl3 = /^OpenSSL [3-9]/.test(`${spawnSync('openssl', ['version']).stdout}`);
+
+describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
+  let root: GuardedDirectory;
+  let firstPort: number;
+  const dirOf = (party: string) => join(root.path, party, 'cluster');
+  const as = (party: string) => commandsIn(dirOf(party));
+  const infoAt = async (party: string) =>
+    JSON.parse(await as(party).done('channel', 'info', '-c', 'trade', '--json')).config;
+  const exchanged: string[] = [];
+
+  async function runInShell(party: string, script: string): Promise<string> {
+    const env = {
+      ...environmentWithoutSettings(),
+      ORG: party,
+      HOST: 'localhost',
+      PORT: `${firstPort + 8 * everyone.indexOf(party)}`,
+      CAIRN_DIR: dirOf(party),
+      PATH: [join(root.path, 'bin'), process.env.PATH].join(delimiter),
+    };
+    const options = { cwd: join(root.path, party), env };
+    return (await promisify(execFile)('bash', ['-ec', script], options)).stdout;
+  }
+
+  /** Runs plain commands in this process, which saves the startup time of each. */
+  async function runHere(party: string, script: string): Promise<string> {
+    const cwd = join(root.path, party);
+    let output = '';
+    for (const line of script.trim().split('\n')) {
+      appendFileSync(join(cwd, 'commands.txt'), `${line}\n`);
+      const words = wordsOf(line)
+        .slice(1)
+        .map((word) => (/\.(yaml|genesis)$/.test(word) ? join(cwd, word) : word));
+      const answer = /channel (join|config apply)/.test(line) ? ['--yes'] : [];
+      output += await as(party).done(...words, ...answer);
+    }
+    return output;
+  }
+
+  /** Runs a script, and then sends the files that it has written or signed to everyone. */
+  async function shell(party: string, script: string): Promise<string> {
+    const cwd = join(root.path, party);
+    const isPlain = /^(cairn [^$\n]+\n)+$/.test(script);
+    const stdout = await (isPlain ? runHere : runInShell)(party, script);
+    for (const [, name = ''] of script.matchAll(/(?:--out|sign -f) (\S+)/g)) {
+      const file = name.replace('$ORG', party);
+      exchanged.push(readFileSync(join(cwd, file), 'latin1'));
+      for (const other of everyone.filter((each) => each !== party)) {
+        copyFileSync(join(cwd, file), join(root.path, other, file));
+      }
+    }
+    return stdout;
+  }
+
+  async function play(scripts: ReturnType<typeof scriptsIn>, only?: string): Promise<string> {
+    let output = '';
+    for (const { parties, script } of scripts) {
+      for (const party of only ? [only] : parties) output += await shell(party, script);
+    }
+    return output;
+  }
+
+  const clientOf = (party: string) => {
+    const { nats, creds }: ClusterJson = JSON.parse(
+      readFileSync(join(dirOf(party), 'cluster.json'), 'utf8'),
+    );
+    return connect({ servers: nats, credentials: creds });
+  };
+
+  const receipts: { id: string; blockHash: string }[] = [];
+  let isLoading = true;
+  let load: Promise<void> | undefined;
+
+  /** Submits without a pause, and retries under the same id while the channel is unavailable. */
+  async function runLoad(): Promise<void> {
+    const client = await clientOf('acme');
+    while (isLoading) {
+      const id = `load-${receipts.length}`;
+      const receipt = await client
+        .channel('trade')
+        .submit(id, { id })
+        .catch(() => null);
+      if (receipt !== null) receipts.push(receipt);
+      await sleep(100);
+    }
+    await client.close();
+  }
+
+  async function untilOrdering(): Promise<void> {
+    const count = receipts.length;
+    await until('the load gets receipts', () => receipts.length > count + 1, 60_000);
+  }
+
+  /** A proposal succeeds only if all known orderers respond, and changes nothing. */
+  async function untilConnected(...parties: string[]): Promise<void> {
+    const definition = join(root.path, 'probe.yaml');
+    writeFileSync(definition, 'channel: probe\n');
+    const words = ['channel', 'create', '-f', definition, '--out', join(root.path, 'probe')];
+    for (const party of parties) {
+      await expect.poll(async () => (await as(party).here(...words)).stderr).toBe('');
+    }
+  }
+
+  const untilVoters = (...names: string[]) =>
+    expect
+      .poll(
+        async () => {
+          const { nodes, outgoing } = await infoAt('acme');
+          const voters = nodes.filter((node: { votes: boolean }) => node.votes);
+          return [...voters.map(({ name }: { name: string }) => name).sort(), ...outgoing];
+        },
+        { interval: 500, timeout: 60_000 },
+      )
+      .toEqual(names);
+
+  beforeAll(async () => {
+    root = makeGuardedDirectory('cairn-organizations-', { hasDetached: true });
+    firstPort = (await freePorts(32))[0]!;
+    for (const name of [...everyone, 'bin']) mkdirSync(join(root.path, name));
+    writeFileSync(join(root.path, 'bin', 'cairn'), wrapper, { mode: 0o755 });
+  });
+  afterAll(async () => {
+    isLoading = false;
+    await load;
+    await root?.remove();
+  });
+
+  test('three organizations start their servers, which creates no channel', async () => {
+    await play(scriptsIn('Set up each organization'));
+    const { channels } = JSON.parse(await as('acme').done('channel', 'list', '--json'));
+    expect(channels).toEqual([]);
+    await untilConnected(...founders);
+  });
+
+  test('a channel starts only when every organization has joined, with at most eight commands each', async () => {
+    const [create, consent, use] = scriptsIn('Create a channel');
+    expect(await play([create!])).toMatch(/2 of 3 for a change/);
+    const alone = await as('acme').here(
+      'channel',
+      'create',
+      '-f',
+      join(root.path, 'acme', 'trade.yaml'),
+    );
+    expect([alone.exitCode, alone.stderr]).toEqual([2, expect.stringContaining('must consent')]);
+    const genesis = join(root.path, 'acme', 'trade.genesis');
+    const unconfirmed = await as('globex').here('channel', 'join', '-f', genesis);
+    expect(unconfirmed.stderr).toMatch(/voter initech-1 +U\w+ \(initech\)[\s\S]*Add --yes/);
+    expect(await play([consent!], 'initech')).toContain('owners of acme-1, globex-1 have joined');
+    expect(await play([consent!], 'acme')).toContain('owners of globex-1 have joined');
+    const again = await as('acme').done('channel', 'join', '-f', genesis, '--yes', '--json');
+    expect(JSON.parse(again)).toMatchObject({ state: 'prepared', waitingFor: ['globex-1'] });
+    expect(await play([consent!], 'globex')).toContain('globex-1 joined trade');
+    for (const party of founders) {
+      const commands = readFileSync(join(root.path, party, 'commands.txt'), 'utf8');
+      expect(commands.trim().split('\n').length).toBeLessThanOrEqual(8);
+    }
+    await play([use!]);
+    load = runLoad();
+    await untilOrdering();
+  });
+
+  test("a NATS server rejects another organization's login", async () => {
+    const nkey = join(dirOf('globex'), 'keys', 'globex-admin.nk');
+    const { stderr } = await as('acme').here('status', '--nkey', nkey, '--json');
+    expect(stderr).toMatch(/NOT_AUTHENTICATED|login/);
+  });
+
+  test('a setting changes with two signatures, but not with one', async () => {
+    const [propose, ...rest] = scriptsIn('Change a setting');
+    await play([propose!]);
+    await expect(play(rest.slice(-1))).rejects.toThrow(/signature/);
+    await play(rest);
+    expect((await infoAt('initech')).batch.timeoutMs).toBe(50);
+  });
+
+  test('a key is replaced', async () => {
+    await play(scriptsIn('Replace a signing key'));
+    await untilVoters('acme-2', 'globex-1', 'initech-1');
+    await untilOrdering();
+  });
+
+  test('a fourth organization is added', async () => {
+    await play(scriptsIn('Set up each organization'), 'umbrella');
+    const [exchange, ...rest] = scriptsIn('Add an organization');
+    await play([exchange!]);
+    await untilConnected('acme', 'umbrella');
+    await untilOrdering();
+    await play(rest);
+    await untilVoters('acme-2', 'globex-1', 'initech-1', 'umbrella-1');
+    const { admins } = (await infoAt('umbrella')).policies;
+    expect([admins.keys.length, admins.required]).toEqual([4, 3]);
+    await untilOrdering();
+  });
+
+  test('a removed organization can neither read nor write, and keeps its blocks', async () => {
+    const early = await as('acme').here('organization', 'remove', 'initech');
+    expect(early.stderr).toMatch(
+      /trade still lists initech-1 and the administrator of initech.*--yes/,
+    );
+    const nkey = join(dirOf('globex'), 'keys', 'globex-client.nk');
+    const blind = await as('acme').here('organization', 'remove', 'initech', '--nkey', nkey);
+    expect(blind.stderr).toMatch(/Cannot check the channels.*--yes/);
+    const scripts = scriptsIn('Remove an organization');
+    await play(scripts.slice(0, -1));
+    await untilVoters('acme-2', 'globex-1', 'umbrella-1');
+    await as('acme').done('submit', '-c', 'trade', '--id', 'afterward', 'secret');
+    const limits = ['-c', 'trade', '--timeout-ms', '2000'];
+    const [read, write] = await Promise.all([
+      as('initech').here('fetch', '--id', 'afterward', ...limits),
+      as('initech').here('submit', '--id', 'intruder', 'x', ...limits),
+    ]);
+    expect([read.exitCode, write.exitCode]).not.toContain(0);
+    expect((await as('acme').here('fetch', '--id', 'intruder', '-c', 'trade')).exitCode).toBe(3);
+    const rejected = () => readFileSync(join(dirOf('acme'), 'logs', 'nats-server.log'), 'utf8');
+    await expect.poll(rejected).toMatch(/TLS route handshake error/);
+    const output = await play(scripts.slice(-1));
+    const [, blocks] = /trade: (\d+) blocks/.exec(output) ?? [];
+    expect(Number(blocks), output).toBeGreaterThan(5);
+    await untilOrdering();
+  });
+
+  test('the channel recovers after two of three organizations lose their data', async () => {
+    // The last receipts may be for blocks that only the two lost orderers have.
+    isLoading = false;
+    await load;
+    await as('acme').done('verify', '-c', 'trade');
+    for (const party of ['globex', 'umbrella']) {
+      await as(party).done('orderer', 'kill', `${party}-1`);
+      rmSync(join(dirOf(party), 'data'), { recursive: true });
+    }
+    isLoading = true;
+    load = runLoad();
+    await play(scriptsIn('Recover from the loss of a majority'));
+    await untilVoters('acme-2', 'globex-1', 'umbrella-1');
+    await untilOrdering();
+  });
+
+  test('everyone verifies the ledger, which holds every acknowledged transaction', async () => {
+    isLoading = false;
+    await load;
+    for (const party of ['acme', 'globex', 'umbrella'])
+      await as(party).done('verify', '-c', 'trade');
+    const client = await clientOf('umbrella');
+    const repeated = await Promise.all(
+      receipts.map(({ id }) => client.channel('trade').submit(id, { id })),
+    );
+    expect(repeated).toMatchObject(
+      receipts.map(({ blockHash }) => ({ blockHash, duplicate: true })),
+    );
+    await client.close();
+  });
+
+  test('no private key has left its directory', () => {
+    const filesOf = (party: string) =>
+      readdirSync(join(root.path, party), { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile() && !entry.name.endsWith('.mdb'))
+        .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
+        .join('\n');
+    const secrets = /\bSU[A-Z2-7]{56}\b|(?<=PRIVATE KEY-----\n.+\n)[\w+/]{64}/g;
+    const texts = everyone.map(filesOf);
+    for (const text of texts) {
+      const elsewhere = [...texts.filter((other) => other !== text), ...exchanged].join('\n');
+      const own = text.match(secrets) ?? [];
+      expect(own.length).toBeGreaterThanOrEqual(8);
+      expect(own.filter((secret) => elsewhere.includes(secret))).toEqual([]);
+    }
+  });
+
+  test('the supplied NATS configuration accepts the generated files', () => {
+    const dir = dirOf('acme');
+    for (const name of ['nats-server.conf', 'nats-organization.conf']) {
+      copyFileSync(join(checkout, 'deploy', 'nats', name), join(dir, name));
+    }
+    const env = {
+      NATS_NAME: 'acme',
+      NATS_CERT_FILE: join(dir, 'tls', 'nats.pem'),
+      NATS_KEY_FILE: join(dir, 'tls', 'nats.key'),
+      NATS_ROUTE_CA_FILE: join(dir, 'nats', 'route-ca.pem'),
+    };
+    const words = ['-t', '--config', join(dir, 'nats-organization.conf')];
+    const { status, stderr } = spawnSync(findNatsServer(), words, { env });
+    expect(status, `${stderr}`).toBe(0);
+  });
+});
