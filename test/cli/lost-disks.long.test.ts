@@ -128,10 +128,9 @@ test('a channel that has lost its majority continues with the remaining orderer'
   // leads from block 0 to those voters.
   expect((await here('fetch', 'newest', '-c', 'mychannel')).stderr).toBe('');
   await done('submit', '-c', 'mychannel', 'x', '--id', 'late');
-  const [state, proof] = ['state', 'proof'].map((name) => join(directory.path, name)) as [
-    string,
-    string,
-  ];
+  const file = (name: string): string => join(directory.path, name);
+  const [state, proof, policy] = [file('state'), file('proof'), file('policy')];
+  writeFileSync(policy, await done('channel', 'info', '-c', 'mychannel', '--policy'));
   const prove = ['prove', 'late', '-c', 'mychannel', '--out', proof];
   expect((await here(...prove)).stderr).toMatch(/cairn channel info .*--state/);
   writeFileSync(state, await done('channel', 'info', '-c', 'mychannel', '--state'));
@@ -145,6 +144,7 @@ test('a channel that has lost its majority continues with the remaining orderer'
   ];
   expect((await here(...verify)).stderr).toMatch(/the latest output of .* pass it with --state/);
   expect(await done(...verify, '--state', state)).toMatch(/late is transaction 0/);
+  expect(await done(...verify, '--state', state, '--policy', policy)).toContain('is met, but');
 }, 180_000);
 
 function flipRandomBits(path: string, count: number): void {

@@ -1,10 +1,13 @@
 /** Runs the step-by-step guides verbatim on one cluster. */
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { transformSync } from 'rolldown/utils';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { until } from '../support/until.ts';
@@ -107,6 +110,31 @@ test.each([
   expect(verified).toContain('signed by   orderer1, witness.example/ledger');
   witness.signal('SIGTERM');
   expect(await witness.ended).toBe(0);
+});
+
+const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
+if (!hasOpenssl) process.stderr.write('SKIPPED: the timestamp in audit.md needs openssl\n');
+
+test.skipIf(!hasOpenssl)('docs/guides/audit.md gets and verifies a timestamp', async () => {
+  const openssl = (words: string) => run('openssl', ...words.split(' '));
+  const settings = 'serial=tsa.serial\nsigner_digest=sha256\ndigests=sha256\ndefault_policy=1.2.3';
+  writeFileSync(join(project, 'tsa.cnf'), `[tsa]\n${settings}\n`);
+  writeFileSync(join(project, 'payment-17.tlog-proof'), 'a proof');
+  await openssl(
+    'req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out authority.pem -addext extendedKeyUsage=critical,timeStamping',
+  );
+  const authority = createServer(async (request, response) => {
+    writeFileSync(join(project, 'query'), await buffer(request));
+    await openssl(
+      'ts -reply -config tsa.cnf -section tsa -queryfile query -signer authority.pem -inkey tsa.key -out reply',
+    );
+    response.end(readFileSync(join(project, 'reply')));
+  });
+  await new Promise<void>((resolve) => authority.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void authority.close());
+  const url = `http://127.0.0.1:${(authority.address() as AddressInfo).port}`;
+  const commands = fencesIn(pageAt('guides/audit.md'), 'sh').find((each) => /TSA_URL/.test(each));
+  expect(await run('bash', '-ec', `TSA_URL=${url}\n${commands}`)).toContain('Verification: OK');
 });
 
 test("every program in the client library's README runs as printed", async () => {

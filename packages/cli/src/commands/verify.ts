@@ -53,6 +53,7 @@ const schema = z.object({
     list.optional(),
     'Require signatures from these witnesses on --proof (comma-separated keys)',
   ),
+  policy: text('Require the log key and the quorum of witnesses in this policy file on --proof'),
   state: stateOption,
   ...connectionOptions,
 });
@@ -96,6 +97,10 @@ export const verifyCommand = defineCommand({
       'check offline that a transaction is in the channel',
     ],
     [
+      'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis --policy audit.policy',
+      'also require cosignatures from outside witnesses',
+    ],
+    [
       'cairn verify --archive /archive --genesis mychannel.genesis',
       'an archive written by "cairn archive", by path or URL',
     ],
@@ -109,7 +114,7 @@ export const verifyCommand = defineCommand({
     '--channel': ['genesis', 'state', ...connects],
     '--data': ['genesis'],
     '--receipt': ['genesis', ...connects],
-    '--proof': ['genesis', 'state', 'signatures', 'witnesses'],
+    '--proof': ['genesis', 'state', 'signatures', 'witnesses', 'policy'],
     '--evidence': ['genesis', 'state'],
     '--archive': ['genesis', 'state'],
     '--postgres': ['genesis', 'state', 'schema'],
