@@ -259,6 +259,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'verify --evidence --genesis': '{missing}',
   'verify --postgres --genesis': '{missing}',
   'verify --signatures': ['2', /--signatures can be 1 at most/],
+  'verify --policy': '{missing}',
   'verify --witnesses': ['no-such-witness', /^exit 0$/m],
   '--schema': 'Not A Schema',
   'explain <code>': 'NO_SUCH_CODE',
