@@ -13,12 +13,6 @@ import type { NatsProtocol } from './internals.ts';
 
 const LOST_SERVERS_MAX = 4;
 
-/** Returns the `host:port` by which the pool knows a server URL, and the host. */
-export function parseServer(url: string): { readonly address: string; readonly host: string } {
-  const { listen, hostname } = new ServerImpl(url);
-  return { address: listen, host: hostname };
-}
-
 /** Returns a function that lists the servers in the pool and those that it recently lost. */
 export function trackServers(protocol: NatsProtocol, listed: readonly string[]): () => Server[] {
   const { servers } = protocol;
