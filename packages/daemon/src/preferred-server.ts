@@ -13,9 +13,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger, Orderer } from '@cairn/orderer';
 import {
+  addressesOf,
   type Bus,
   headerNames,
-  lookUp,
   type PooledBus,
   parseServer,
   refusalIn,
@@ -41,7 +41,7 @@ export async function orderServers(servers: readonly string[]): Promise<string[]
 }
 
 async function isOnThisMachine(url: string): Promise<boolean> {
-  const lookup = lookUp(parseServer(withoutSecrets(url)).host).catch(() => []);
+  const lookup = addressesOf(withoutSecrets(url)).catch(() => []);
   const found = await Promise.race([lookup, sleep(TIMEOUT_MS, [], { ref: false })]);
   return (await Promise.all(found.map(isOwnAddress))).includes(true);
 }
