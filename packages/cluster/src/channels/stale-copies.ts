@@ -170,7 +170,7 @@ interface DeletionInput extends Pick<ChangeInput, 'signWith'> {
 
 /**
  * An orderer without `operators` deletes a stale copy only with approvals for the channel's removal.
- * Whoever receives those approvals can submit them to the channel, so they are signed only if the
+ * The recipient could replay those approvals against the channel, so they are signed only if the
  * user wants that removal, or if no running channel would accept them. Returns null otherwise.
  */
 async function approveDeletion(

@@ -102,7 +102,7 @@ export interface JoinReport {
   readonly channel: string;
   readonly channelId: string;
   readonly orderers: readonly string[];
-  /** `prepared` until every founding member is, and `invited` until a leader contacts `orderers`. */
+  /** `prepared`: waiting for the other initial members. `invited`: waiting for the leader. */
   readonly state: 'prepared' | 'invited' | 'active';
   /** The members that are not prepared yet. */
   readonly waitingFor: readonly string[];
@@ -137,7 +137,7 @@ export async function joinChannel(
     const why = isLost
       ? 'one of your orderers no longer has the data directory that the genesis block lists'
       : 'the genesis block lists none of your orderers';
-    // The founding members may all have been replaced.
+    // The channel may be running with none of its initial members.
     await client.info(channel).catch(() => {
       const message = `No orderer serves ${channel}, and ${why}. If the channel has not started, it needs a new genesis block. Otherwise, check "cairn status".`;
       throw cairnError('NO_ANSWER', { channel, message });
