@@ -136,3 +136,9 @@ test('an invalid command changes nothing', async () => {
   expect(await user('list')).toEqual(before);
   expect(accepted(...tokens)).toEqual([true, true]);
 });
+
+test('adding a user again fails if its token would outlive the requested lifetime', async () => {
+  const { user, tokenFrom } = directory();
+  await tokenFrom('add web --http --expires 90d');
+  expect(await user('add web --http --expires 1d')).toMatchObject({ exitCode: 1 });
+});

@@ -118,7 +118,7 @@ export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, '
       writeSecret(tokenFile, `${token}\n`);
       writeHttpTokens(clusterDir, name, [entry]);
       current = entry;
-    } else if (hasExpired(present) || !present.expiresAt !== !lifetimeMs) {
+    } else if (!satisfiesLifetime(present, lifetimeMs)) {
       throw refused(
         `${name} already exists, and its token ${describeExpiry(present)}. To replace the token, run "cairn user rotate ${name} --expires DURATION".`,
       );
@@ -127,6 +127,15 @@ export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, '
     const [usersFile, expiresAt] = [clusterDir.httpUsers, current?.expiresAt];
     return { name, access, tokenFile, usersFile, expiresAt, isNew, isFirst, warnings };
   });
+}
+
+/** Repeating a command keeps its token, but only if the token cannot outlive the request. */
+function satisfiesLifetime(
+  token: { readonly expiresAt?: string | undefined },
+  lifetimeMs?: number,
+) {
+  if (token.expiresAt === undefined || !lifetimeMs) return !token.expiresAt && !lifetimeMs;
+  return !hasExpired(token) && Date.parse(token.expiresAt) <= Date.now() + lifetimeMs;
 }
 
 /** Gives a REST API user a new token. Its earlier tokens stay valid for at most `overlapMs`. */
