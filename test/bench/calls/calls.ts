@@ -107,11 +107,10 @@ function providersFor(folder: string, options: CallsOptions): Provider[] {
     providers.push(provideCairn(join(folder, 'this'), options, false));
     if (against !== '') providers.push(provideCairn(join(folder, 'other'), options, true));
   }
-  if (parts.includes('write')) {
-    if (systems.includes('etcd')) providers.push(provideEtcd(join(folder, 'etcd'), options));
-    if (systems.includes('jetstream'))
-      providers.push(provideJetStream(join(folder, 'js'), options));
+  if (parts.includes('write') && systems.includes('etcd')) {
+    providers.push(provideEtcd(join(folder, 'etcd'), options));
   }
+  if (systems.includes('jetstream')) providers.push(provideJetStream(join(folder, 'js'), options));
   return providers;
 }
 
@@ -129,7 +128,9 @@ async function warmUp(targets: readonly Target[], options: CallsOptions): Promis
   const processes = Math.max(...options.processes);
   for (const target of seconds > 0 ? targets : []) {
     say(`Warming up: ${target.part}, ${titleOf(target)}`);
-    await target.generator.run({ callers: WARM_UP_CALLERS, processes, seconds });
+    for (const channels of channelCountsOf(target, options)) {
+      await target.generator.run({ callers: WARM_UP_CALLERS, channels, processes, seconds });
+    }
   }
   if (!options.callers.includes(1)) return;
   // Concurrent calls share commits, so they rarely run the code that dominates a lone call.
@@ -158,22 +159,30 @@ async function runRounds(targets: readonly Target[], options: CallsOptions): Pro
   return turns.map(({ cell }) => cell);
 }
 
+function channelCountsOf({ part, system }: Target, { channels }: CallsOptions): number[] {
+  return part === 'write' && (system === 'library' || system === 'jetstream') ? channels : [1];
+}
+
 /** Orders the cells so that the two sides of each paired ratio run one after the other. */
 function planTurns(targets: readonly Target[], options: CallsOptions) {
   const turns = targets.flatMap((target) => {
     const { part, system, isOther } = target;
     return (part === 'write' ? options.callers : options.readers).flatMap((callers) => {
       const counts = system === 'rest' ? [1] : options.processes;
-      return [...new Set(counts.map((count) => Math.min(count, callers)))].map((processes) => {
-        const cell: Cell = { part, system, isOther, callers, processes, rounds: [] };
-        return { target, cell };
-      });
+      const capped = (all: number[]) => [...new Set(all.map((count) => Math.min(count, callers)))];
+      return capped(channelCountsOf(target, options)).flatMap((channels) =>
+        capped(counts).map((processes) => {
+          const cell: Cell = { part, system, isOther, callers, channels, processes, rounds: [] };
+          return { target, cell };
+        }),
+      );
     });
   });
   return turns.sort(
     ({ cell: left }, { cell: right }) =>
       options.parts.indexOf(left.part) - options.parts.indexOf(right.part) ||
       left.callers - right.callers ||
+      left.channels - right.channels ||
       left.processes - right.processes ||
       options.systems.indexOf(left.system) - options.systems.indexOf(right.system),
   );
@@ -184,10 +193,12 @@ async function measure(target: Target, load: Load): Promise<Figures> {
   const readCpuUs = () => servers.map(([, each]) => sum([...cpuSecondsOf(each).values()]) * 1e6);
   settleDisk();
   const changesBefore = await target.countLeaderChanges();
+  const blocksBefore = (await target.countBlocks?.()) ?? 0;
   const before = readCpuUs();
   const { calls, seconds, p50Ms, p99Ms, cpuUs } = await target.generator.run(load);
   await sleep(DRAIN_MS);
   const after = readCpuUs();
+  const blocks = ((await target.countBlocks?.()) ?? 0) - blocksBefore;
   return {
     callsPerSecond: calls / seconds,
     p50Ms,
@@ -197,5 +208,6 @@ async function measure(target: Target, load: Load): Promise<Figures> {
     ),
     clientCpuUs: cpuUs === null ? null : cpuUs / calls,
     leaderChanges: (await target.countLeaderChanges()) - changesBefore,
+    ...(blocks > 0 && { transactionsPerBlock: calls / blocks }),
   };
 }

@@ -71,7 +71,7 @@ export function drawChart({ cells, sizeBytes }: Results): string {
 /** Shows the median of each system, with the fewest caller processes that were measured. */
 function groupByCallers(cells: readonly Cell[]): Group[] {
   const writes = cells
-    .filter(({ part, isOther }) => part === 'write' && !isOther)
+    .filter(({ part, isOther, channels }) => part === 'write' && !isOther && channels === 1)
     .sort((left, right) => left.callers - right.callers || left.processes - right.processes);
   return [...new Set(writes.map((cell) => cell.callers))].map((callers) => ({
     title: callers === 1 ? '1 caller' : `${callers} callers`,

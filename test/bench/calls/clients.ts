@@ -2,8 +2,9 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { ChannelClient } from '@cairn/client';
 import { connect } from 'nats';
-import { SUBJECT } from '../peers/jetstream-cluster.ts';
+import { numbered, STREAM, SUBJECT } from '../peers/jetstream-cluster.ts';
 import { payloadOf } from '../peers/payload.ts';
 
 interface CairnPlan {
@@ -15,23 +16,26 @@ export type ClientPlan = { readonly url: string; readonly sizeBytes: number } & 
   | ({ readonly call: 'submit' } & CairnPlan)
   | ({ readonly call: 'block'; readonly blocks: number } & CairnPlan)
   | { readonly call: 'etcd' | 'jetstream' }
+  | { readonly call: 'message'; readonly blocks: number }
 );
 
-/** Makes one call, and rejects unless the call had its full effect. */
-export type Call = () => Promise<void>;
+/** Makes one call to the channel or stream with this number, and rejects unless the call had its full effect. */
+export type Call = (channel: number) => Promise<void>;
 
 export async function connectClient(plan: ClientPlan): Promise<Call> {
   const payload = Buffer.from(payloadOf(plan.sizeBytes));
   switch (plan.call) {
     case 'submit': {
-      const channel = await openChannel(plan.url, plan);
-      return async () => {
-        const { duplicate } = await channel.submit(payload, { id: randomUUID() });
+      const client = await connectCairn(plan.url, plan);
+      const channels: ChannelClient[] = [];
+      return async (at) => {
+        channels[at] ??= client.channel(numbered(plan.channel, at));
+        const { duplicate } = await channels[at].submit(payload, { id: randomUUID() });
         if (duplicate) throw new Error('Cairn reported a new id as a duplicate.');
       };
     }
     case 'block': {
-      const channel = await openChannel(plan.url, plan);
+      const channel = (await connectCairn(plan.url, plan)).channel(plan.channel);
       return async () => {
         await channel.block(1 + randomInt(plan.blocks));
       };
@@ -48,16 +52,25 @@ export async function connectClient(plan: ClientPlan): Promise<Call> {
     }
     case 'jetstream': {
       const stream = (await connect({ servers: plan.url, noAsyncTraces: true })).jetstream();
-      return async () => {
-        const { duplicate } = await stream.publish(SUBJECT, payload, { msgID: randomUUID() });
+      return async (at) => {
+        const { duplicate } = await stream.publish(numbered(SUBJECT, at), payload, {
+          msgID: randomUUID(),
+        });
         if (duplicate) throw new Error('JetStream reported a new id as a duplicate.');
+      };
+    }
+    case 'message': {
+      const connection = await connect({ servers: plan.url, noAsyncTraces: true });
+      const { streams } = await connection.jetstreamManager();
+      return async () => {
+        await streams.getMessage(STREAM, { seq: 1 + randomInt(plan.blocks) });
       };
     }
   }
 }
 
-async function openChannel(url: string, { checkout, channel }: CairnPlan) {
+async function connectCairn(url: string, { checkout }: CairnPlan) {
   const entry = pathToFileURL(join(checkout, 'packages/client/dist/index.js'));
   const library: typeof import('@cairn/client') = await import(entry.href);
-  return (await library.connect({ servers: url })).channel(channel);
+  return library.connect({ servers: url });
 }

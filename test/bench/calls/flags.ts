@@ -16,6 +16,10 @@ export const flags = {
   systems: { value: SYSTEMS.join(), meaning: 'systems to measure, separated by commas' },
   against: { value: '', meaning: 'another built checkout of Cairn, measured in the same rounds' },
   callers: { value: '1,16,256', meaning: 'write: concurrent callers, separated by commas' },
+  channels: {
+    value: '1',
+    meaning: 'write: channels or streams that share the callers; REST and etcd always use one',
+  },
   readers: { value: '256', meaning: 'read: concurrent callers, separated by commas' },
   processes: { value: '1,4', meaning: 'processes that share the callers; wrk always uses one' },
   rounds: { value: 5, meaning: 'measurements of each cell' },
@@ -56,6 +60,7 @@ export function parseOptions(words: readonly string[]) {
     parts,
     systems: values.systems.split(',').map((name) => parseChoice('systems', name, SYSTEMS)),
     callers: parseCounts('callers', values.callers),
+    channels: parseCounts('channels', values.channels),
     readers: parseCounts('readers', values.readers),
     processes: parseCounts('processes', values.processes),
     'rest-server': parseChoice('rest-server', values['rest-server'], REST_SERVERS),

@@ -8,6 +8,8 @@ import type { ClientPlan } from './clients.ts';
 
 export interface Load {
   readonly callers: number;
+  /** Each caller stays on one channel. Defaults to 1. */
+  readonly channels?: number;
   readonly processes: number;
   readonly seconds: number;
 }
@@ -33,12 +35,14 @@ export async function startCallers(plan: ClientPlan, processesMax: number): Prom
   );
   await Promise.all(children.map(nextMessage));
   return {
-    async run({ callers, processes, seconds }) {
+    async run({ callers, channels = 1, processes, seconds }) {
+      let firstCaller = 0;
       const reports = await Promise.all(
         children.slice(0, processes).map((child, at) => {
           const share = Math.floor((callers + at) / processes);
           const report = nextMessage<CallerReport>(child);
-          child.send({ callers: share, seconds } satisfies CallerRequest);
+          child.send({ callers: share, firstCaller, channels, seconds } satisfies CallerRequest);
+          firstCaller += share;
           return report;
         }),
       );

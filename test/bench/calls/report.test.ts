@@ -17,6 +17,7 @@ function cellOf(rates: readonly number[], overrides: Partial<Cell> = {}): Cell {
     system: 'library',
     isOther: false,
     callers: 16,
+    channels: 1,
     processes: 1,
     rounds,
     ...overrides,
@@ -28,6 +29,7 @@ const results: Results = {
   sizeBytes: 256,
   cells: [
     cellOf([900, 900, 900], { processes: 4 }),
+    cellOf([7, 7, 7], { isOther: true, channels: 32 }),
     cellOf([50, 50, 50], { isOther: true, callers: 1 }),
     cellOf([100, 400, 100], { isOther: true }),
     cellOf([200, 400, 600]),
@@ -38,7 +40,7 @@ const results: Results = {
 test('ratios pair the same round of cells with the same load', () => {
   const lines = [...describeResults(results)];
   const table = lines.slice(lines.indexOf('Paired ratios, this checkout / other'));
-  expect(table[4]).toMatch(/^\| Cairn submit \| +16 \| +1 \| 2\.00 \(1\.00\.\.6\.00\) \|/);
+  expect(table[4]).toMatch(/^\| Cairn submit \| +16 \| +1 \| +1 \| 2\.00 \(1\.00\.\.6\.00\) \|/);
   expect(table[5]).toBe('');
 });
 

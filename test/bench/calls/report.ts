@@ -20,20 +20,21 @@ const MAIN_COLUMNS: readonly Column[] = [
   { title: 'Server CPU, µs/call', digits: 0, read: totalCpuUs },
 ];
 
-const CPU_COLUMNS: readonly Column[] = [
+const DETAIL_COLUMNS: readonly Column[] = [
   { title: 'Orderers', digits: 0, read: (figures) => figures.serverCpuUs.orderers },
   { title: 'NATS', digits: 0, read: (figures) => figures.serverCpuUs.NATS },
   { title: 'Gateway', digits: 0, read: (figures) => figures.serverCpuUs.gateway },
   { title: 'Client', digits: 0, read: (figures) => figures.clientCpuUs },
+  { title: 'Tx/block', digits: 1, read: (figures) => figures.transactionsPerBlock },
 ];
 
-const CELL_TITLES = ['System', 'Callers', 'Processes'];
+const CELL_TITLES = ['System', 'Callers', 'Channels', 'Processes'];
 const PART_TITLES = { write: 'Writing transactions', read: 'Reading blocks by number' };
 
 export function describeMeasurement(cell: Cell, figures: Figures): string {
   const { callsPerSecond, p50Ms, p99Ms, leaderChanges } = figures;
   return [
-    `${cell.part}, ${titleOf(cell)}, ${cell.callers} in ${cell.processes}: ${format(callsPerSecond)}/s`,
+    `${cell.part}, ${titleOf(cell)}, ${cell.callers} in ${cell.processes} on ${cell.channels}: ${format(callsPerSecond)}/s`,
     `p50 ${format(p50Ms, 2)} ms`,
     `p99 ${format(p99Ms, 1)} ms`,
     `${format(totalCpuUs(figures))} µs CPU`,
@@ -46,7 +47,7 @@ export function* describeResults({ setup, cells }: Results): Generator<string> {
   yield* setup;
   for (const [part, title] of Object.entries(PART_TITLES)) {
     const own = cells.filter((cell) => cell.part === part);
-    const titles = [...MAIN_COLUMNS, ...CPU_COLUMNS].map((column) => column.title);
+    const titles = [...MAIN_COLUMNS, ...DETAIL_COLUMNS].map((column) => column.title);
     const header = [...CELL_TITLES, ...titles, 'Leader changes'];
     yield* formatTable(`${title}: median (min..max)`, header, own.map(figuresRow));
     yield* formatRatios(
@@ -59,7 +60,12 @@ export function* describeResults({ setup, cells }: Results): Generator<string> {
   }
 }
 
-const labelsOf = (cell: Cell): string[] => [titleOf(cell), `${cell.callers}`, `${cell.processes}`];
+const labelsOf = (cell: Cell): string[] => [
+  titleOf(cell),
+  `${cell.callers}`,
+  `${cell.channels}`,
+  `${cell.processes}`,
+];
 
 const valuesOf = ({ rounds }: Cell, { read }: Column): number[] =>
   rounds.map((figures) => read(figures) ?? Number.NaN);
@@ -68,7 +74,9 @@ function figuresRow(cell: Cell): string[] {
   return [
     ...labelsOf(cell),
     ...MAIN_COLUMNS.map((column) => formatSpread(spreadOf(valuesOf(cell, column)), column.digits)),
-    ...CPU_COLUMNS.map((column) => format(spreadOf(valuesOf(cell, column)).median, column.digits)),
+    ...DETAIL_COLUMNS.map((column) =>
+      format(spreadOf(valuesOf(cell, column)).median, column.digits),
+    ),
     format(sum(cell.rounds.map((figures) => figures.leaderChanges))),
   ];
 }
@@ -85,6 +93,7 @@ function formatRatios(
       const baseline = cells.find(
         (each) =>
           each.callers === cell.callers &&
+          each.channels === cell.channels &&
           each.processes === cell.processes &&
           isBaseline(cell, each),
       );

@@ -10,6 +10,8 @@ export interface Figures {
   /** The CPU time per call of the callers. It is not measured for wrk. */
   readonly clientCpuUs: number | null;
   readonly leaderChanges: number;
+  /** It is measured only for writes to Cairn. */
+  readonly transactionsPerBlock?: number;
 }
 
 export interface Cell {
@@ -18,6 +20,7 @@ export interface Cell {
   /** True for the checkout that `--against` specifies. */
   readonly isOther: boolean;
   readonly callers: number;
+  readonly channels: number;
   readonly processes: number;
   readonly rounds: Figures[];
 }

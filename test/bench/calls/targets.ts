@@ -8,7 +8,8 @@ import { freePorts } from '../../support/ports.ts';
 import { say } from '../bench.ts';
 import { startEtcd } from '../light/etcd-cluster.ts';
 import { CHANNEL, type Cluster, thisCheckout } from '../peers/cairn-cluster.ts';
-import { STREAM, startJetStream } from '../peers/jetstream-cluster.ts';
+import { numbered, STREAM, SUBJECT, startJetStream } from '../peers/jetstream-cluster.ts';
+import { payloadOf } from '../peers/payload.ts';
 import { ScaleCluster } from '../scale/cluster.ts';
 import { addChannel, format, submitAll, timeSeconds } from '../scale/load.ts';
 import { sum, waitUntilQuiet } from '../scale/resources.ts';
@@ -30,6 +31,8 @@ export interface Target {
   readonly servers: Readonly<Record<string, readonly NamedProcess[]>>;
   /** Returns a running total. */
   countLeaderChanges(): Promise<number>;
+  /** Returns the blocks in all channels. */
+  countBlocks?(): Promise<number>;
 }
 
 /** Starts a cluster, runs `use` on its targets, and stops the cluster. */
@@ -52,7 +55,11 @@ export function provideCairn(folder: string, options: CallsOptions, isOther: boo
         orderers: cluster.orderers,
         NATS: [{ name: 'NATS', pid: cluster.broker.pid }],
       };
-      const common = { isOther, countLeaderChanges: () => countCairnLeaderChanges(cluster) };
+      const common = {
+        isOther,
+        countLeaderChanges: () => sumOverChannels(cluster, 'cairn_raft_leader_changes_total'),
+        countBlocks: () => sumOverChannels(cluster, 'cairn_ledger_height'),
+      };
       const targets: Target[] = [];
       for (const part of options.parts) {
         const channel = CHANNELS[part];
@@ -100,9 +107,11 @@ function writeUsersFile(path: string, token: string | null): void {
 /** The small blocks are written even if nothing reads them, to warm up the per-block code. */
 async function createChannels(
   cluster: ScaleCluster,
-  { blocks, size }: CallsOptions,
+  { blocks, size, channels }: CallsOptions,
 ): Promise<void> {
-  await addChannel(cluster, CHANNELS.write);
+  for (let at = 0; at < Math.max(...channels); at++) {
+    await addChannel(cluster, numbered(CHANNELS.write, at));
+  }
   await addChannel(cluster, CHANNELS.read, { batch: { maxTransactions: 1 } });
   const client = await cluster.connect();
   const channel = client.channel(CHANNELS.read);
@@ -137,12 +146,11 @@ async function findOrderer(cluster: ScaleCluster, channel: string, role: string)
   throw new Error(`The channel ${channel} has no ${role}.`);
 }
 
-/** Sums both channels, as seen by the orderer that saw the most changes. */
-async function countCairnLeaderChanges({ orderers }: ScaleCluster): Promise<number> {
+/** Sums a metric over all channels, taking the highest value that any orderer has for each. */
+async function sumOverChannels({ orderers }: ScaleCluster, metric: string): Promise<number> {
   const metrics = await Promise.all(orderers.map((orderer) => orderer.metrics()));
-  const changesOf = (channel: string) =>
-    metrics.map((each) => each.get(`cairn_raft_leader_changes_total{channel="${channel}"}`) ?? 0);
-  return sum(Object.values(CHANNELS).map((channel) => Math.max(...changesOf(channel))));
+  const keys = [...metrics[0]!.keys()].filter((key) => key.startsWith(`${metric}{`));
+  return sum(keys.map((key) => Math.max(...metrics.map((each) => each.get(key) ?? 0))));
 }
 
 export function provideEtcd(folder: string, options: CallsOptions): Provider {
@@ -158,9 +166,17 @@ export function provideEtcd(folder: string, options: CallsOptions): Provider {
 
 export function provideJetStream(folder: string, options: CallsOptions): Provider {
   return async (use) => {
-    const cluster = await startJetStream({ folder, garbagePercent: 0 });
+    const cluster = await startJetStream({
+      folder,
+      garbagePercent: 0,
+      streams: Math.max(...options.channels),
+    });
     const connection = await connect({ servers: cluster.url });
     const { streams } = await connection.jetstreamManager();
+    const payload = Buffer.from(payloadOf(options.size));
+    for (let written = 0; options.parts.includes('read') && written < options.blocks; written++) {
+      await connection.jetstream().publish(SUBJECT, payload);
+    }
     // JetStream has no counter, so this misses a leader that changes back between two calls.
     let leader: string | undefined;
     let changes = 0;
@@ -185,11 +201,20 @@ async function usePeer(
   use: Parameters<Provider>[0],
 ): Promise<void> {
   try {
-    const plan = { call: system, url: cluster.url, sizeBytes: options.size };
-    const generator = await startCallers(plan, Math.max(...options.processes));
     const servers = { members: cluster.processes };
-    const target = { system, isOther: false, generator, servers, countLeaderChanges };
-    await useTargets([{ ...target, part: 'write' }], use);
+    const targets: Target[] = [];
+    for (const part of system === 'etcd' ? (['write'] as const) : options.parts) {
+      const call = part === 'write' ? system : 'message';
+      const plan = {
+        call,
+        url: cluster.url,
+        sizeBytes: options.size,
+        blocks: options.blocks,
+      } as const;
+      const generator = await startCallers(plan, Math.max(...options.processes));
+      targets.push({ part, system, isOther: false, generator, servers, countLeaderChanges });
+    }
+    await useTargets(targets, use);
   } finally {
     await cluster.stop();
   }

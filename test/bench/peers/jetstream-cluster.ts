@@ -17,7 +17,12 @@ export const STREAM = 'bench';
 const NAMES = ['server1', 'server2', 'server3'];
 const START_TIMEOUT_MS = 30_000;
 
+/** Returns the name of one of several streams, subjects or channels. The first has no suffix. */
+export const numbered = (name: string, at: number): string => (at === 0 ? name : `${name}-${at}`);
+
 export interface JetStreamOptions {
+  /** Defaults to 1. The client connects to the leader of the first. */
+  readonly streams?: number;
   readonly folder: string;
   /** The servers' `GOGC`, or 0 for Go's default. */
   readonly garbagePercent: number;
@@ -26,6 +31,7 @@ export interface JetStreamOptions {
 export async function startJetStream({
   folder,
   garbagePercent,
+  streams = 1,
 }: JetStreamOptions): Promise<Cluster> {
   const clusterPorts = await freePorts(NAMES.length);
   const servers: TestNatsServer[] = [];
@@ -38,7 +44,9 @@ export async function startJetStream({
       const configuration = configurationOf(name, join(folder, name), clusterPorts, i);
       servers.push(await startNatsServer({ configuration, environment }));
     }
-    const leader = await createStream(servers.map(({ url }) => url));
+    const urls = servers.map(({ url }) => url);
+    for (let at = 1; at < streams; at++) await createStream(urls, at);
+    const leader = await createStream(urls, 0);
     const leading = servers[NAMES.indexOf(leader)];
     if (leading === undefined) throw new Error(`The stream is led by ${leader}, who is unknown.`);
     const members = servers.map(({ pid }, i) => ({ name: NAMES[i]!, pid }));
@@ -68,27 +76,28 @@ function configurationOf(
 }
 
 /** Creates the stream, and returns the name of the server that leads it. */
-async function createStream(servers: string[]): Promise<string> {
+async function createStream(servers: string[], at: number): Promise<string> {
   const connection = await connect({ servers, noAsyncTraces: true });
   try {
     const manager = await connection.jetstreamManager({ checkAPI: false });
-    return await until('the stream has a leader', () => tryToCreate(manager), START_TIMEOUT_MS);
+    return await until('the stream has a leader', () => tryToCreate(manager, at), START_TIMEOUT_MS);
   } finally {
     await connection.close();
   }
 }
 
 /** Returns null while the cluster is still forming. */
-async function tryToCreate(manager: JetStreamManager): Promise<string | null> {
+async function tryToCreate(manager: JetStreamManager, at: number): Promise<string | null> {
+  const name = numbered(STREAM, at);
   try {
     await manager.streams.add({
-      name: STREAM,
-      subjects: [SUBJECT],
+      name,
+      subjects: [numbered(SUBJECT, at)],
       storage: StorageType.File,
       retention: RetentionPolicy.Limits,
       num_replicas: NAMES.length,
     });
-    const { cluster } = await manager.streams.info(STREAM);
+    const { cluster } = await manager.streams.info(name);
     const areCurrent =
       cluster?.replicas?.filter(({ current }) => current).length === NAMES.length - 1;
     return areCurrent ? (cluster?.leader ?? null) : null;
