@@ -405,6 +405,14 @@ export class Store {
     });
   }
 
+  /** Deletes the genesis block of a channel that was prepared but not created. */
+  withdrawChannel(name: string, done: () => void): void {
+    this.#disk.commit([{ type: 'remove', key: preparedKey(name) }], () => {
+      this.#prepared.delete(name);
+      done();
+    });
+  }
+
   /**
    * Opens a channel. Throws `CHANNEL_UNKNOWN`, or `RECORD_DAMAGED` if a required record is damaged.
    */

@@ -57,7 +57,8 @@ export async function findChannelCopies(
     ({ state, orderer }) => state === 'active' && (names?.includes(orderer) ?? true),
   );
   const judged = await Promise.all(holders.map((holder) => isStale(holder, answers, connection)));
-  return { holders, stale: holders.filter((_, at) => judged[at]) };
+  const prepared = answers.filter(({ state }) => state === 'prepared');
+  return { holders, prepared, stale: holders.filter((_, at) => judged[at]) };
 }
 
 /**

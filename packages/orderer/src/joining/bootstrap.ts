@@ -188,6 +188,11 @@ export class ChannelBootstrap {
   leave(name: string, ended: EndedLedger | null, done: (outcome: StepOutcome) => void): void {
     const { store, end: stop } = this.#needs;
     this.step(name, done, (end) => {
+      const prepared = store.prepared().get(name);
+      // A channel that is only prepared has cast no vote here, so no member depends on it.
+      if (prepared !== undefined && toHex(prepared.channelId) === ended?.channelId) {
+        return store.withdrawChannel(name, () => end(this.#statusOf(name)));
+      }
       const held = store.channels().find((place) => place.name === name);
       if (held === undefined) return end(this.#statusOf(name));
       const message = this.#whyNeeded(name, ended);

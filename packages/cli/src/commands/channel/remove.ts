@@ -22,6 +22,7 @@ import { dryRunNotes, savedChangeResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
 import { withAdministration } from '@cairn/command/connection';
 import { tick } from '@cairn/command/present';
+import { removeFile } from '@cairn/platform/files';
 import { formatCount, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
 import { type ChannelInput, channelIn } from './config.ts';
@@ -44,8 +45,10 @@ async function remove(removal: Removal): Promise<Result> {
   const { channel, input, session, connection } = removal;
   const { dryRun, yes } = input;
   const { clusterDir, client } = connection;
-  const { holders, stale } = await findChannelCopies(channel, connection);
+  const { holders, prepared, stale } = await findChannelCopies(channel, connection);
   if (holders.length === 0) {
+    const own = prepared.filter(({ orderer }) => !isForeignOrderer(clusterDir, orderer));
+    if (own.length > 0) return await withdraw(removal, own);
     // An earlier run already removed the channel.
     if (isRemovedHere(clusterDir, channel)) return resultOf(removal, 'is removed');
     throw cairnError('CHANNEL_NOT_FOUND', {
@@ -104,6 +107,28 @@ async function remove(removal: Removal): Promise<Result> {
   const reachable = members.filter((name) => !unaware.some(({ orderer }) => orderer === name));
   await waitUntilKnown(removal, reachable);
   return await deleteAll(removal, [...new Set([...ownOf(members), ...names])], unaware);
+}
+
+/** Takes back the consent to a channel that no responding orderer has started. */
+async function withdraw(removal: Removal, prepared: readonly JoinReply[]): Promise<Result> {
+  const { channel, input, session, connection } = removal;
+  if (input.dryRun) return resultOf(removal, 'has not started, and would be withdrawn');
+  if (input.out !== undefined) {
+    throw usageError(`${channel} has not started, so it needs no signatures. Omit --out.`);
+  }
+  const names = prepared.map(({ orderer }) => orderer).join(', ');
+  const loss = `${channel} has not started on any responding orderer. ${names} will forget it.`;
+  await confirm(session, { loss, word: channel, yes: input.yes });
+  for (const { orderer, channelId } of prepared) {
+    const ended = { channelId: channelId!, approvals: [] };
+    if ((await leaveChannel(orderer, channel, connection, ended))?.state === 'none') continue;
+    const message = `${orderer} did not confirm that it forgot ${channel}. Check that it runs release 0.8 or later, and repeat the command.`;
+    throw cairnError('NO_ANSWER', { channel, message });
+  }
+  // The channel is not marked as removed, because its owner may still join it later.
+  removeFile(connection.clusterDir.genesis(channel));
+  await setChannelListed(connection.clusterDir, channel, false);
+  return resultOf(removal, `is withdrawn from ${names}`);
 }
 
 async function forgetChannel({ channel, connection: { clusterDir } }: Removal): Promise<void> {
