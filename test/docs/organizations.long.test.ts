@@ -6,6 +6,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import {
   appendFileSync,
   copyFileSync,
+  cpSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -83,7 +84,9 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
       const words = wordsOf(line)
         .slice(1)
         .map((word) => (/\.(yaml|genesis)$/.test(word) ? join(cwd, word) : word));
-      const answer = /channel (join|config apply)/.test(line) ? ['--yes'] : [];
+      const answer = /channel (join|config apply)|organization (add|replace-key)/.test(line)
+        ? ['--yes']
+        : [];
       output += await as(party).done(...words, ...answer);
     }
     return output;
@@ -211,6 +214,21 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
+  test('a channel does not start after an organization has withdrawn its consent', async () => {
+    const [definition, genesis] = ['draft.yaml', 'draft.genesis'].map((it) => join(root.path, it));
+    writeFileSync(definition!, 'channel: draft\n');
+    await as('acme').done('channel', 'create', '-f', definition!, '--out', genesis!);
+    const joinAs = (party: string) => as(party).done('channel', 'join', '-f', genesis!, '--yes');
+    const withdrawAs = (party: string) =>
+      as(party).done('channel', 'remove', '-c', 'draft', '--yes');
+    await joinAs('acme');
+    await joinAs('globex');
+    expect(await withdrawAs('acme')).toContain('withdrawn from acme-1.');
+    expect(await joinAs('initech')).toContain('owners of acme-1 have joined');
+    for (const party of ['globex', 'initech']) await withdrawAs(party);
+    await as('globex').done('status');
+  });
+
   test("a NATS server rejects another organization's login", async () => {
     const nkey = join(dirOf('globex'), 'keys', 'globex-admin.nk');
     const { stderr } = await as('acme').here('status', '--nkey', nkey, '--json');
@@ -225,9 +243,26 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     expect((await infoAt('initech')).batch.timeoutMs).toBe(50);
   });
 
-  test('a key is replaced', async () => {
-    await play(scriptsIn('Replace a signing key'));
+  test("an orderer's key is replaced", async () => {
+    await play(scriptsIn("Replace an orderer's key"));
     await untilVoters('acme-2', 'globex-1', 'initech-1');
+    await untilOrdering();
+  });
+
+  test('an administrator key is replaced, and the old one loses its powers', async () => {
+    const { administrator: old } = JSON.parse(
+      await as('acme').done('organization', 'list', '--json'),
+    ).organizations[0];
+    const copy = join(root.path, 'copy');
+    cpSync(dirOf('acme'), copy, { recursive: true, filter: (path) => !/\/(data|run)$/.test(path) });
+    const scripts = scriptsIn('Replace an administrator key');
+    await play(scripts.map((it) => ({ ...it, script: it.script.replace('$OLD_KEY', old) })));
+    const { keys, required } = (await infoAt('globex')).policies.admins;
+    expect([keys.length, required, keys.includes(old)]).toEqual([3, 2, false]);
+    const drained = await commandsIn(copy).here('orderer', 'drain', 'acme-2', '--json');
+    expect(drained.stdout + drained.stderr).toContain('NOT_AN_OPERATOR');
+    rmSync(copy, { recursive: true });
+    await as('acme').done('orderer', 'undrain', 'acme-2');
     await untilOrdering();
   });
 

@@ -25,6 +25,7 @@ export * from './directory/processes.ts';
 export * from './directory/program.ts';
 export * from './directory/stored-data.ts';
 export * from './directory/user-lists.ts';
+export * from './lifecycle/administrator-key.ts';
 export * from './lifecycle/create-channels.ts';
 export * from './lifecycle/init.ts';
 export * from './lifecycle/join-channel.ts';

@@ -4,6 +4,7 @@ import {
   type ClusterDirectory,
   describeKey,
   keyOf,
+  keySchema,
   knownOrganizations,
   loadSigners,
   type Organization,
@@ -26,6 +27,10 @@ const schema = z.object({
   required: option(
     wholeNumber(1).optional(),
     'Number of signatures required for a change; default: unchanged but at most the number of administrators, or 1 for a new policy. Among organizations, a majority stays a majority',
+  ),
+  replaces: option(
+    keySchema.optional(),
+    'For add: an administrator key to remove in the same change',
   ),
   ...policyOptions,
 });
@@ -60,19 +65,17 @@ function nextPolicy(
   input: Input,
   isShared: boolean,
 ): AdminPolicy | undefined {
-  const { action, channel, required = before?.required ?? 1 } = input;
+  const { action, channel, replaces, required = before?.required ?? 1 } = input;
   // When the first policy is created, include the administrator who runs this command, who would
   // otherwise be locked out.
   const present = before?.keys ?? (action === 'add' ? own : []);
-  const unknownKey = keys.find((key) => action === 'remove' && !present.includes(key));
+  const [added, removed] = action === 'add' ? [keys, replaces ? [replaces] : []] : [[], keys];
+  const unknownKey = removed.find((key) => !present.includes(key));
   if (unknownKey !== undefined) {
     const message = `${unknownKey} is not an administrator of ${channel}. Run "cairn admin list -c ${channel}" to list them.`;
     throw notFound(message);
   }
-  const next =
-    action === 'add'
-      ? [...new Set([...present, ...keys])].sort()
-      : present.filter((key) => !keys.includes(key));
+  const next = [...new Set([...present.filter((key) => !removed.includes(key)), ...added])].sort();
   if (next.length === 0) return undefined;
   if (input.required !== undefined && required > next.length) {
     throw usageError(`--required ${required} exceeds the number of administrators.`);
@@ -127,7 +130,7 @@ export const adminCommand = defineCommand({
   ],
   schema,
   modes: {
-    add: ['keys', 'required', 'dryRun', 'out'],
+    add: ['keys', 'required', 'replaces', 'dryRun', 'out'],
     remove: ['keys', 'required', 'dryRun', 'out'],
     list: [],
   },

@@ -10,6 +10,7 @@ import {
   ownerOf,
   readOrganizationFiles,
   removeOrganization,
+  replaceAdministratorKey,
   requireAddedOrganization,
   requireOrganization,
   routeSchema,
@@ -29,13 +30,14 @@ import {
 } from '@cairn/command/options';
 import { factTable, tick } from '@cairn/command/present';
 import { warningLine } from '@cairn/command/terminal';
+import { typedCommand } from '@cairn/command/typed-commands';
 import { describeFailure, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 
 const schema = z.object({
   action: argument(
-    z.enum(['export', 'add', 'list', 'remove']),
-    'Action: export, add, list or remove',
+    z.enum(['export', 'add', 'list', 'remove', 'replace-key']),
+    'Action: export, add, list, remove or replace-key',
   ),
   target: argument(optionalText, "For add: the organization's file; for remove: its name"),
   route: option(
@@ -43,7 +45,7 @@ const schema = z.object({
     'For export: comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
   ),
   out: text('For export: the file to write'),
-  yes: toggle('For remove: skip the confirmation prompt', { alias: 'y' }),
+  yes: toggle('For add, remove and replace-key: skip the confirmation prompt', { alias: 'y' }),
   ...connectionOptions,
 });
 
@@ -78,8 +80,38 @@ async function exportOwn({ route, out }: Input, session: CommandSession): Promis
   };
 }
 
-async function add(path: string, session: CommandSession): Promise<Result> {
-  const { file, ...change } = await addOrganization(session.clusterDir, path);
+async function replaceKey({ yes }: Input, session: CommandSession): Promise<Result> {
+  const name = requireOrganization(session.clusterDir);
+  const loss = `${name} gets a new administrator key and fingerprint, and its orderers restart.`;
+  await confirm(session, { loss, word: name, yes });
+  const report = await replaceAdministratorKey(session.clusterDir);
+  const { key, oldKey, oldSeed, others } = report;
+  const steps = [
+    `cairn organization export --out ${name}.yaml`,
+    `cairn admin add ${name} --replaces ${oldKey} -c CHANNEL --out change.yaml`,
+  ];
+  return {
+    json: report,
+    text: [
+      `${tick} Replaced the administrator key. Each channel accepts the old one until you replace it there too.`,
+      factTable([
+        ['new key', key],
+        ['old seed', oldSeed ?? 'missing'],
+        ...steps.map((step) => ['next', typedCommand(session.terminal, step)]),
+      ]),
+    ],
+    notes: others.map((orderer) =>
+      warningLine(
+        `If ${orderer} runs elsewhere, it obeys the old key until you update "operators" there and restart it.`,
+      ),
+    ),
+  };
+}
+
+async function add(path: string, { yes }: Input, session: CommandSession): Promise<Result> {
+  const { file, ...change } = await addOrganization(session.clusterDir, path, (word, loss) =>
+    confirm(session, { loss, word, yes }),
+  );
   const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
   return {
     json: { ...file, fingerprint: fingerprintOf(file), ...change },
@@ -149,20 +181,23 @@ export const organizationCommand = defineCommand({
     ['cairn organization add globex.yaml', "record another organization's keys, and connect to it"],
     ['cairn organization list', 'show the fingerprints, keys and routes'],
     ['cairn organization remove globex', 'forget its keys, and disconnect it'],
+    ['cairn organization replace-key', 'replace your administrator key, even if it is lost'],
   ],
   schema,
   modes: {
     export: ['route', 'out'],
-    add: ['target'],
+    add: ['target', 'yes'],
     list: [],
     remove: ['target', 'yes', ...connects],
+    'replace-key': ['yes'],
   },
   run: async (input, session) => {
     const { action, target } = input;
     if (action === 'export') return await exportOwn(input, session);
     if (action === 'list') return listAll(session);
+    if (action === 'replace-key') return await replaceKey(input, session);
     if (target === undefined)
       throw usageError('<target> is missing. See "cairn organization --help".');
-    return action === 'add' ? await add(target, session) : await remove(target, input, session);
+    return await (action === 'add' ? add : remove)(target, input, session);
   },
 });

@@ -8,6 +8,7 @@ import {
   loadSigners,
   type OrganizationFile,
   organizationText,
+  publicKeyOf,
   readOrganizationFile,
   signOrganization,
 } from '@cairn/cluster';
@@ -195,6 +196,29 @@ test('warnings name unknown keys, missing policies, and an organization that can
     expect.stringContaining(`administrator ${stranger!.administrator}`),
     expect.stringContaining('acme holds enough administrator keys'),
   ]);
+});
+
+test.each(['kept', 'lost'])('an administrator key that is %s can be replaced', async (state) => {
+  const before = fileOf('globex');
+  const operatorsOf = () =>
+    loadOrdererConfig(at('globex', 'orderers', 'globex-1.yaml'), {}).operators;
+  if (state === 'lost') rmSync(at('globex', 'keys', 'admin.signing.nk'));
+  await expectRejected('globex', 'organization replace-key', /--yes/);
+  const output = await done('globex', 'organization replace-key --yes --json');
+  const report = JSON.parse(output.split('\n')[0]!);
+  expect(report.oldKey).toBe(before.administrator);
+  expect(report.oldSeed && publicKeyOf(report.oldSeed)).toBe(
+    state === 'lost' ? null : report.oldKey,
+  );
+  await done('globex', 'organization export --out @globex.yaml');
+  expect(fileOf('globex').administrator).not.toBe(before.administrator);
+  expect([operatorsOf(), fileOf('globex').administrator]).toEqual([[report.key], report.key]);
+  await expectRejected('acme', 'organization add @globex.yaml', /confirms the new fingerprint/);
+  await done('acme', 'organization add @globex.yaml --yes');
+  expect(await done('acme', 'organization list')).toContain(report.key);
+  // The holder of the old key can no longer send updates.
+  writeFileSync(at('bad.yaml'), organizationText(before));
+  await expectRejected('acme', 'organization add @bad.yaml', /confirms the new fingerprint/);
 });
 
 test('a directory that lost organization.json does not become a cluster with one owner', async () => {

@@ -98,6 +98,21 @@ function oldBlocksSettings(
   );
 }
 
+/** Keeps the other operators. The orderer obeys the old key until it restarts. */
+export function replaceOperator(
+  clusterDir: ClusterDirectory,
+  name: string,
+  oldKey: string,
+  key: string,
+): void {
+  const path = clusterDir.ordererFile(name);
+  const document = readDocument(path);
+  const present: unknown[] = [document.toJS().operators ?? []].flat();
+  const others = present.filter((each) => each !== oldKey && each !== key);
+  setValue(document, ['operators'], [key, ...others]);
+  writeIfDifferent(path, document.toString());
+}
+
 export function writeOrdererFile(
   clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,

@@ -125,8 +125,12 @@ export function exportOrganization(
   });
 }
 
-/** Adds an organization, or updates it from a later file with the same administrator. */
-export function addOrganization(clusterDir: ClusterDirectory, path: string) {
+/** Adds or updates an organization. Nothing vouches for a new key, so that needs `consent`. */
+export function addOrganization(
+  clusterDir: ClusterDirectory,
+  path: string,
+  consent: (name: string, warning: string) => Promise<void>,
+) {
   const own = requireOrganization(clusterDir);
   const file = readOrganizationFile(path, 'Ask its organization to send the exported file again.');
   const { name } = file;
@@ -140,11 +144,12 @@ export function addOrganization(clusterDir: ClusterDirectory, path: string) {
     }
     const before = storedFile(clusterDir, name);
     if (before !== undefined && before.administrator !== file.administrator) {
-      throw refused(
-        `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has ${fingerprintOf(before)}. If ${name} confirms that it has a new administrator key, run "cairn organization remove ${name}" first.`,
+      // The holder of a stolen key could have dated the stored file in the future.
+      await consent(
+        name,
+        `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has had ${fingerprintOf(before)}. Continue only if ${name} confirms the new fingerprint by phone or in person.`,
       );
-    }
-    if (before !== undefined && before.exportedAt > file.exportedAt) {
+    } else if (before !== undefined && before.exportedAt > file.exportedAt) {
       throw refused(
         `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
       );
