@@ -1,37 +1,37 @@
 /** Reads the store's own record and its list of channels, and rejects unsupported formats. */
 import { HASH_BYTES, readU32 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
-import { DAMAGE_REMEDY, StoreError } from './errors.ts';
+import { DAMAGE_REMEDY, StoreError, storeMissing } from './errors.ts';
 import { channelKey, slotRange, storeKey } from './keys.ts';
 import { isFirstFormat, migratedView, migrationOf } from './legacy/first-release-format.ts';
-import { allIn } from './reading.ts';
+import { allIn, hasRecords } from './reading.ts';
 import {
   FORMAT_VERSION,
   FORMAT_VERSION_RUNS,
   FORMS,
   open,
   put,
+  readIntact,
   type StoreRecord,
   u32,
 } from './records.ts';
 import type { ChannelPlace } from './types.ts';
+
+export const putStore = (record: StoreRecord) => put(storeKey(), FORMS.store, record);
+
+export const putChannel = (place: ChannelPlace, isLeft: boolean): DiskOperation =>
+  put(channelKey(place.slot), FORMS.channel, { ...place, isLeft });
 
 /**
  * Returns the writes that give the store a new identity (directory number), so that its earlier
  * votes no longer count.
  */
 export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
-  if (isFirstFormat(disk)) {
-    return migrationOf(disk, FORMAT_VERSION, { known: directory, fresh: directory });
-  }
-  const record = readStoreRecord(disk);
-  if (record === null) {
-    throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
-  }
-  const channels = readCatalog(disk, record).places.map((place) =>
-    put(channelKey(place.slot), FORMS.channel, { ...place, directory, isLeft: false }),
-  );
-  return [put(storeKey(), FORMS.store, { ...record, directory, starts: 0 }), ...channels];
+  if (isFirstFormat(disk)) return migrationOf(disk, { known: directory, fresh: directory });
+  const record = neededStoreRecord(disk);
+  const { places } = readCatalog(disk, record);
+  const channels = places.map((place) => putChannel({ ...place, directory }, false));
+  return [putStore({ ...record, directory, starts: 0 }), ...channels];
 }
 
 /**
@@ -44,22 +44,19 @@ export function rebuiltStoreRecord(disk: Disk): DiskOperation[] {
   // In format 1, the length of the name follows the id. In later formats, that byte is 0.
   if (channels.length === 0 || channels.some(({ value }) => value[HASH_BYTES] !== 0)) return [];
   let channelCount = readU32(channels.at(-1)!.key, 1) + 1;
-  while (disk.range({ ...slotRange(channelCount), limit: 1 }).length > 0) channelCount += 1;
-  const record = { formatVersion: FORMAT_VERSION_RUNS, directory: 1, channelCount, starts: 0 };
-  return [put(storeKey(), FORMS.store, record)];
+  while (hasRecords(disk, slotRange(channelCount))) channelCount += 1;
+  return [putStore({ formatVersion: FORMAT_VERSION_RUNS, directory: 1, channelCount, starts: 0 })];
 }
 
 /** Returns a read-only view that presents a format 1 store as if it had been migrated. */
 export const currentFormatView = (disk: Disk): Disk =>
-  isFirstFormat(disk) ? migratedView(disk, FORMAT_VERSION) : disk;
+  isFirstFormat(disk) ? migratedView(disk) : disk;
 
 export function readStoreRecord(disk: Disk): StoreRecord | null {
   const key = storeKey();
   const bytes = disk.get(key);
   if (bytes === undefined) {
-    if (disk.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1 }).length === 0) {
-      return null;
-    }
+    if (!hasRecords(disk, { from: Uint8Array.of(0), to: Uint8Array.of(0xff) })) return null;
     throw damagedStore('its first record is missing');
   }
   const formatVersion = open(key, bytes, u32);
@@ -81,6 +78,12 @@ export function readStoreRecord(disk: Disk): StoreRecord | null {
   return open(key, bytes, FORMS.store);
 }
 
+export function neededStoreRecord(disk: Disk): StoreRecord {
+  const record = readStoreRecord(disk);
+  if (record === null) throw storeMissing();
+  return record;
+}
+
 export interface Catalog {
   readonly places: ChannelPlace[];
   readonly left: ChannelPlace[];
@@ -90,8 +93,7 @@ export interface Catalog {
 export function readCatalog(disk: Disk, { channelCount }: StoreRecord): Catalog {
   const found: Catalog = { places: [], left: [], unreadable: [] };
   for (let slot = 0; slot < channelCount; slot += 1) {
-    const key = channelKey(slot);
-    const record = open(key, disk.get(key), FORMS.channel);
+    const record = readIntact(disk, channelKey(slot), FORMS.channel);
     if (record === null) {
       found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`, slot));
       continue;

@@ -19,7 +19,7 @@
 import { utf8 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { advance } from './advance.ts';
-import type { Disk, DiskOperation } from './disk.ts';
+import { type Disk, type DiskOperation, remove } from './disk.ts';
 import { assert, blockPruned, damagedRecord, StoreError } from './errors.ts';
 import { FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
@@ -38,6 +38,7 @@ import {
   type LogRecord,
   open as openRecord,
   put,
+  readIntact,
 } from './records.ts';
 import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
 import { CUT_BLOCKS, operationsForRoots, TreeStore } from './stored-tree.ts';
@@ -133,11 +134,11 @@ export class StoredChannel implements ChannelPlace {
     this.#durable = durable;
     this.#ports = ports;
     this.tree = new TreeStore(disk, this);
-    const key = soleKey(place.slot, TABLES.kept);
+    const record = readIntact(disk, soleKey(place.slot, TABLES.kept), FORMS.kept);
     const { end } = this.tree.old;
     // If the pruning record is damaged, derive the first unpruned block from the stored hashes of
     // pruned blocks. Any pruned records that were still awaiting deletion then stay on disk.
-    this.#issuedKept = openRecord(key, disk.get(key), FORMS.kept) ?? { kept: end, removed: end };
+    this.#issuedKept = record ?? { kept: end, removed: end };
     this.#keep(this.#issuedKept.kept);
     this.index = new IdIndex(disk, this, durable.legacyIndex, ports);
   }
@@ -188,17 +189,14 @@ export class StoredChannel implements ChannelPlace {
    * `BLOCK_ELSEWHERE` if the block has been pruned.
    */
   block(number: number): Uint8Array | null {
-    return this.#isReadable(number) ? this.#bytesOf(number) : null;
+    if (!this.#isReadable(number)) return null;
+    if (this.isPruned(number)) throw blockPruned(this, number);
+    return neededBlock(this.#disk, this, number);
   }
 
   /** Returns a block's record without checking it. The caller must verify it against the chain. */
   uncheckedBlock(number: number): Uint8Array | undefined {
     return this.#disk.get(numberedKey(this.slot, TABLES.block, number));
-  }
-
-  #bytesOf(number: number): Uint8Array {
-    if (this.isPruned(number)) throw blockPruned(this, number);
-    return neededBlock(this.#disk, this, number);
   }
 
   /**
@@ -281,7 +279,7 @@ export class StoredChannel implements ChannelPlace {
       keys.push(numberedKey(this.slot, TABLES.number, number));
       keys.push(numberedKey(this.slot, TABLES.block, number));
     }
-    return keys.map((key) => ({ type: 'remove', key }));
+    return keys.map(remove);
   }
 
   #writeKept(record: KeptRecord, more: readonly DiskOperation[], done: () => void): void {
@@ -348,9 +346,7 @@ export class StoredChannel implements ChannelPlace {
 
   markDoubted(number: number | null, done: () => void): void {
     const key = soleKey(this.slot, TABLES.doubted);
-    const operation: DiskOperation =
-      number === null ? { type: 'remove', key } : put(key, FORMS.doubted, number);
-    this.#disk.commit([operation], done);
+    this.#disk.commit([number === null ? remove(key) : put(key, FORMS.doubted, number)], done);
   }
 
   /** The position from which the records must be checked, or null if no check is required. */
@@ -373,8 +369,7 @@ export class StoredChannel implements ChannelPlace {
 
   /** Durably records that this orderer's copy of the channel forks at this block number. */
   markForked(number: number, done: () => void): void {
-    const key = numberedKey(this.slot, TABLES.fork, 0);
-    this.#disk.commit([put(key, FORMS.fork, number)], done);
+    this.#disk.commit([put(numberedKey(this.slot, TABLES.fork, 0), FORMS.fork, number)], done);
   }
 
   /**

@@ -2,7 +2,7 @@
  * Deletes the records of a removed channel in small batches, so that other writes are not delayed.
  */
 import { readU64, writeU64 } from '@cairn/ledger';
-import type { Disk, DiskOperation } from './disk.ts';
+import { type Disk, type DiskOperation, remove } from './disk.ts';
 import { REST_AT, slotRange, TABLES } from './keys.ts';
 
 const NUMBERS = 256;
@@ -31,7 +31,7 @@ export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const keys = isNumbered
     ? Array.from({ length: count }, (_, at) => keyBehind(from, at))
     : disk.range({ from, to, limit: Math.min(count, RECORDS) }).map(({ key }) => key);
-  return keys.map((key) => ({ type: 'remove', key }));
+  return keys.map(remove);
 }
 
 function keyBehind(first: Uint8Array, by: number): Uint8Array {

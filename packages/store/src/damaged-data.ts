@@ -21,7 +21,6 @@ import {
 import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from './legacy/first-release-lock.ts';
 import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
-import { FORMAT_VERSION } from './records.ts';
 import { renumberData } from './restore.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 
@@ -134,7 +133,7 @@ async function migrate(
 ): Promise<void> {
   const release = isLocked ? async () => {} : await takeFirstLock(directory);
   try {
-    const operations = migrationOf(disk, FORMAT_VERSION, ports.numbers());
+    const operations = migrationOf(disk, ports.numbers());
     await new Promise<void>((resolve) => disk.commit(operations, resolve));
     forgetFirstLock(directory);
   } finally {

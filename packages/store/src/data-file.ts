@@ -46,13 +46,13 @@ export interface Meta {
   readonly transactionId: number;
 }
 
-export interface TreeMeta {
+/** The totals that a meta page records for each tree. */
+export const TREE_COUNTS = ['branchPages', 'leafPages', 'overflowPages', 'entries'] as const;
+export type TreeCounts = Record<(typeof TREE_COUNTS)[number], number>;
+
+export interface TreeMeta extends Readonly<TreeCounts> {
   readonly isFreeList: boolean;
   readonly depth: number;
-  readonly branchPages: number;
-  readonly leafPages: number;
-  readonly overflowPages: number;
-  readonly entries: number;
   readonly root: number | null;
 }
 
@@ -189,18 +189,14 @@ const hasExpectedFlags = (page: Buffer): boolean =>
   (u16(page, 52) & ~IGNORED_FLAGS) === INTEGER_KEYS && u16(page, 100) === 0;
 
 function readTree(page: Buffer, at: number, isFreeList: boolean): TreeMeta {
-  const [branchPages, leafPages, overflowPages, entries] = [8, 16, 24, 32].map((offset) =>
-    u64(page, at + offset),
-  ) as [number, number, number, number];
   const isEmpty = page.subarray(at + 40, at + 48).every((byte) => byte === 0xff);
-  const depth = u16(page, at + 6);
   return {
     isFreeList,
-    depth,
-    branchPages,
-    leafPages,
-    overflowPages,
-    entries,
+    depth: u16(page, at + 6),
+    branchPages: u64(page, at + 8),
+    leafPages: u64(page, at + 16),
+    overflowPages: u64(page, at + 24),
+    entries: u64(page, at + 32),
     root: isEmpty ? null : u64(page, at + 40),
   };
 }
@@ -251,15 +247,11 @@ export const u64 = (page: Buffer, at: number): number =>
     : u32(page, at) * 2 ** 32 + u32(page, at + 4);
 
 function unusable(path: string, why: string): StoreError {
-  return new StoreError('DATA_FILE_UNUSABLE', `The data file ${path} cannot be used: ${why}.`, {
-    path,
-  });
+  const message = `The data file ${path} cannot be used: ${why}.`;
+  return new StoreError('DATA_FILE_UNUSABLE', message, { path });
 }
 
 export function damagedFile(path: string, why: string): StoreError {
-  return new StoreError(
-    'DATA_FILE_DAMAGED',
-    `The data file ${path} is damaged: ${why}. It was not opened or changed.`,
-    { path },
-  );
+  const message = `The data file ${path} is damaged: ${why}. It was not opened or changed.`;
+  return new StoreError('DATA_FILE_DAMAGED', message, { path });
 }

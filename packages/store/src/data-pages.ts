@@ -16,12 +16,16 @@
  * several reads in flight, and nearby pages share one read. The event loop only parses the result
  * of one read at a time, so the process stays responsive.
  */
+
 import { type FileHandle, open } from 'node:fs/promises';
+import { compareSlices } from '@cairn/ledger';
 import {
   PAGE_HEADER_BYTES as HEADER_BYTES,
   LITTLE_ENDIAN,
   type Meta,
   newestMeta,
+  TREE_COUNTS,
+  type TreeCounts,
   type TreeMeta,
   u16,
   u32,
@@ -137,21 +141,13 @@ interface ValueReference {
 }
 
 /** A tree, with the pages and entries counted in it so far. */
-interface Tree {
+interface Tree extends TreeCounts {
   readonly meta: TreeMeta;
-  branches: number;
-  leaves: number;
-  overflow: number;
-  entries: number;
 }
 
-const emptyTree = (meta: TreeMeta): Tree => ({
-  meta,
-  branches: 0,
-  leaves: 0,
-  overflow: 0,
-  entries: 0,
-});
+function emptyTree(meta: TreeMeta): Tree {
+  return { meta, branchPages: 0, leafPages: 0, overflowPages: 0, entries: 0 };
+}
 
 const rootsOf = ({ root }: TreeMeta): PageReference[] =>
   root === null ? [] : [{ number: root, from: null, to: null }];
@@ -195,11 +191,7 @@ class PageChecker {
     const hasValidDepth = meta.depth <= DEPTH_MAX && meta.depth > 0 === (meta.root !== null);
     check(hasValidDepth, meta.root ?? 0, 'is the root of a tree with an invalid depth');
     await this.#checkLevel(tree, rootsOf(meta), meta.depth);
-    const countsMatch =
-      tree.branches === meta.branchPages &&
-      tree.leaves === meta.leafPages &&
-      tree.overflow === meta.overflowPages &&
-      tree.entries === meta.entries;
+    const countsMatch = TREE_COUNTS.every((name) => tree[name] === meta[name]);
     const problem = 'is the root of a tree whose page or record count differs from the header';
     check(countsMatch, meta.root ?? 0, problem);
   }
@@ -303,7 +295,7 @@ class PageChecker {
     let position = HEADER_BYTES + upper;
     for (let at = 0; at < count; at += 1) position = ends[position] || Number.NaN;
     check(position === page.length, number, 'has records that overlap or leave a gap');
-    tree[isLeaf ? 'leaves' : 'branches'] += 1;
+    tree[isLeaf ? 'leafPages' : 'branchPages'] += 1;
     if (isLeaf) tree.entries += count;
   }
 
@@ -341,7 +333,7 @@ class PageChecker {
     check(fits, number, 'has a record that is longer than its overflow pages');
     // A damaged reference in a salvaged leaf must not cast doubt on the page that it points to.
     if (tree.meta.isFreeList || !this.#options.salvageLeaves) this.#markReferenced(first, pages);
-    tree.overflow += pages;
+    tree.overflowPages += pages;
     if (this.#readsValuesOf(tree.meta)) values.push({ number: first, pages, valueBytes });
     return end;
   }
@@ -486,15 +478,9 @@ export function liveNodesOf(leaf: Buffer): number[] {
 
 /** The free list's keys are compared as transaction ids, and all other keys bytewise. */
 function compareKeys({ isFreeList }: TreeMeta, a: Key, b: Key): number {
-  const aBytes = a.end - a.start;
-  const bBytes = b.end - b.start;
   if (isFreeList) return u64(a.page, a.start) - u64(b.page, b.start);
-  // Keys are short, so this loop avoids the overhead of a native `Buffer.compare` call.
-  for (let at = 0; at < aBytes && at < bBytes; at += 1) {
-    const difference = a.page[a.start + at]! - b.page[b.start + at]!;
-    if (difference !== 0) return difference;
-  }
-  return aBytes - bBytes;
+  // Keys are short, so a loop in JavaScript is faster than a native `Buffer.compare` call.
+  return compareSlices(a.page, a.start, a.end - a.start, b.page, b.start, b.end - b.start);
 }
 
 const nodeAt = (page: Buffer, at: number): number =>

@@ -39,7 +39,9 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
     for (const each of releases.splice(0).reverse()) await each();
   };
   try {
-    releases.push(await acquireFolderLock(directory));
+    const lock = await lockFolder(join(directory, LOCK_DIRECTORY), 0);
+    if ('pid' in lock) throw inUse(directory, lock);
+    releases.push(lock.release);
     if (mayHaveFirstLock(directory)) releases.push(await takeFirstLock(directory));
     releases.push(await acquireLmdbLock(directory));
     return { release };
@@ -76,13 +78,6 @@ function unlocked(directory: string): FolderLock {
       throw new StoreError('DATA_DIRECTORY_IN_USE', message, { path: directory });
     },
   };
-}
-
-async function acquireFolderLock(directory: string): Promise<() => Promise<void>> {
-  const path = join(directory, LOCK_DIRECTORY);
-  const lock = await lockFolder(path, 0);
-  if ('pid' in lock) throw inUse(directory, lock);
-  return lock.release;
 }
 
 async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> {
@@ -140,9 +135,6 @@ function isListed(file: LockFile, pid: number): boolean {
 
 function inUse(directory: string, { pid, host }: Holder): StoreError {
   const where = hostname().startsWith(host) ? '' : ` on ${host}`;
-  return new StoreError(
-    'DATA_DIRECTORY_IN_USE',
-    `The data directory ${directory} is in use by process ${pid}${where}: stop it first.`,
-    { pid, path: directory },
-  );
+  const message = `The data directory ${directory} is in use by process ${pid}${where}: stop it first.`;
+  return new StoreError('DATA_DIRECTORY_IN_USE', message, { pid, path: directory });
 }

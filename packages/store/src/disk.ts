@@ -9,6 +9,8 @@ export type DiskOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: 'remove'; readonly key: Uint8Array };
 
+export const remove = (key: Uint8Array): DiskOperation => ({ type: 'remove', key });
+
 export interface DiskRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array;

@@ -38,6 +38,7 @@ export interface StoreErrorDetails {
 }
 
 export class StoreError extends Error {
+  override readonly name = 'StoreError';
   readonly code: StoreErrorCode;
   readonly details: StoreErrorDetails;
 
@@ -48,7 +49,6 @@ export class StoreError extends Error {
     cause?: unknown,
   ) {
     super(message, cause === undefined ? undefined : { cause });
-    this.name = 'StoreError';
     this.code = code;
     this.details = details;
   }
@@ -87,6 +87,9 @@ export function damagedRecord(
     { channel: place.name, record, ...(number === null ? {} : { number }) },
   );
 }
+
+export const storeMissing = (): StoreError =>
+  new StoreError('STORE_MISSING', 'The data directory holds no store.');
 
 export const blockPruned = ({ name }: ChannelPlace, number: number): StoreError =>
   new StoreError(

@@ -8,14 +8,7 @@ export {
   type DiskRange,
   type DiskRecord,
 } from './disk.ts';
-export {
-  assert,
-  damagedRecord,
-  ID_INDEX,
-  StoreError,
-  type StoreErrorCode,
-  type StoreErrorDetails,
-} from './errors.ts';
+export { assert, damagedRecord, ID_INDEX, StoreError, type StoreErrorCode } from './errors.ts';
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { downgradeData, downgradeSteps } from './legacy/downgrade.ts';
 export { returnToFirstRelease } from './legacy/first-release-return.ts';
@@ -23,11 +16,7 @@ export { type FileDisk, openLmdbDisk } from './lmdb-disk.ts';
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './restore.ts';
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
-export {
-  type ChannelWrite,
-  drawDirectory,
-  Store,
-} from './store.ts';
+export { type ChannelWrite, drawDirectory, Store } from './store.ts';
 export { TreeStore } from './stored-tree.ts';
 export type {
   ChannelPlace,

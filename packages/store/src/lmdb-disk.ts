@@ -46,15 +46,12 @@ import {
 import { assert, StoreError } from './errors.ts';
 import { FreeListPolicy, NARROW } from './free-list-policy.ts';
 import {
-  copyDatabase,
   DATA_FILE,
   freeListPagesOf,
   freePagesOf,
   type LmdbDatabase,
-  lastPageOf,
   lmdbOpener,
   type OpenLmdb,
-  pageBytesOf,
   unloadFreeList,
 } from './lmdb-file.ts';
 import { type SizeLimit, sizeLimitAt } from './size-limit.ts';
@@ -178,7 +175,7 @@ class LmdbDisk implements FileDisk {
     this.#lock = lock;
     this.#file = openFile(join(options.directory, DATA_FILE), this.#options.readOnly ? 'r' : 'r+');
     this.#fileBytes = fstatSync(this.#file).size;
-    this.#pageBytes = pageBytesOf(this.#database);
+    this.#pageBytes = this.#database.env.stat().pageSize;
     this.#freeList = new FreeListPolicy(this.#pageBytes, () => freeListPagesOf(this.#database));
   }
 
@@ -248,7 +245,7 @@ class LmdbDisk implements FileDisk {
   }
 
   #usedBytes(): number {
-    return (lastPageOf(this.#database) + 1) * this.#pageBytes;
+    return (this.#database.env.info().lastPageNumber + 1) * this.#pageBytes;
   }
 
   #bytesBelowLimit(): number {
@@ -265,7 +262,7 @@ class LmdbDisk implements FileDisk {
     makeDirectory(unfinished, 0o700);
     try {
       const path = join(unfinished, DATA_FILE);
-      const copying = copyDatabase(this.#database, unfinished).finally(() => this.#copies--);
+      const copying = this.#database.backup(unfinished, true).finally(() => this.#copies--);
       this.#copies += 1;
       await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
       await this.#writeOnce(unfinished);
@@ -349,13 +346,11 @@ class LmdbDisk implements FileDisk {
   #takeGroup(): PendingCommit[] {
     let count = 0;
     let bytes = 0;
-    do {
-      bytes += this.#waiting[count]!.bytes;
+    for (const commit of this.#waiting) {
+      bytes += commit.bytes;
+      if (count > 0 && bytes > TRANSACTION_BYTES_MAX) break;
       count += 1;
-    } while (
-      count < this.#waiting.length &&
-      bytes + this.#waiting[count]!.bytes <= TRANSACTION_BYTES_MAX
-    );
+    }
     return this.#waiting.splice(0, count);
   }
 
@@ -412,7 +407,7 @@ class LmdbDisk implements FileDisk {
     }
     this.#pagesMax += newPages;
     if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
-    this.#pagesMax = lastPageOf(this.#database) + 1 + newPages;
+    this.#pagesMax = this.#database.env.info().lastPageNumber + 1 + newPages;
     if (this.#pagesMax * pageBytes <= this.#fileBytes) return;
     const bytes = Math.ceil((this.#pagesMax * pageBytes) / EXTENSION_BYTES) * EXTENSION_BYTES;
     ftruncateSync(this.#file, bytes);

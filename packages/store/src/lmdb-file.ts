@@ -33,7 +33,7 @@ export async function loadLmdb(): Promise<typeof import('lmdb')> {
   }
 }
 
-export type LmdbDatabase = Database<Uint8Array, Uint8Array>;
+export type LmdbDatabase = NativeEnvironment & Database<Uint8Array, Uint8Array>;
 
 const REQUIRED = {
   encoding: 'binary',
@@ -76,9 +76,10 @@ function openOrExplain(
   options: RootDatabaseOptions,
 ): LmdbDatabase {
   try {
-    return withSafeFiles(directory, { names: LMDB_FILES, mode: 0o664 }, (safe) =>
-      open<Uint8Array, Uint8Array>(safe, options),
+    const database = withSafeFiles(directory, { names: LMDB_FILES, mode: 0o664 }, (safe) =>
+      open(safe, options),
     );
+    return database as unknown as LmdbDatabase;
   } catch (error) {
     if (error instanceof FileError) throw error;
     const path = join(directory, DATA_FILE);
@@ -104,9 +105,13 @@ function assertOptionsApplied(
 
 /** Members that lmdb-js provides but omits from its type declarations. */
 interface NativeEnvironment {
-  /** With `isCompact`, the copy omits free pages. */
+  /**
+   * Copies a snapshot of all committed data into an existing directory. With `isCompact`, the
+   * copy omits free pages.
+   */
   backup(directory: string, isCompact: boolean): Promise<void>;
   readonly env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } };
+  getStats(): { root: TreePages; free: TreePages; lastPageNumber: number };
 }
 
 interface TreePages {
@@ -115,20 +120,11 @@ interface TreePages {
   readonly overflowPages: number;
 }
 
-interface Statistics {
-  readonly root: TreePages;
-  readonly free: TreePages;
-  readonly lastPageNumber: number;
-}
-
 const HEADER_PAGES = 2;
-
-export const lastPageOf = (database: LmdbDatabase): number =>
-  (database as unknown as NativeEnvironment).env.info().lastPageNumber;
 
 /** Counts the allocated pages that hold neither data nor the free list itself. */
 export function freePagesOf(database: LmdbDatabase): number {
-  const { root, free, lastPageNumber } = database.getStats() as Statistics;
+  const { root, free, lastPageNumber } = database.getStats();
   const used = [root, free].reduce(
     (sum, tree) => sum + tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages,
     HEADER_PAGES,
@@ -137,7 +133,7 @@ export function freePagesOf(database: LmdbDatabase): number {
 }
 
 export function freeListPagesOf(database: LmdbDatabase): number {
-  const { free } = database.getStats() as Statistics;
+  const { free } = database.getStats();
   return free.treeLeafPageCount + free.overflowPages;
 }
 
@@ -146,10 +142,3 @@ export async function unloadFreeList(database: LmdbDatabase): Promise<void> {
   const { ABORT } = await loadLmdb();
   database.transactionSync(() => ABORT);
 }
-
-/** Copies a snapshot of all committed data into an existing directory. */
-export const copyDatabase = (database: LmdbDatabase, directory: string): Promise<void> =>
-  (database as unknown as NativeEnvironment).backup(directory, true);
-
-export const pageBytesOf = (database: LmdbDatabase): number =>
-  (database as unknown as NativeEnvironment).env.stat().pageSize;

@@ -7,12 +7,10 @@
  */
 
 import type { Index } from '@cairn/raft';
-import type { DiskOperation } from './disk.ts';
+import { type DiskOperation, remove } from './disk.ts';
 import { numberedKey, soleKey, TABLES } from './keys.ts';
 import { blockChecksum, FORMS, put } from './records.ts';
 import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from './types.ts';
-
-const remove = (key: Uint8Array): DiskOperation => ({ type: 'remove', key });
 
 /**
  * `stayingNumber` is the number of the last block that survives the update's truncation, before new
@@ -25,10 +23,7 @@ export function operationsFor(
   update: ChannelUpdate,
   stayingNumber: number,
 ): DiskOperation[] {
-  const operations =
-    before === null
-      ? []
-      : removalsFor(slot, before, after, update, removedFrom(before, update), stayingNumber);
+  const operations = before === null ? [] : removalsFor(slot, before, after, update, stayingNumber);
   let newestNumber = stayingNumber;
   for (const entry of update.entries) {
     newestNumber = entry.block?.number ?? newestNumber;
@@ -57,13 +52,13 @@ function removalsFor(
   slot: number,
   before: ChannelState,
   after: ChannelState,
-  { entries }: ChannelUpdate,
-  from: Index,
+  update: ChannelUpdate,
   stayingNumber: number,
 ): DiskOperation[] {
+  const from = removedFrom(before, update);
   if (from > before.last) return [];
   const operations: DiskOperation[] = [];
-  for (let index = from + entries.length; index <= before.last; index += 1) {
+  for (let index = from + update.entries.length; index <= before.last; index += 1) {
     operations.push(remove(numberedKey(slot, TABLES.log, index)));
   }
   for (let number = stayingNumber + 1; number <= before.newestNumber; number += 1) {

@@ -5,7 +5,7 @@
 import { equalBytes } from '@cairn/ledger';
 import type { Disk } from './disk.ts';
 import { peerKey } from './keys.ts';
-import { FORMS, open, put } from './records.ts';
+import { FORMS, put, readIntact } from './records.ts';
 import type { PeerStart } from './types.ts';
 
 /**
@@ -31,8 +31,7 @@ export class PeerStarts {
   of(orderer: string): readonly PeerStart[] {
     const known = this.#cache.get(orderer);
     if (known !== undefined) return known;
-    const key = peerKey(orderer);
-    const starts = open(key, this.#disk.get(key), FORMS.peerStarts) ?? [];
+    const starts = readIntact(this.#disk, peerKey(orderer), FORMS.peerStarts) ?? [];
     this.#cache.set(orderer, starts);
     return starts;
   }

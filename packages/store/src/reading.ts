@@ -5,7 +5,7 @@
 
 import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
-import type { Disk, DiskRange, DiskRecord } from './disk.ts';
+import { type Disk, type DiskOperation, type DiskRange, type DiskRecord, remove } from './disk.ts';
 import { damagedRecord } from './errors.ts';
 import { numberedKey, REST_AT, soleKey, TABLES, type Table, tableRange } from './keys.ts';
 import {
@@ -16,44 +16,31 @@ import {
   type LogRecord,
   type NumberRecord,
   open,
+  readIntact,
 } from './records.ts';
 import type { ChannelPlace, ChannelState, ConfigBlockPlace } from './types.ts';
 
-function readRecord<T>(
+function needed<T>(
   disk: Disk,
   place: ChannelPlace,
   key: Uint8Array,
   form: Form<T>,
   record: string,
   number: number | null = null,
-): T | null {
-  const bytes = disk.get(key);
-  if (bytes === undefined) return null;
-  const value = open(key, bytes, form);
-  if (value === null) throw damagedRecord(place, record, number, 'checksum');
-  return value;
-}
-
-function needed<T>(
-  ...[disk, place, key, form, record, number = null]: Parameters<typeof readRecord<T>>
 ): T {
-  const value = readRecord(disk, place, key, form, record, number);
-  if (value === null) throw damagedRecord(place, record, number, 'missing');
-  return value;
+  const bytes = disk.get(key);
+  const value = open(key, bytes, form);
+  if (value !== null) return value;
+  throw damagedRecord(place, record, number, bytes === undefined ? 'missing' : 'checksum');
 }
 
 export const neededLogRecord = (disk: Disk, place: ChannelPlace, index: Index): LogRecord =>
   needed(disk, place, numberedKey(place.slot, TABLES.log, index), FORMS.log, 'entry', index);
 
-export const neededNumber = (disk: Disk, place: ChannelPlace, number: number): NumberRecord =>
-  needed(
-    disk,
-    place,
-    numberedKey(place.slot, TABLES.number, number),
-    FORMS.number,
-    'block',
-    number,
-  );
+export function neededNumber(disk: Disk, place: ChannelPlace, number: number): NumberRecord {
+  const key = numberedKey(place.slot, TABLES.number, number);
+  return needed(disk, place, key, FORMS.number, 'block', number);
+}
 
 export function neededBlock(disk: Disk, place: ChannelPlace, number: number): Uint8Array {
   const record = neededNumber(disk, place, number);
@@ -69,13 +56,8 @@ export function neededBlock(disk: Disk, place: ChannelPlace, number: number): Ui
 /** Reads the state needed at startup. This takes only a few records, however long the log is. */
 export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState {
   const { slot } = place;
-  const { termCount, configCount, ...core } = needed(
-    disk,
-    place,
-    soleKey(slot, TABLES.state),
-    FORMS.state,
-    'state',
-  );
+  const state = needed(disk, place, soleKey(slot, TABLES.state), FORMS.state, 'state');
+  const { termCount, configCount, ...core } = state;
   const terms = needed(disk, place, soleKey(slot, TABLES.terms), FORMS.terms, 'terms');
   const configBlocks = readConfigBlocks(disk, place);
   if (terms.length !== termCount) throw damagedRecord(place, 'terms', null, 'contradiction');
@@ -84,8 +66,7 @@ export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState 
   }
   // If an entry exists beyond the last index in the state record, that record is outdated, and the
   // vote in it might be outdated too.
-  const nextKey = numberedKey(slot, TABLES.log, core.last + 1);
-  if (open(nextKey, disk.get(nextKey), FORMS.log) !== null) {
+  if (readIntact(disk, numberedKey(slot, TABLES.log, core.last + 1), FORMS.log) !== null) {
     throw damagedRecord(place, 'state', null, 'contradiction');
   }
   const newest = neededLogRecord(disk, place, core.last);
@@ -103,8 +84,16 @@ function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPlace[] {
   });
 }
 
-export const allIn = (disk: Disk, range: Pick<DiskRange, 'from' | 'to'>): DiskRecord[] =>
+type KeyRange = Pick<DiskRange, 'from' | 'to'>;
+
+export const allIn = (disk: Disk, range: KeyRange): DiskRecord[] =>
   disk.range({ ...range, limit: Number.MAX_SAFE_INTEGER });
+
+export const hasRecords = (disk: Disk, range: KeyRange): boolean =>
+  disk.range({ ...range, limit: 1 }).length > 0;
+
+export const removalsOf = (disk: Disk, range: KeyRange): DiskOperation[] =>
+  allIn(disk, range).map(({ key }) => remove(key));
 
 /** Returns the last key in a table whose record passes its checksum, which also covers the key. */
 export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Array | null {
@@ -138,7 +127,5 @@ export function* recordsIn(
 }
 
 /** Returns the block number at which a channel forked, or null if no intact record exists. */
-export function readFork(disk: Disk, slot: number): number | null {
-  const key = numberedKey(slot, TABLES.fork, 0);
-  return open(key, disk.get(key), FORMS.fork);
-}
+export const readFork = (disk: Disk, slot: number): number | null =>
+  readIntact(disk, numberedKey(slot, TABLES.fork, 0), FORMS.fork);

@@ -12,7 +12,7 @@
 import { crc32 } from 'node:zlib';
 import { ByteWriter, HASH_BYTES } from '@cairn/ledger';
 import type { EntryKind, HardState, Index, Term, TermRun } from '@cairn/raft';
-import type { DiskOperation } from './disk.ts';
+import type { Disk, DiskOperation } from './disk.ts';
 import { assert } from './errors.ts';
 import type {
   ChannelPlace,
@@ -102,6 +102,10 @@ export const open = <T>(
   form: Form<T>,
 ): T | null =>
   record !== undefined && isSound(key, record) ? form.read(new RecordReader(record)) : null;
+
+/** Reads a record from the disk. Returns null if it is missing or does not match its checksum. */
+export const readIntact = <T>(disk: Disk, key: Uint8Array, form: Form<T>): T | null =>
+  open(key, disk.get(key), form);
 
 export function put<T>(key: Uint8Array, form: Form<T>, value: T): DiskOperation {
   const record = new ByteWriter();

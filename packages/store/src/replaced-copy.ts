@@ -9,7 +9,7 @@ import { equalBytes, readU64 } from '@cairn/ledger';
 import type { ChannelStore } from './channel-store.ts';
 import type { Disk, DiskOperation } from './disk.ts';
 import { numberedKey, REST_AT, TABLES, tableRange } from './keys.ts';
-import { FORMS, open } from './records.ts';
+import { FORMS, readIntact } from './records.ts';
 
 /**
  * Durably saves a block that is `abandoned` (proven to be outside the channel's history), or
@@ -64,13 +64,8 @@ export class ReplacedCopy {
         break;
       }
       const isReplaced = !this.#hasDiverged && number > 0 && this.#isIn(copy, number, value);
-      if (!isReplaced)
-        keep(
-          copy.name,
-          number,
-          value,
-          this.#hasDiverged && number > 0 ? 'abandoned' : 'unverified',
-        );
+      const why = this.#hasDiverged && number > 0 ? 'abandoned' : 'unverified';
+      if (!isReplaced) keep(copy.name, number, value, why);
       removals.push({ type: 'remove', key });
       // Saving a file takes a sync, so it ends the step.
       bytes += isReplaced ? value.length : BATCH_BYTES;
@@ -82,7 +77,7 @@ export class ReplacedCopy {
   #isIn(copy: ChannelStore, number: number, bytes: Uint8Array): boolean {
     if (!copy.isPruned(number) && equalBytes(copy.block(number)!, bytes)) return true;
     const key = numberedKey(this.#slot, TABLES.number, number);
-    const own = open(key, this.#disk.get(key), FORMS.number)?.hash;
+    const own = readIntact(this.#disk, key, FORMS.number)?.hash;
     const [other] = copy.tree.hashes(number, number + 1);
     if (!own || !other) return false;
     this.#hasDiverged = !equalBytes(own, other);

@@ -83,7 +83,7 @@ export async function restoreData({
       throw new StoreError('DATA_FILE_DAMAGED', message, { path: from, record: LOST_RECORDS });
     }
     await changeData(unfinished, allUnverified);
-    await renumber(unfinished, number);
+    await renumberData(unfinished, number);
     const damagedIndexes = await checkIndexes(unfinished, number, (fraction) =>
       onProgress(0.9 + fraction / 10),
     );
@@ -99,7 +99,10 @@ export async function restoreData({
  * Gives a stopped orderer's data a new identity (directory number). The orderer keeps its blocks,
  * but must rejoin its channels as a new Raft node.
  */
-export const renumberData = renumber;
+export async function renumberData(directory: string, directoryId: number): Promise<void> {
+  await changeData(directory, (disk) => renumberedStore(disk, directoryId));
+  syncPath(join(directory, DATA_FILE));
+}
 
 function fatal(error: StoreError): never {
   throw error;
@@ -197,9 +200,4 @@ async function checkIndexes(
   }
   if (failure !== null) throw failure;
   return damaged;
-}
-
-async function renumber(directory: string, directoryId: number): Promise<void> {
-  await changeData(directory, (disk) => renumberedStore(disk, directoryId));
-  syncPath(join(directory, DATA_FILE));
 }

@@ -34,7 +34,7 @@ import { type Disk, type DiskOperation, type DiskRecord, KEY_BYTES_MAX } from '.
 import { isDamage } from './errors.ts';
 import { hasOwnChecksum, REST_AT, TABLES } from './keys.ts';
 import { type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
-import { blockChecksum, FORMS, isSound, open as openRecord } from './records.ts';
+import { blockChecksum, FORMS, isSound, readIntact } from './records.ts';
 import { allUnverified } from './unverified.ts';
 
 const BATCH_BYTES = 16 * 1024 * 1024;
@@ -135,7 +135,7 @@ class RecordCopy {
     for (const { page, node } of this.#rivals) {
       const { key, value } = (await readIntactRecord(this.#file, page, node))!;
       const numberKey = Uint8Array.from(key).fill(TABLES.number, REST_AT - 1, REST_AT);
-      const expected = openRecord(numberKey, this.#disk.get(numberKey), FORMS.number);
+      const expected = readIntact(this.#disk, numberKey, FORMS.number);
       if (expected?.checksum === blockChecksum(key, value)) await this.#put({ key, value });
     }
     await this.#flush();

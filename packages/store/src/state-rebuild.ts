@@ -26,19 +26,20 @@ import type { Index, MemberId, Term, TermRun } from '@cairn/raft';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import type { Disk, DiskOperation } from './disk.ts';
 import { damagedRecord, StoreError } from './errors.ts';
-import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
+import { manifestKey, NO_LEGACY_INDEX } from './id-index/manifest.ts';
 import { numberedKey, soleKey, TABLES, tableRange } from './keys.ts';
 import { entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
 import { putState, putsForBlock } from './operations.ts';
 import {
-  allIn,
+  hasRecords,
   lastIntactNumber,
   neededBlock,
   neededLogRecord,
   neededNumber,
   readChannelState,
+  removalsOf,
 } from './reading.ts';
-import { FORMS, open, put } from './records.ts';
+import { FORMS, put, readIntact } from './records.ts';
 import { SCRUB_START } from './scrub-position.ts';
 import type { ChannelPlace, ChannelState } from './types.ts';
 import { unverifiedFrom } from './unverified.ts';
@@ -60,22 +61,17 @@ function checkState(disk: Disk, place: ChannelPlace): void {
 
 function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[] {
   const { slot } = place;
-  const [stateKey, termsKey] = [soleKey(slot, TABLES.state), soleKey(slot, TABLES.terms)];
-  const old = open(stateKey, disk.get(stateKey), FORMS.state);
+  const termsKey = soleKey(slot, TABLES.terms);
+  const old = readIntact(disk, soleKey(slot, TABLES.state), FORMS.state);
   const logged = lastIntactNumber(disk, slot, TABLES.log) as Index;
-  const terms = open(termsKey, disk.get(termsKey), FORMS.terms) ?? termsInLog(disk, place, logged);
+  const terms = readIntact(disk, termsKey, FORMS.terms) ?? termsInLog(disk, place, logged);
   const blocks = new StoredBlocks(disk, place, crypto);
   const newestNumber = blocks.lastFrom(Math.max(0, numberOfIndex(terms, logged)));
   const last = Math.max(indexOfNumber(terms, newestNumber), terms.at(-1)!.first) as Index;
   const configNumbers = blocks.configNumbersUpTo(newestNumber);
   const placeOf = (number: number) => ({ number, index: indexOfNumber(terms, number) });
-  const log = {
-    terms,
-    first: 2 as Index,
-    last,
-    newestNumber,
-    configBlocks: configNumbers.map(placeOf),
-  };
+  const configBlocks = configNumbers.map(placeOf);
+  const log = { terms, first: 2 as Index, last, newestNumber, configBlocks };
   const term = Math.max(old?.hard.term ?? 0, terms.at(-1)!.term) as Term;
   const legacyIndex = old?.legacyIndex ?? NO_LEGACY_INDEX;
   const stateAt = (commit: Index): ChannelState => {
@@ -91,10 +87,8 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
   if (!isConsistent) throw damagedRecord(place, 'state', null, 'contradiction');
   const operations: DiskOperation[] = [
     ...blocks.lostChecksums(configNumbers, newestNumber, terms),
-    ...allIn(disk, tableRange(slot, TABLES.configBlock)).map(
-      ({ key }) => ({ type: 'remove', key }) as const,
-    ),
-    ...log.configBlocks.map(({ number, index }) =>
+    ...removalsOf(disk, tableRange(slot, TABLES.configBlock)),
+    ...configBlocks.map(({ number, index }) =>
       put(numberedKey(slot, TABLES.configBlock, number), FORMS.configBlock, index),
     ),
     put(termsKey, FORMS.terms, terms),
@@ -106,15 +100,8 @@ function derive(disk: Disk, place: ChannelPlace, crypto: Crypto): DiskOperation[
   }
   // Only the state records the extent of the legacy id table. Without it, lookups would miss ids,
   // so an invalid manifest forces a rebuild of the index.
-  if (
-    old === null &&
-    disk.range({ ...tableRange(slot, TABLES.legacyIndex), limit: 1 }).length > 0
-  ) {
-    operations.push({
-      type: 'put',
-      key: soleKey(slot, TABLES.indexManifest),
-      value: Uint8Array.of(0),
-    });
+  if (old === null && hasRecords(disk, tableRange(slot, TABLES.legacyIndex))) {
+    operations.push({ type: 'put', key: manifestKey(slot), value: Uint8Array.of(0) });
   }
   return operations;
 }

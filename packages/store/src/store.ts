@@ -19,35 +19,48 @@
 
 import { type Crypto, equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
 import type { HardState, Index, MemberId, Term } from '@cairn/raft';
-import { type Catalog, currentFormatView, readCatalog, readStoreRecord } from './catalog.ts';
+import {
+  type Catalog,
+  currentFormatView,
+  putChannel,
+  putStore,
+  readCatalog,
+  readStoreRecord,
+} from './catalog.ts';
 import { type ChannelStore, StoredChannel } from './channel-store.ts';
 import { removalsIn } from './clearing.ts';
-import { type Disk, type DiskOperation, operationsOf } from './disk.ts';
-import { assert, isDamage, StoreError } from './errors.ts';
+import { type Disk, type DiskOperation, operationsOf, remove } from './disk.ts';
+import { assert, isDamage, StoreError, storeMissing } from './errors.ts';
 import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
 import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
 import { IndexMaintenance } from './index-maintenance.ts';
 import {
-  channelKey,
   growthKey,
   preparedKey,
   preparedNameOf,
   preparedRange,
   scrubKey,
   slotRange,
-  storeKey,
   TABLES,
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
 import { PeerStarts } from './peer-starts.ts';
-import { allIn, lastIntactNumber, neededBlock, readChannelState, readFork } from './reading.ts';
-import { FORMAT_VERSION, FORMS, open, put, type StoreRecord } from './records.ts';
+import {
+  allIn,
+  hasRecords,
+  lastIntactNumber,
+  neededBlock,
+  readChannelState,
+  readFork,
+} from './reading.ts';
+import { FORMAT_VERSION, FORMS, open, put, readIntact, type StoreRecord } from './records.ts';
 import { type KeepBlock, ReplacedCopy } from './replaced-copy.ts';
 import { type ScrubPosition, scrubForm } from './scrub-position.ts';
 import { rebuiltState } from './state-rebuild.ts';
 import type {
+  ChannelIdentity,
   ChannelPlace,
   ChannelState,
   ChannelToCreate,
@@ -60,8 +73,6 @@ import type {
  * damaged. The real id is unknown, so the placeholder could stand for any channel.
  */
 const UNKNOWN_ID = new Uint8Array(HASH_BYTES);
-
-type ChannelName = Pick<ChannelPlace, 'name' | 'channelId'>;
 
 export interface StoreOptions {
   /**
@@ -157,7 +168,7 @@ export class Store {
     }
     const directory = generateDirectory(options);
     const record = { formatVersion: FORMAT_VERSION, directory, channelCount: 0, starts: 0 };
-    disk.commit([put(storeKey(), FORMS.store, record)], () => {});
+    disk.commit([putStore(record)], () => {});
     const none = { places: [], left: [], unreadable: [] };
     return new Store(disk, record, { ...none, ...options, created: true });
   }
@@ -174,22 +185,19 @@ export class Store {
    * Rewrites damaged channel records. `identify` returns the name and id in a genesis block. A
    * channel whose genesis block is damaged too stays unreadable, and its records are kept.
    */
-  repairChannelRecords(identify: (genesis: Uint8Array) => ChannelName): void {
+  repairChannelRecords(identify: (genesis: Uint8Array) => ChannelIdentity): void {
     this.#unreadable = this.#unreadable.filter(({ details }) => {
       const slot = details.number!;
       const unknown = { slot, directory: this.#newDirectory(), name: '', channelId: UNKNOWN_ID };
       try {
-        const isEmpty = this.#disk.range({ ...slotRange(slot), limit: 1 }).length === 0;
-        const place = {
-          ...unknown,
-          ...(!isEmpty && identify(neededBlock(this.#disk, unknown, 0))),
-        };
+        const isEmpty = !hasRecords(this.#disk, slotRange(slot));
+        const identity = isEmpty ? {} : identify(neededBlock(this.#disk, unknown, 0));
+        const place = { ...unknown, ...identity };
         const isLeft = isEmpty || this.#places.some(({ name }) => name === place.name);
         const isReplaced = isLeft && !isEmpty;
         if (isLeft) this.#addLeft({ ...place, isReplaced });
         else this.#places.push(place);
-        const record = { ...place, isLeft, isReplaced };
-        this.#disk.commit([put(channelKey(slot), FORMS.channel, record)], () => {});
+        this.#disk.commit([putChannel({ ...place, isReplaced }, isLeft)], () => {});
         return false;
       } catch (error) {
         if (isDamage(error)) return true;
@@ -202,7 +210,7 @@ export class Store {
   countStarts(by: number, done: (starts: number) => void): void {
     const record = { ...this.#record, starts: this.#record.starts + by };
     this.#record = record;
-    this.#disk.commit([put(storeKey(), FORMS.store, record)], () => done(record.starts));
+    this.#disk.commit([putStore(record)], () => done(record.starts));
   }
 
   channels(): readonly ChannelPlace[] {
@@ -234,10 +242,8 @@ export class Store {
   /** Returns the height of the longest copy of a channel in this store, even if it is damaged. */
   storedHeight(name: string): number {
     const copies = [...this.channels(), ...this.#replaced.keys()].filter((it) => it.name === name);
-    return (
-      1 +
-      Math.max(-1, ...copies.map(({ slot }) => lastIntactNumber(this.#disk, slot, TABLES.number)))
-    );
+    const newest = copies.map(({ slot }) => lastIntactNumber(this.#disk, slot, TABLES.number));
+    return 1 + Math.max(-1, ...newest);
   }
 
   /**
@@ -260,9 +266,8 @@ export class Store {
   #leave(channelId: Uint8Array, isReplaced: boolean, done: () => void): void {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'a channel must be durable before it is left');
-    const record = { ...place, isLeft: true, isReplaced };
     this.#maintenance.closeIndexOf(this.#channels[place.slot]);
-    this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
+    this.#disk.commit([putChannel({ ...place, isReplaced }, true)], () => {
       this.#places.splice(this.#places.indexOf(place), 1);
       delete this.#channels[place.slot];
       this.#addLeft(isReplaced ? { ...place, isReplaced } : place);
@@ -278,11 +283,9 @@ export class Store {
 
   #discard(place: ChannelPlace): void {
     this.#replaced.delete(place);
-    const record = { ...place, isLeft: true, isReplaced: false };
+    const record = { ...place, isReplaced: false };
     this.#left[this.#left.indexOf(place)] = record;
-    this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () =>
-      this.#clear(place.slot),
-    );
+    this.#disk.commit([putChannel(record, true)], () => this.#clear(place.slot));
   }
 
   /**
@@ -340,9 +343,8 @@ export class Store {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'a channel must be durable before it is renumbered');
     const renumbered = { ...place, directory: this.#directoryFor(channelId, [place]) };
-    const record = { ...renumbered, isLeft: false };
     this.#maintenance.closeIndexOf(this.#channels[place.slot]);
-    this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record), ...more], () => {
+    this.#disk.commit([putChannel(renumbered, false), ...more], () => {
       this.#places[this.#places.indexOf(place)] = renumbered;
       delete this.#channels[place.slot];
       done();
@@ -442,19 +444,17 @@ export class Store {
     this.#places.push(place);
     this.#creating.add(place);
     this.#record = record;
-    this.#disk.commit(
-      [
-        put(storeKey(), FORMS.store, record),
-        put(channelKey(place.slot), FORMS.channel, { ...place, isLeft: false }),
-        ...operationsFor(place.slot, null, state, genesisUpdate(genesis), -1),
-        ...(this.#prepared.has(name) ? [{ type: 'remove', key: preparedKey(name) } as const] : []),
-      ],
-      () => {
-        this.#creating.delete(place);
-        this.#prepared.delete(name);
-        done(this.#open(place, state));
-      },
-    );
+    const operations = [
+      putStore(record),
+      putChannel(place, false),
+      ...operationsFor(place.slot, null, state, genesisUpdate(genesis), -1),
+      ...(this.#prepared.has(name) ? [remove(preparedKey(name))] : []),
+    ];
+    this.#disk.commit(operations, () => {
+      this.#creating.delete(place);
+      this.#prepared.delete(name);
+      done(this.#open(place, state));
+    });
   }
 
   /**
@@ -471,15 +471,10 @@ export class Store {
    * one new number if possible.
    */
   #directoryFor(channelId: Uint8Array, held: readonly ChannelPlace[] = []): number {
-    const left = this.#left.filter((place) => equalBytes(place.channelId, channelId));
-    const used = [...held, ...left];
+    const used = [...held, ...this.#left.filter((place) => equalBytes(place.channelId, channelId))];
     if (used.length === 0) return this.#record.directory;
-    if (
-      this.#rejoinDirectory === null ||
-      used.some(({ directory }) => directory === this.#rejoinDirectory)
-    ) {
-      this.#rejoinDirectory = this.#newDirectory();
-    }
+    const isTaken = used.some(({ directory }) => directory === this.#rejoinDirectory);
+    if (this.#rejoinDirectory === null || isTaken) this.#rejoinDirectory = this.#newDirectory();
     return this.#rejoinDirectory;
   }
 
@@ -521,7 +516,7 @@ export class Store {
    * simply restarts.
    */
   growth(): GrowthRecord | null {
-    return open(growthKey(), this.#disk.get(growthKey()), FORMS.growth);
+    return readIntact(this.#disk, growthKey(), FORMS.growth);
   }
 
   storeGrowth(record: GrowthRecord): void {
@@ -530,7 +525,7 @@ export class Store {
 
   /** Returns null if the record is missing or damaged, in which case the scrub starts over. */
   scrubPosition(): (ScrubPosition & { readonly channel: string }) | null {
-    return open(scrubKey(), this.#disk.get(scrubKey()), scrubForm);
+    return readIntact(this.#disk, scrubKey(), scrubForm);
   }
 
   storeScrubPosition(channel: string, position: ScrubPosition): void {
@@ -539,10 +534,7 @@ export class Store {
 
   #own(channel: ChannelStore): StoredChannel {
     const own = this.#channels[channel.slot];
-    assert(
-      own !== undefined && own === channel,
-      'a write must be for an open channel of this store',
-    );
+    assert(own === channel, 'a write must be for an open channel of this store');
     return own;
   }
 
@@ -562,7 +554,7 @@ export class Store {
   #requireFormat(formatVersion: number): DiskOperation[] {
     if (this.#record.formatVersion >= formatVersion) return [];
     this.#record = { ...this.#record, formatVersion };
-    return [put(storeKey(), FORMS.store, this.#record)];
+    return [putStore(this.#record)];
   }
 
   #checkNew({ name, channelId }: ChannelToCreate): void {
@@ -596,9 +588,7 @@ function readAllPrepared(disk: Disk): Map<string, ChannelToCreate> {
 }
 
 function generateDirectory({ directory }: StoreOptions): number {
-  if (directory === null) {
-    throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
-  }
+  if (directory === null) throw storeMissing();
   const number = directory();
   assert(Number.isSafeInteger(number) && number > 0, 'a directory number is a positive integer');
   return number;

@@ -5,7 +5,7 @@
  * Records that are absent because an older release had no Merkle tree are filled in the same way.
  */
 import { equalBytes, HASH_BYTES, readU64 } from '@cairn/ledger';
-import type { Disk, DiskOperation } from './disk.ts';
+import { type Disk, type DiskOperation, remove } from './disk.ts';
 import { assert } from './errors.ts';
 import {
   blocksUpTo,
@@ -17,8 +17,8 @@ import {
   tableRange,
 } from './keys.ts';
 import { allIn, lastIntactKey, recordsIn } from './reading.ts';
-import { FORMS, type Form, isSound, open, put } from './records.ts';
-import type { ChannelPlace, SubtreeRoot, TreePart } from './types.ts';
+import { FORMS, isSound, put, readIntact } from './records.ts';
+import type { ChannelPlace, HashAt, SubtreeRoot, TreePart } from './types.ts';
 
 export interface TreeChannel extends ChannelPlace {
   /** The number of the latest committed block on disk. */
@@ -68,18 +68,13 @@ export class TreeStore {
   /** The hash of the genesis block is the channel id, so its record needs no hash. */
   #hashOf(number: number): Uint8Array | null {
     if (number === 0) return this.#channel.channelId;
-    return (
-      this.#read(numberedKey(this.#channel.slot, TABLES.number, number), FORMS.number)?.hash ?? null
-    );
-  }
-
-  #read<T>(key: Uint8Array, form: Form<T>): T | null {
-    return open(key, this.#disk.get(key), form);
+    const key = numberedKey(this.#channel.slot, TABLES.number, number);
+    return readIntact(this.#disk, key, FORMS.number)?.hash ?? null;
   }
 
   /** Returns the root of `256 ** level` blocks, or null if its record is missing or damaged. */
   root(level: number, index: number): Uint8Array | null {
-    return this.#read(subtreeKey(this.#channel.slot, level, index), FORMS.subtree);
+    return readIntact(this.#disk, subtreeKey(this.#channel.slot, level, index), FORMS.subtree);
   }
 
   /** Writes missing or incorrect tree records for committed blocks. */
@@ -92,7 +87,7 @@ export class TreeStore {
       assert(each.number <= committed, 'hashes may be stored only for committed blocks');
       if (isOld(each)) return [];
       const key = numberedKey(slot, TABLES.number, each.number);
-      const record = this.#read(key, FORMS.number);
+      const record = readIntact(this.#disk, key, FORMS.number);
       // A damaged record is rewritten when its block is repaired.
       return record === null ? [] : [put(key, FORMS.number, { ...record, hash: each.hash })];
     });
@@ -110,7 +105,7 @@ export class TreeStore {
   *sweep(): Generator<number, void> {
     for (const table of [TABLES.subtree, TABLES.handover]) {
       for (const { key, value } of recordsIn(this.#disk, this.#channel, table, 1)) {
-        if (!isSound(key, value)) this.#disk.commit([{ type: 'remove', key }], () => {});
+        if (!isSound(key, value)) this.#disk.commit([remove(key)], () => {});
         yield key.length + value.length;
       }
     }
@@ -124,7 +119,8 @@ export class TreeStore {
   }
 
   handover(block: number): Uint8Array | null {
-    return this.#read(numberedKey(this.#channel.slot, TABLES.handover, block), FORMS.handover);
+    const key = numberedKey(this.#channel.slot, TABLES.handover, block);
+    return readIntact(this.#disk, key, FORMS.handover);
   }
 
   keepHandover(block: number, text: Uint8Array, done: () => void): void {
@@ -156,11 +152,6 @@ export function operationsForRoots(
 export const CUT_BLOCKS = 256;
 /** The placeholder for a hash that was lost with a damaged record. */
 const NONE = new Uint8Array(HASH_BYTES);
-
-interface HashAt {
-  readonly number: number;
-  readonly hash: Uint8Array;
-}
 
 /** The blocks [first, end) whose hashes are in one record. */
 interface Part {
@@ -207,13 +198,12 @@ class OldHashes {
   }
 
   #stored({ record, first, end }: Part): readonly Uint8Array[] {
-    const key = this.#keyOf(record);
-    const hashes = open(key, this.#disk.get(key), FORMS.hashes);
+    const hashes = readIntact(
+      this.#disk,
+      numberedKey(this.#slot, TABLES.hashes, record),
+      FORMS.hashes,
+    );
     return hashes ?? Array.from({ length: end - first }, () => NONE);
-  }
-
-  #keyOf(record: number): Uint8Array {
-    return numberedKey(this.#slot, TABLES.hashes, record);
   }
 
   /**
@@ -231,7 +221,7 @@ class OldHashes {
     for (const [record, hashes] of changed) this.#writing.set(record, hashes);
     return {
       operations: [...changed].map(([record, hashes]) =>
-        put(this.#keyOf(record), FORMS.hashes, hashes),
+        put(numberedKey(this.#slot, TABLES.hashes, record), FORMS.hashes, hashes),
       ),
       written: () => {
         for (const [record, hashes] of changed) {

@@ -23,16 +23,15 @@ export interface SubtreeRoot {
   readonly root: Uint8Array;
 }
 
+export type HashAt = Required<Pick<StoredBlock, 'number' | 'hash'>>;
+
 /** Merkle tree records of committed blocks that are missing or incorrect on disk. */
 export interface TreePart {
-  readonly hashes: readonly { readonly number: number; readonly hash: Uint8Array }[];
+  readonly hashes: readonly HashAt[];
   readonly roots: readonly SubtreeRoot[];
 }
 
-export interface EntryToWrite {
-  readonly index: Index;
-  readonly term: Term;
-  readonly kind: EntryKind;
+export interface EntryToWrite extends Omit<EntryPlace, 'number'> {
   /** Null if and only if `kind` is `noop`. Block numbers in the log are contiguous. */
   readonly block: StoredBlock | null;
 }
@@ -136,10 +135,13 @@ export interface ChannelState extends Omit<ChannelView, 'indexMark'> {
   readonly legacyIndex: LegacyIndex;
 }
 
-export interface ChannelPlace {
+export interface ChannelIdentity {
   readonly name: string;
   /** The 32-byte hash of the genesis block. */
   readonly channelId: Uint8Array;
+}
+
+export interface ChannelPlace extends ChannelIdentity {
   /** Prefixes the channel's keys. */
   readonly slot: number;
   /**
@@ -151,9 +153,7 @@ export interface ChannelPlace {
   readonly isReplaced?: boolean;
 }
 
-export interface ChannelToCreate {
-  readonly name: string;
-  readonly channelId: Uint8Array;
+export interface ChannelToCreate extends ChannelIdentity {
   readonly genesis: Uint8Array;
 }
 

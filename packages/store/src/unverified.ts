@@ -3,9 +3,11 @@
  * the orderer must check them all before it reports health. The record holds the position at which
  * that check resumes. Releases up to 0.7 ignore it.
  */
+
 import { currentFormatView, readStoreRecord } from './catalog.ts';
-import type { Disk, DiskOperation } from './disk.ts';
+import { type Disk, type DiskOperation, remove } from './disk.ts';
 import { slotRange, soleKey, TABLES } from './keys.ts';
+import { hasRecords } from './reading.ts';
 import { fields, open, put, text, u32, u64 } from './records.ts';
 import { SCRUB_START, type ScrubPosition } from './scrub-position.ts';
 
@@ -21,7 +23,7 @@ export function readUnverified(disk: Disk, slot: number): ScrubPosition | null {
 /** Returns the write that marks a channel from `position` on, or removes the mark if it is null. */
 export function unverifiedFrom(slot: number, position: ScrubPosition | null): DiskOperation {
   const key = soleKey(slot, TABLES.unverified);
-  return position === null ? { type: 'remove', key } : put(key, form, { id: '', ...position });
+  return position === null ? remove(key) : put(key, form, { id: '', ...position });
 }
 
 /**
@@ -31,6 +33,6 @@ export function unverifiedFrom(slot: number, position: ScrubPosition | null): Di
 export function allUnverified(disk: Disk): DiskOperation[] {
   const { channelCount = 0 } = readStoreRecord(currentFormatView(disk)) ?? {};
   return Array.from({ length: channelCount }, (_, slot) => slot)
-    .filter((slot) => disk.range({ ...slotRange(slot), limit: 1 }).length > 0)
+    .filter((slot) => hasRecords(disk, slotRange(slot)))
     .map((slot) => unverifiedFrom(slot, SCRUB_START));
 }

@@ -5,7 +5,7 @@
 
 import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
-import { currentFormatView, readCatalog, readStoreRecord } from './catalog.ts';
+import { currentFormatView, neededStoreRecord, readCatalog } from './catalog.ts';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import type { Disk, DiskRecord } from './disk.ts';
 import { damagedRecord, StoreError } from './errors.ts';
@@ -19,32 +19,24 @@ import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from './typ
 
 export type StoreFinding =
   | { readonly type: 'store'; readonly formatVersion: number; readonly directory: number }
-  | { readonly type: 'channel'; readonly channel: ChannelPlace; readonly view: ChannelView }
+  | ({ readonly channel: ChannelPlace } & ChannelFinding)
+  | { readonly type: 'damage'; readonly error: StoreError };
+
+type ChannelFinding =
+  | { readonly type: 'channel'; readonly view: ChannelView }
   | {
       readonly type: 'block';
-      readonly channel: ChannelPlace;
       readonly number: number;
       readonly index: Index;
       readonly bytes: Uint8Array;
       /** The hash stored for the Merkle tree, or null if an older release wrote the block. */
       readonly hash: Uint8Array | null;
     }
-  | {
-      /** The block has been pruned. */
-      readonly type: 'elsewhere';
-      readonly channel: ChannelPlace;
-      readonly number: number;
-      readonly hash: Uint8Array;
-    }
-  | { readonly type: 'log' | 'index'; readonly channel: ChannelPlace; readonly records: number }
-  | ({ readonly type: 'subtree'; readonly channel: ChannelPlace } & SubtreeRoot)
-  | {
-      readonly type: 'handover';
-      readonly channel: ChannelPlace;
-      readonly number: number;
-      readonly text: Uint8Array;
-    }
-  | { readonly type: 'damage'; readonly error: StoreError };
+  /** The block has been pruned. */
+  | { readonly type: 'elsewhere'; readonly number: number; readonly hash: Uint8Array }
+  | { readonly type: 'log' | 'index'; readonly records: number }
+  | ({ readonly type: 'subtree' } & SubtreeRoot)
+  | { readonly type: 'handover'; readonly number: number; readonly text: Uint8Array };
 
 /**
  * Throws the same errors as `Store.open`, because no channel can be found without the store's
@@ -52,8 +44,7 @@ export type StoreFinding =
  */
 export function* verifyStore(given: Disk): Generator<StoreFinding, void> {
   const disk = currentFormatView(given);
-  const store = readStoreRecord(disk);
-  if (store === null) throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
+  const store = neededStoreRecord(disk);
   const { directory } = store;
   const formatVersion = disk === given ? store.formatVersion : FIRST_FORMAT;
   yield { type: 'store', formatVersion, directory };
@@ -74,20 +65,21 @@ function* verifyChannel(disk: Disk, channel: ChannelPlace): Generator<StoreFindi
   const { state, stored } = opened;
   yield { type: 'channel', channel, view: stored.load() };
   for (let number = 0; number <= state.newestNumber; number += 1) {
-    yield found(attempt(() => verifiedBlock(stored, channel, number)));
+    yield found(() => verifiedBlock(stored, channel, number));
   }
-  yield found(attempt(() => verifiedLog(disk, channel, state, stored.firstEntry)));
+  yield found(() => verifiedLog(disk, channel, state, stored.firstEntry));
   const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
-  yield found(attempt(() => ({ type: 'index', channel, records: countIds() })));
+  yield found(() => ({ type: 'index', channel, records: countIds() }));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
-    yield found(attempt(() => soundSubtree(channel, record)));
+    yield found(() => soundSubtree(channel, record));
   }
   for (const record of recordsIn(disk, channel, TABLES.handover)) {
-    yield found(attempt(() => soundHandover(channel, record)));
+    yield found(() => soundHandover(channel, record));
   }
 }
 
-function found(result: StoreFinding | StoreError): StoreFinding {
+function found(check: () => StoreFinding): StoreFinding {
+  const result = attempt(check);
   return result instanceof StoreError ? { type: 'damage', error: result } : result;
 }
 

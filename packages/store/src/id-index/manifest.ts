@@ -22,6 +22,7 @@ import {
   open,
   optionalId,
   put,
+  readIntact,
   text,
   u32,
   u64,
@@ -199,10 +200,8 @@ export function readManifest(
       ? open(rebuildingKey(slot), record, rebuildingForm)
       : reconciled({ ...stored, rebuild: null }, legacy);
   if (found !== null && found.mark + 1 >= kept) return found;
-  const [nextPage, nextSegment] = [
-    endOf(disk, slot, TABLES.indexPage),
-    endOf(disk, slot, TABLES.indexEntries),
-  ];
+  const nextPage = endOf(disk, slot, TABLES.indexPage);
+  const nextSegment = endOf(disk, slot, TABLES.indexEntries);
   const start = {
     hashKey: newHashKey(),
     nextPage: nextPage ?? LEGACY_PAGE + 1,
@@ -234,7 +233,7 @@ function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: n
   let bytes = 0;
   for (let number = mark + 1; number <= committed && bytes <= BACKLOG_BYTES_MAX; number += 1) {
     const key = numberedKey(slot, TABLES.number, number);
-    bytes += (open(key, disk.get(key), FORMS.number)?.length ?? 0) + DECODED_BLOCK_BYTES;
+    bytes += (readIntact(disk, key, FORMS.number)?.length ?? 0) + DECODED_BLOCK_BYTES;
   }
   return bytes <= BACKLOG_BYTES_MAX;
 }

@@ -12,7 +12,7 @@
  *     may see a transaction before it is durable.
  */
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
-import type { Disk, DiskOperation } from '../disk.ts';
+import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
 import { numberedKey, TABLES, tableRange } from '../keys.ts';
 import { legacyPagesAfter } from '../legacy/id-table.ts';
@@ -136,7 +136,7 @@ export class IndexUpdate {
     ];
     for (const range of ranges) {
       const records = this.#disk.range({ ...range, limit: STEP_REPLACED_RECORDS });
-      for (const { key } of records) this.#operations.push({ type: 'remove', key });
+      for (const { key } of records) this.#operations.push(remove(key));
       if (records.length === STEP_REPLACED_RECORDS) return;
     }
     if (blocksToRebuild(this.manifest) === 0) this.#change({ rebuild: null });
@@ -146,9 +146,8 @@ export class IndexUpdate {
     const before = this.manifest;
     const pages = buildPages(sources).map((page, at) => {
       const number = before.nextPage + at;
-      this.#operations.push(
-        putChecked(numberedKey(this.#channel.slot, TABLES.indexPage, number), page),
-      );
+      const key = numberedKey(this.#channel.slot, TABLES.indexPage, number);
+      this.#operations.push(putChecked(key, page));
       return { number, records: page.subarray(0, -CHECKSUM_BYTES) };
     });
     const count = this.#addRun(entriesOf(pages, new IdHash(before.hashKey), mark));
@@ -215,7 +214,7 @@ export class IndexUpdate {
       const end = Math.min(to, from + recordsLeft);
       for (let number = from; number < end; number += 1) {
         const key = numberedKey(this.#channel.slot, table as IndexTable, number);
-        this.#operations.push({ type: 'remove', key });
+        this.#operations.push(remove(key));
       }
       recordsLeft -= end - from;
       return end === to ? [] : [{ table, from: end, to }];

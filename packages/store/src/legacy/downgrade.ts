@@ -14,17 +14,17 @@ import { crc32 } from 'node:zlib';
 import { ByteWriter } from '@cairn/ledger';
 import { readInput } from '@cairn/platform';
 import { AppendOnlyFile, PARTIAL_SUFFIX, removeFile } from '@cairn/platform/files';
-import { readCatalog, readStoreRecord } from '../catalog.ts';
+import { neededStoreRecord, putStore, readCatalog } from '../catalog.ts';
 import { NO_WRITES, StoredChannel } from '../channel-store.ts';
 import { prepareDirectory } from '../data-directory.ts';
-import type { Disk, DiskOperation } from '../disk.ts';
+import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { StoreError } from '../errors.ts';
 import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from '../id-index/pages.ts';
-import { legacyIndexKey, storeKey, TABLES } from '../keys.ts';
+import { legacyIndexKey, TABLES } from '../keys.ts';
 import { openLmdbDisk } from '../lmdb-disk.ts';
 import { putState } from '../operations.ts';
 import { readChannelState } from '../reading.ts';
-import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS, FORMS, put } from '../records.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from '../records.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { removeUnfinished } from '../unfinished.ts';
 import { isFirstFormat } from './first-release-format.ts';
@@ -63,11 +63,8 @@ export async function downgradeData(
   let fail: (error: StoreError) => void = () => {};
   const disk = await openLmdbDisk({ directory, fatal: (error) => fail(error) });
   try {
-    for (const { operations, converted, total } of downgradeSteps(
-      disk,
-      SORTED_PAGES,
-      fileSpill(directory),
-    )) {
+    const steps = downgradeSteps(disk, SORTED_PAGES, fileSpill(directory));
+    for (const { operations, converted, total } of steps) {
       await new Promise<void>((resolve, reject) => {
         fail = reject;
         disk.commit(operations, resolve);
@@ -110,8 +107,7 @@ export function* downgradeSteps(
   spill = memorySpill(),
 ): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
-  const store = readStoreRecord(disk);
-  if (store === null) throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
+  const store = neededStoreRecord(disk);
   const { places, unreadable } = readCatalog(disk, store);
   if (unreadable[0] !== undefined) throw unreadable[0];
   const channels = places.map((place) => {
@@ -120,12 +116,9 @@ export function* downgradeSteps(
     return { state, channel, ...survey(disk, channel, state.legacyIndex, sortedPages) };
   });
   const total = channels.reduce((sum, { newIds }) => sum + newIds, 0);
-  checkSpace(
-    disk,
-    channels.reduce((sum, { newBytes }) => sum + newBytes, 0),
-  );
-  const putFormat = (formatVersion: number) =>
-    put(storeKey(), FORMS.store, { ...store, formatVersion });
+  const newBytes = channels.reduce((sum, each) => sum + each.newBytes, 0);
+  checkSpace(disk, newBytes);
+  const putFormat = (formatVersion: number) => putStore({ ...store, formatVersion });
   const last: DiskOperation[] = [];
   let converted = 0;
   for (const { state, channel, bounds } of channels) {
@@ -205,19 +198,15 @@ function insert(disk: Disk, channel: ChannelPlace, legacy: LegacyIndex, added: R
         : legacyPageOf(disk, channel, isAboveAll ? last : first);
     const records: RecordsById = new Map();
     for (let at = 0; at < page.records.length; at = recordEnd(page.records, at)) {
-      records.set(
-        idOfRecord(page.records, at),
-        page.records.subarray(at, recordEnd(page.records, at)),
-      );
+      const record = page.records.subarray(at, recordEnd(page.records, at));
+      records.set(idOfRecord(record, 0), record);
     }
     count -= records.size;
     for (; next < ids.length && (page.greatest === last || ids[next]! <= page.greatest); next++) {
       if (!records.has(ids[next]!)) records.set(ids[next]!, added.get(ids[next]!)!);
     }
     count += records.size;
-    if (page.greatest !== '') {
-      operations.push({ type: 'remove', key: legacyIndexKey(channel.slot, page.greatest) });
-    }
+    if (page.greatest !== '') operations.push(remove(legacyIndexKey(channel.slot, page.greatest)));
     for (const each of legacyPagesOf(channel.slot, page.lower, records)) operations.push(each);
   }
   const greatest = ids.at(-1) ?? '';

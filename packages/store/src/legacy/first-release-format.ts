@@ -16,17 +16,18 @@
  * I3  A damaged record is left unchanged, and is detected when it is read.
  */
 import { HASH_BYTES } from '@cairn/ledger';
-import type { Disk, DiskOperation } from '../disk.ts';
-import { StoreError } from '../errors.ts';
+import { type Disk, type DiskOperation, remove } from '../disk.ts';
+import { assert, StoreError } from '../errors.ts';
 import { channelKey, formerKey, soleKey, storeKey, TABLES, tableRange } from '../keys.ts';
 import { allIn } from '../reading.ts';
 import {
   bytes,
+  FORMAT_VERSION,
   FORMS,
   type Form,
   fields,
-  open,
   put,
+  readIntact,
   type StateRecord,
   stateRest,
   stateStart,
@@ -54,7 +55,7 @@ const firstStore = fields({ formatVersion: u32, directory: bytes(8), channelCoun
 const firstChannel = fields({ channelId: bytes(HASH_BYTES), name: text });
 
 export const isFirstFormat = (disk: Disk): boolean =>
-  open(storeKey(), disk.get(storeKey()), u32) === FIRST_FORMAT;
+  readIntact(disk, storeKey(), u32) === FIRST_FORMAT;
 
 export interface DirectoryNumbers {
   /** The number by which existing channel configurations identify this orderer's data directory. */
@@ -67,40 +68,34 @@ export interface DirectoryNumbers {
  * Returns the operations that migrate the store. Throws `STORE_TOO_OLD` if a channel has blocks
  * from a snapshot, which no release could create.
  */
-export function migrationOf(
-  disk: Disk,
-  formatVersion: number,
-  { known, fresh }: DirectoryNumbers,
-): DiskOperation[] {
-  const { channelCount } = open(storeKey(), disk.get(storeKey()), firstStore)!;
+export function migrationOf(disk: Disk, { known, fresh }: DirectoryNumbers): DiskOperation[] {
+  const { channelCount } = readIntact(disk, storeKey(), firstStore)!;
   const operations: DiskOperation[] = [];
   const replace = <T>(key: Uint8Array, form: Form<T>, value: T): void => {
     const former = { type: 'put', key: formerKey(key), value: disk.get(key)! } as const;
     operations.push(former, put(key, form, value));
   };
-  const store = { formatVersion, directory: known, channelCount, starts: 0 };
+  const store = { formatVersion: FORMAT_VERSION, directory: known, channelCount, starts: 0 };
   replace(storeKey(), FORMS.store, store);
   for (let slot = 0; slot < channelCount; slot += 1) {
     const stateKey = soleKey(slot, TABLES.state);
     const state = stateAt(disk, stateKey);
     if (state !== null) replace(stateKey, FORMS.state, state);
     const key = channelKey(slot);
-    const channel = open(key, disk.get(key), firstChannel);
+    const channel = readIntact(disk, key, firstChannel);
     if (channel !== null) {
       const directory = state?.last === GENESIS_INDEX ? fresh : known;
       replace(key, FORMS.channel, { ...channel, directory, isLeft: false });
     }
-    for (const record of allIn(disk, tableRange(slot, MEMBER_DIRECTORIES))) {
-      const former = formerKey(record.key);
-      operations.push({ type: 'put', key: former, value: record.value });
-      operations.push({ type: 'remove', key: record.key });
+    for (const { key, value } of allIn(disk, tableRange(slot, MEMBER_DIRECTORIES))) {
+      operations.push({ type: 'put', key: formerKey(key), value }, remove(key));
     }
   }
   return operations;
 }
 
 function stateAt(disk: Disk, key: Uint8Array): StateRecord | null {
-  const state = open(key, disk.get(key), firstState);
+  const state = readIntact(disk, key, firstState);
   if (state === null || state.adoptedBlocks === 0) return state;
   throw new StoreError(
     'STORE_TOO_OLD',
@@ -109,9 +104,9 @@ function stateAt(disk: Disk, key: Uint8Array): StateRecord | null {
 }
 
 /** Returns a read-only view of a format 1 store as it would be after the migration. */
-export function migratedView(disk: Disk, formatVersion: number): Disk {
+export function migratedView(disk: Disk): Disk {
   const changed = new Map<string, Uint8Array>();
-  for (const operation of migrationOf(disk, formatVersion, { known: 1, fresh: 1 })) {
+  for (const operation of migrationOf(disk, { known: 1, fresh: 1 })) {
     if (operation.type === 'put') changed.set(textOf(operation.key), operation.value);
   }
   return {
@@ -120,12 +115,7 @@ export function migratedView(disk: Disk, formatVersion: number): Disk {
       disk
         .range(range)
         .map(({ key, value }) => ({ key, value: changed.get(textOf(key)) ?? value })),
-    commit() {
-      throw new StoreError(
-        'RULE_BROKEN',
-        'Store rule broken: a view of unmigrated data is read-only.',
-      );
-    },
+    commit: () => assert(false, 'a view of unmigrated data is read-only'),
     diskBytes: () => disk.diskBytes(),
     reusableBytes: () => disk.reusableBytes(),
     freeBytes: () => disk.freeBytes(),

@@ -7,8 +7,8 @@
  * back together.
  */
 import { Buffer } from 'node:buffer';
-import { type Catalog, readCatalog, readStoreRecord } from '../catalog.ts';
-import type { Disk, DiskOperation, DiskRange } from '../disk.ts';
+import { readCatalog, readStoreRecord } from '../catalog.ts';
+import type { Disk, DiskOperation } from '../disk.ts';
 import { StoreError } from '../errors.ts';
 import {
   channelKey,
@@ -21,7 +21,7 @@ import {
   tableRange,
 } from '../keys.ts';
 import { changeData } from '../lmdb-disk.ts';
-import { allIn, readChannelState } from '../reading.ts';
+import { allIn, readChannelState, removalsOf } from '../reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_RUNS, isSound, put } from '../records.ts';
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './first-release-format.ts';
@@ -45,7 +45,7 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
     throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
   }
   if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
-  const found: Catalog = readCatalog(disk, store);
+  const found = readCatalog(disk, store);
   const [unreadable] = found.unreadable;
   if (unreadable !== undefined) throw unreadable;
   if (found.left.length > 0)
@@ -85,9 +85,6 @@ function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperati
     ),
   ];
 }
-
-const removalsOf = (disk: Disk, range: Pick<DiskRange, 'from' | 'to'>): DiskOperation[] =>
-  allIn(disk, range).map(({ key }) => ({ type: 'remove', key }));
 
 const rollbackError = (why: string): StoreError =>
   new StoreError('STORE_TOO_NEW', `The data cannot be rolled back to release 0.1: ${why}.`);
