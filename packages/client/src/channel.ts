@@ -54,10 +54,12 @@ import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import type { AtomicItem, AtomicReceipt } from './submit/atomic.ts';
 import type { SubmittedList } from './submit/awaited.ts';
+import type { Decide, UpdateOptions, UpdateReceipt } from './submit/decision.ts';
 import { OpenIds } from './submit/open-ids.ts';
 import { ReceiptAudit } from './submit/receipt-audit.ts';
 import type { Submissions, Submitted } from './submit/submit-many.ts';
 import type { Submission } from './submit/transactions.ts';
+import { Updates } from './submit/updates.ts';
 import { ChannelWriter, type WriterOptions } from './submit/writer.ts';
 
 export interface ChannelOptions extends Omit<WriterOptions, 'openIds'> {
@@ -70,6 +72,7 @@ interface Ledger {
   readonly reader: ChannelReader;
   readonly writer: ChannelWriter;
   readonly audit: ReceiptAudit;
+  readonly updates: Updates;
 }
 
 export class ChannelClient {
@@ -93,7 +96,10 @@ export class ChannelClient {
     const reader = new ChannelReader(options, this.#ports);
     const audit = new ReceiptAudit(this.#ports.clock, reader.certified);
     const writer = new ChannelWriter(options, this.#ports, reader, audit);
-    return { pin, reader, writer, audit };
+    const readNewest = (key: string, limits: ReadOptions) =>
+      new ChannelKey(this.name, key, this.#ports, () => ({ reader, writer })).newest(limits);
+    const updates = new Updates({ pin, reader, writer, readNewest }, this.#ports);
+    return { pin, reader, writer, audit, updates };
   }
 
   /** The ledger for a new call. A call uses the same ledger until it finishes. */
@@ -147,6 +153,25 @@ export class ChannelClient {
     options: AtomicOptions = {},
   ): Promise<AtomicReceipt[]> {
     return this.#current.writer.submitAtomic(items, options);
+  }
+
+  /**
+   * Reads the newest version of each key, calls `decide`, and atomically commits the decision under
+   * `id`, with the next version of every key or of none. Concurrent calls share atomic batches, so
+   * many callers can change the same key. `decide` must be synchronous and free of side effects,
+   * because it runs again if another client changes a key first.
+   *
+   * If the id is already committed, the call changes nothing, and resolves with `duplicate: true`
+   * and the committed payload. After `OUTCOME_UNKNOWN`, it is always safe to repeat the call.
+   *
+   * @example
+   * const { payload } = await tickets.update({ id: 'sale-17', keys: ['seats'] }, ([seats]) => {
+   *   const sold = seats?.version ?? 0;
+   *   return sold < 100 ? { payload: `seat ${sold + 1}`, append: ['sale-17'] } : { payload: 'sold out' };
+   * });
+   */
+  update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
+    return this.#current.updates.update(options, decide);
   }
 
   /**

@@ -68,6 +68,13 @@ export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
 export { rejectConditions } from './released-options.ts';
 export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic.ts';
+export type {
+  Decide,
+  Decision,
+  KeyVersion,
+  UpdateOptions,
+  UpdateReceipt,
+} from './submit/decision.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';
 export { type Submission, transactionIdOf } from './submit/transactions.ts';

@@ -27,7 +27,13 @@ import { type KeyEntry, KeyHistory } from './read/key-history.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
 import { endingOnReturn } from './signals.ts';
-import { checkKeyName, eventIdIn, requireEventId, versionCheck } from './submit/versions.ts';
+import {
+  checkKeyName,
+  eventIdIn,
+  isOutage,
+  requireEventId,
+  versionCheck,
+} from './submit/versions.ts';
 import type { ChannelWriter } from './submit/writer.ts';
 
 export type { KeyEntry };
@@ -178,7 +184,7 @@ export class ChannelKey {
 
   async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {
     const exists = await this.#exists(reader, after, options).catch((error: unknown) => {
-      if (!(error instanceof CairnError) || !isOutage(error)) throw error;
+      if (!isOutage(error)) throw error;
       // The outcome is unknown: this call has submitted nothing, but the transaction of an earlier
       // identical call may still be ordered.
       throw new CairnError(unknownBecauseOf(error.refusal, this.#channel, this.#idOf(after + 1)));
@@ -237,6 +243,3 @@ function blockTimeOf(time: Time | undefined): number | undefined {
   const timeMs = Math.min(Math.ceil(Number(time)), TIMESTAMP_MS_MAX + 1);
   return isUnixMs(timeMs) ? timeMs : 0;
 }
-
-const isOutage = ({ retryable, code }: CairnError): boolean =>
-  retryable || code === 'CHANNEL_NOT_FOUND' || code === 'CLIENT_CLOSED';

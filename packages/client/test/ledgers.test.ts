@@ -106,6 +106,32 @@ describe('submitting after the channel was recreated', () => {
     expect(ledger.ordered).toEqual([]);
   });
 
+  test('rejects the repetition of an update once, whatever its position in the batch', async () => {
+    const world = stage();
+    const ledger = serveLedger(world);
+    const update = (id: string) =>
+      world.client
+        .channel(CHANNEL)
+        .update({ id, keys: [], timeoutMs: 100 }, () => ({ payload: 'x' }))
+        .catch((error) => error);
+    submit(world, { id: 'before' });
+    await world.time.pass(1);
+    world.ordererBus.disconnect();
+    const early = Promise.all(['first', 'second'].map(update));
+    await world.time.pass(3_000);
+    expect(await early).toMatchObject([{ code: 'OUTCOME_UNKNOWN' }, { code: 'OUTCOME_UNKNOWN' }]);
+    Object.assign(ledger, { channelId: NEW_ID, ordered: [] });
+    world.ordererBus.reconnect();
+    submit(world, { id: 'told' });
+    await world.time.pass(1);
+    const again = Promise.all(['new', 'second'].map(update));
+    await world.time.pass(1);
+    expect(await again).toMatchObject([{ channelId: NEW_ID }, { code: 'CHANNEL_MISMATCH' }]);
+    const knowingly = update('second');
+    await world.time.pass(1);
+    expect([(await knowingly).channelId, ledger.ordered]).toEqual([NEW_ID, ['new', 'second']]);
+  });
+
   test('keeps being refused if the application pinned the old channel id', async () => {
     const world = stage();
     const ledger = serveLedger(world);

@@ -25,7 +25,7 @@ export interface TestLedger {
   /** Connects another client, which acts like a second instance of the application. */
   connect(): Client;
   /**
-   * Makes the next submission, append or atomic batch fail with `OUTCOME_UNKNOWN`. With
+   * Makes the next submission, append, update or atomic batch fail with `OUTCOME_UNKNOWN`. With
    * `committed: true`, the orderer processes the request and its reply is lost. With
    * `committed: false`, the request is lost. Each call affects one request, which can carry several
    * concurrent submissions. The fault stops a `submitMany` call with `ordered: true`.

@@ -92,7 +92,7 @@ export function checkItems(
   });
 }
 
-function checkItem(channel: string, item: AtomicItem, isSigned: boolean): CheckedItem {
+export function checkItem(channel: string, item: AtomicItem, isSigned: boolean): CheckedItem {
   if (kindOf(item) !== 'an object') throw malformed(`${ITEM_SHAPES} This is ${kindOf(item)}.`);
   checkOptions('An item', item, itemChecks);
   const { id, key, after, payload, authorship } = item;
@@ -117,6 +117,15 @@ function noFreshId(): never {
   throw malformed(ITEM_SHAPES);
 }
 
+export function frameBytesOf(items: readonly CheckedItem[], isSigned: boolean): number {
+  let bytes = requiredIdsBytes(items.map(({ requiredId }) => requiredId));
+  for (const { transaction } of items) {
+    const willBeSigned = isSigned && transaction.signature === undefined;
+    bytes += bodyBytesOf(transaction) + (willBeSigned ? AUTHORSHIP_BYTES : 0);
+  }
+  return bytes;
+}
+
 /** A batch cannot be split, so it must fit in one frame. */
 export function checkFrameSize(
   items: readonly CheckedItem[],
@@ -124,11 +133,7 @@ export function checkFrameSize(
   { transactionsMax, bodyBytesMax }: FrameLimits,
 ): void {
   const count = items.length;
-  let bodyBytes = requiredIdsBytes(items.map(({ requiredId }) => requiredId));
-  for (const { transaction } of items) {
-    const willBeSigned = isSigned && transaction.signature === undefined;
-    bodyBytes += bodyBytesOf(transaction) + (willBeSigned ? AUTHORSHIP_BYTES : 0);
-  }
+  const bodyBytes = frameBytesOf(items, isSigned);
   if (count <= transactionsMax && bodyBytes <= bodyBytesMax) return;
   const message = `The atomic batch has ${count} items and ${bodyBytes} bytes; at most ${transactionsMax} items and ${bodyBytesMax} bytes are allowed. Submit fewer items, or hashes instead of large payloads.`;
   throw cairnError('BATCH_TOO_LARGE', { message });

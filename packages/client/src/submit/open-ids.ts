@@ -11,6 +11,7 @@
  * The set is bounded. If an id with an unknown outcome does not fit, the client assumes from then on
  * that any id may have been ordered.
  */
+import { channelMismatch, type Refusal } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
@@ -30,10 +31,11 @@ export class OpenIds {
     return this.#hasForgotten || this.#ids.get(id)?.isUnknown === true;
   }
 
-  /** Returns the ledger that the id was previously submitted to, if it differs from `pin`. */
-  otherLedgerOf(id: string, pin: ChannelPin): ChannelPin | null {
+  /** Returns the rejection for an id that was previously submitted to another ledger than `pin`. */
+  mismatchOf(id: string, pin: ChannelPin): Refusal | null {
     const before = this.#ids.size === 0 ? undefined : this.#ids.get(id);
-    return before === undefined || before.pin === pin ? null : before.pin;
+    if (before === undefined || before.pin === pin) return null;
+    return channelMismatch(pin.channel, String(before.pin.channelId), String(pin.channelId));
   }
 
   add(id: string, pin: ChannelPin, isUnknown: boolean): void {

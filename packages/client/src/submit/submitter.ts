@@ -5,7 +5,7 @@
  * Invariant: Every submission gets exactly one outcome, no later than its deadline, unless it is
  * abandoned.
  */
-import { channelMismatch, type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport';
+import { type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../read/asking.ts';
@@ -90,12 +90,8 @@ export class Submitter {
   #enqueue(pending: Pending, isOverloaded: boolean): void {
     const { pin, openIds } = this.#options;
     const channel = this.#channel;
-    const other = openIds.otherLedgerOf(pending.id, pin);
-    if (other !== null) {
-      const [wanted, found] = [String(other.channelId), String(pin.channelId)];
-      this.#settle(pending, channelMismatch(channel, wanted, found));
-      return;
-    }
+    const mismatch = openIds.mismatchOf(pending.id, pin);
+    if (mismatch !== null) return this.#settle(pending, mismatch);
     const obstacle = this.#obstacleTo(pending) ?? (isOverloaded ? 'OVERLOADED' : null);
     if (obstacle !== null) {
       const refused = ownRefusal(obstacle, channel, pending);

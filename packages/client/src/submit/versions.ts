@@ -1,6 +1,6 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
 import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
-import { cairnError, isCount } from '@cairn/transport';
+import { CairnError, cairnError, isCount } from '@cairn/transport';
 import { kindOf, malformed, must } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
 import { checkSubmission } from './transactions.ts';
@@ -42,3 +42,9 @@ export function requireEventId(payload: Uint8Array | string): string {
     'The payload of an append must be a JSON object with a non-empty string eventId, such as {"eventId":"payment-17","amount":-5}. The eventId distinguishes a retry from another writer\'s event.',
   );
 }
+
+/** Whether an error leaves it open that an earlier call with the same id has been committed. */
+export const isOutage = (error: unknown): error is CairnError =>
+  error instanceof CairnError &&
+  (error.retryable ||
+    ['OUTCOME_UNKNOWN', 'CHANNEL_NOT_FOUND', 'CLIENT_CLOSED'].includes(error.code));

@@ -25,11 +25,13 @@ import {
   type AtomicItem,
   type AtomicReceipt,
   atomicChecks,
+  type CheckedItem,
   checkFrameSize,
   checkItems,
   receiptsOf,
 } from './atomic.ts';
 import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
+import type { UpdateOptions } from './decision.ts';
 import type { OpenIds } from './open-ids.ts';
 import { OpenLimit } from './open-limit.ts';
 import {
@@ -139,33 +141,59 @@ export class ChannelWriter {
     throwIfAborted(options.signal);
     const { clock, bus, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { timeoutMs = defaultMs, signal } = options;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
     const limits = countDown(clock, { timeoutMs, signal });
     const author = this.#authorOf(options);
-    const checked = checkItems(this.#options.channel, items, author !== null);
+    let checked = checkItems(this.#options.channel, items, author !== null);
     checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
-    const transactions: Transaction[] = [];
-    for (const { transaction } of checked) {
-      const isReady = author === null || transaction.signature !== undefined;
-      transactions.push(isReady ? transaction : await this.#sign(transaction, author, limits));
-    }
-    throwIfAborted(signal);
-    const members = transactions.map((each) => ({
-      transaction: each,
-      bodyBytes: bodyBytesOf(each),
-    }));
-    const frame = encodeBatch(
-      members,
-      checked.map(({ requiredId }) => requiredId),
-    );
-    const batch = { ids: transactions.map(({ id }) => id), frame };
-    const first = await this.#receiptOf(transactions[0]!, deadlineMs, options, batch);
-    this.#audit.received(first);
-    const receipts = receiptsOf(first, checked);
+    if (author !== null) checked = await this.signItems(checked, author, limits);
+    const receipts = await this.commitItems(checked, { ...limits, trace: options.trace });
     if (options.certified !== true) return receipts;
     const source = { reader: this.#reader, crypto: this.#options.crypto };
+    const transactions = checked.map(({ transaction }) => transaction);
     await withProofs(source, receipts, transactions, limits);
     return receipts;
+  }
+
+  /** Makes the checks with which a submission begins, and returns the author of the call. */
+  beginUpdate(options: UpdateOptions): Signer | null {
+    const { openIds, pin } = this.#options;
+    this.#audit.report();
+    throwIfAborted(options.signal);
+    // The submitter checks only the first id of a batch.
+    const mismatch = openIds.mismatchOf(options.id, pin);
+    if (mismatch === null) return this.#authorOf(options);
+    const refused = { ...mismatch, id: options.id };
+    openIds.note(refused, pin);
+    throw new CairnError(refused);
+  }
+
+  /** Signs the items that have no signature yet. */
+  async signItems(items: readonly CheckedItem[], author: Signer, limits: ReadOptions) {
+    const result: CheckedItem[] = [];
+    for (const item of items) {
+      let { transaction } = item;
+      if (transaction.signature === undefined) {
+        transaction = await this.#sign(transaction, author, limits);
+      }
+      result.push({ ...item, transaction });
+    }
+    return result;
+  }
+
+  /** Commits checked items as one atomic batch. `options.timeoutMs` is required. */
+  async commitItems(items: readonly CheckedItem[], options: AtomicOptions) {
+    throwIfAborted(options.signal);
+    const members = items.map(({ transaction }) => ({
+      transaction,
+      bodyBytes: bodyBytesOf(transaction),
+    }));
+    const requiredIds = items.map(({ requiredId }) => requiredId);
+    const ids = items.map(({ transaction }) => transaction.id);
+    const batch = { ids, frame: encodeBatch(members, requiredIds) };
+    const deadlineMs = this.#ports.clock.monotonicMs() + options.timeoutMs!;
+    const first = await this.#receiptOf(items[0]!.transaction, deadlineMs, options, batch);
+    this.#audit.received(first);
+    return receiptsOf(first, items);
   }
 
   submitMany(
