@@ -2,6 +2,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  asHash,
+  type BlockJson,
+  encodeKey,
+  fromHex,
+  nobleCrypto,
+  parseTxId,
+  signTransaction,
+  toHex,
+  utf8,
+} from '@cairn/ledger';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
@@ -93,6 +104,19 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     90_000,
   );
 
+  test.each(['mychannel?from=40', 'mychannel/keys/account-7?from=40'])(
+    'verifies the 25 blocks of %s with few requests',
+    async (path) => {
+      const page = await open('mychannel/proof');
+      const paths: string[] = [];
+      page.on('request', (request) => paths.push(new URL(request.url()).pathname));
+      await page.goto(`${url}/channels/${path}`);
+      await expect.poll(() => column(page, 5), POLL).toEqual(Array(25).fill('✓ certified'));
+      expect(paths.filter((each) => /\/blocks|\/proof\//.test(each)).length).toBeLessThan(20);
+    },
+    60_000,
+  );
+
   test("jumps to a time in the browser's time zone, and to the history of a key", async () => {
     const page = await open('mychannel');
     const jump = async (local: string): Promise<void> => {
@@ -146,11 +170,12 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     expect(await violationsIn(page)).toEqual([]);
   }, 60_000);
 
-  test('finds a transfer by its payment id', async () => {
+  test('finds a transfer by its payment id, and links it to the entries that mention it', async () => {
     const transactions = [
       { id: 'payment-17', text: '{"from":"alice","to":"bob","amount":30,"status":"paid"}' },
       { key: 'alice', after: 0, text: '{"payment":"payment-17","amount":-30}' },
       { key: 'bob', after: 0, text: '{"payment":"payment-17","amount":30}' },
+      { key: 'carol', after: 0, text: '{"payment":"payment-170","amount":5}' },
     ];
     const init = { method: 'POST', body: JSON.stringify({ transactions }) };
     expect((await fetch(`${url}/v1/channels/mychannel/atomic-batches`, init)).status).toBe(200);
@@ -159,6 +184,38 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     await page.keyboard.press('Enter');
     await page.waitForURL('**/transactions/payment-17');
     await page.locator('pre', { hasText: '"paid"' }).waitFor();
+    await expectIds(page, ['alice@1', 'bob@1']);
+    expect(await violationsIn(page)).toEqual([]);
+    await page.getByRole('link', { name: 'bob@1' }).click();
+    await expectIds(page, ['payment-17']);
+  }, 60_000);
+
+  test('shows an author only if the signature is valid', async () => {
+    const info = await (await fetch(`${url}/v1/channels/mychannel`)).json();
+    const channelId = asHash(fromHex((info as { channelId: string }).channelId));
+    const signer = nobleCrypto.createSigner(new Uint8Array(32).fill(7));
+    const author = encodeKey(signer.publicKey);
+    const content = { id: parseTxId('genuine'), payload: utf8('pay 5') };
+    const signature = toHex(signTransaction(nobleCrypto, signer, channelId, content).signature);
+    const transactions = ['genuine', 'forged'].map((id) => ({
+      id,
+      text: 'pay 5',
+      author,
+      signature,
+    }));
+    const init = { method: 'POST', body: JSON.stringify({ transactions }) };
+    expect((await fetch(`${url}/v1/channels/mychannel/atomic-batches`, init)).status).toBe(200);
+    await submit('unsigned', 'pay 5');
+    const page = await open('mychannel');
+    await expect
+      .poll(async () => (await column(page, 6)).slice(0, 3), POLL)
+      .toEqual(['none', '✗ invalid signature', `${author.slice(0, 16)}…`]);
+    expect(await violationsIn(page)).toEqual([]);
+    await page.getByRole('link', { name: 'genuine' }).click();
+    await page.locator('.fields').getByText(author).waitFor();
+    await page.goto(`${url}/channels/mychannel/transactions/forged`);
+    await page.locator('.fields').getByText('invalid signature').waitFor();
+    expect(await page.content()).not.toContain(author);
   }, 60_000);
 
   test('shows hostile payloads as plain text', async () => {
@@ -198,15 +255,23 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
 
   test('hides the content of a block that fails verification', async () => {
     const page = await open('mychannel/settings');
-    await page.route(/\/blocks\/5\?/, async (route) => {
-      const body = await (await route.fetch()).body();
-      body[body.length - 1]! ^= 1;
-      await route.fulfill({ body });
+    await page.route(/\/blocks\?from/, async (route) => {
+      const json = (await (await route.fetch()).json()) as { blocks: BlockJson[] };
+      const fifth = json.blocks.find(({ number }) => number === 5)!;
+      Object.assign(fifth.transactions[0]!, { payload: btoa('{"eventId":"e6"}') });
+      await route.fulfill({ json });
     });
-    await page.goto(`${url}/channels/mychannel?from=6`);
+    await page.goto(`${url}/channels/mychannel?from=7`);
     const row = page.getByRole('row').filter({ hasText: '✗ failed' });
     expect(await row.textContent()).toMatch(/^Block 5 .* do not hash to transactionsRoot/);
-    expect(await column(page, 2)).toEqual(['account-7@6', '', ...versions(4, 1), 'config-0']);
+    expect(await column(page, 2)).toEqual([...versions(7, 6), '', ...versions(4, 1), 'config-0']);
+  }, 60_000);
+
+  test('fetches blocks separately if the request for a range fails', async () => {
+    const page = await open('mychannel/settings');
+    await page.route(/\/blocks\?from/, (route) => route.fulfill({ status: 429 }));
+    await page.goto(`${url}/channels/mychannel?from=6`);
+    await expectIds(page, [...versions(6, 1), 'config-0']);
   }, 60_000);
 
   test('sends demo traffic only after a confirmation', async () => {

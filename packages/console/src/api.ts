@@ -1,6 +1,6 @@
 /** The console's requests to the gateway. */
 import { type ClusterStatus, KEY_PATTERN } from '@cairn/client';
-import { isReservedId } from '@cairn/ledger';
+import { type BlockJson, isReservedId } from '@cairn/ledger';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
 import { root } from './places.ts';
 import { forget, keep, kept } from './tab-storage.ts';
@@ -151,6 +151,12 @@ export async function blockBytes(
   const path = `${channelPath(channel)}/blocks/${block}?channelId=${channelId}`;
   const response = await ask(path, { headers: { Accept: 'application/octet-stream' } });
   return new Uint8Array(await response.arrayBuffer());
+}
+
+/** Fetches consecutive blocks. The gateway omits the last blocks of a range that is too large. */
+export async function blockRange({ channel, channelId }: Ledger, from: number, to: number) {
+  const path = `${channelPath(channel)}/blocks?from=${from}&to=${to}&channelId=${channelId}`;
+  return (await json<{ blocks: readonly BlockJson[] }>(path)).blocks;
 }
 
 /**

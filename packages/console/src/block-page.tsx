@@ -10,7 +10,7 @@ import { agoText, bytesText, countText, numberText } from './text.ts';
 import { Time } from './time.tsx';
 import { rowAt, rowCountOf } from './transaction-rows.ts';
 import { Pager, TransactionTable } from './transaction-table.tsx';
-import { type Check, type CheckedBlock, faultIn } from './verification.ts';
+import { type Check, type CheckedBlock, faultIn, isCertified } from './verification.ts';
 import type { CheckedProps, WatchProps } from './watch.ts';
 
 export function BlockPage({ watch, number }: WatchProps & { readonly number: number }) {
@@ -72,7 +72,7 @@ function Verification({ checked }: { readonly checked: CheckedBlock }) {
             {fault ?? texts[name]}
           </li>
         ))}
-        {isGood && !checked.checks.some(({ name }) => name === 'certified') && (
+        {isGood && !isCertified(checked) && (
           <li class="quiet">This block is not yet certified by a majority of the voters.</li>
         )}
       </ol>

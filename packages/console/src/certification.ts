@@ -49,6 +49,10 @@ export class Certification {
     this.#channel = channel;
   }
 
+  covers(number: number): boolean {
+    return number < (this.#known.height ?? 0);
+  }
+
   /** Fetches and caches the genesis block. After that, proofs can be verified offline. */
   genesis(): Promise<Uint8Array> {
     this.#genesis ??= this.#fetchGenesis().catch((error) => {

@@ -29,6 +29,9 @@ async function loadHistory(watch: ChannelWatch, key: string, start: KeyStart) {
     entries.push(...page.entries);
     next = page.next;
   }
+  const [first, last] = [entries[0]?.block ?? 0, entries.at(-1)?.block ?? 0];
+  // Each entry needs its block and the previous one, so a range of this size costs no more.
+  if (last - first < 2 * entries.length) watch.verification.prefetch(first, last);
   const rows = entries.map(async ({ block, index }, at): Promise<Row> => {
     const checked = await watch.verification.check(block);
     const { fault } = transactionIn(checked, index, `${key}@${after + at + 1}`);

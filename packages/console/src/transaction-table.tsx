@@ -1,10 +1,12 @@
 /** The table of transactions that the channel, key and block pages share. */
+import { authorsOf, encodeKey, nobleCrypto } from '@cairn/ledger';
+import { useMemo } from 'preact/hooks';
 import { useLoaded } from './loading.tsx';
 import { blockHref, transactionHref } from './places.ts';
 import { countText, numberText, zoneText } from './text.ts';
 import { Time } from './time.tsx';
 import type { Row } from './transaction-rows.ts';
-import { faultIn } from './verification.ts';
+import { faultIn, isCertified } from './verification.ts';
 import type { WatchProps } from './watch.ts';
 
 export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: readonly Row[] }) {
@@ -15,6 +17,7 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
   const [zone, otherZone] = new Set(times.map((atMs) => zoneText(atMs)));
   const hasOneZone = zone !== undefined && otherZone === undefined;
   const time = hasOneZone ? `Time (${zone})` : 'Time';
+  const hasAuthors = rows.some(({ transaction }) => transaction?.author !== undefined);
   return (
     <table class={hasOneZone ? 'transactions one-zone' : 'transactions'}>
       <thead>
@@ -24,6 +27,7 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
               {name}
             </th>
           ))}
+          {hasAuthors && <th scope="col">Author</th>}
         </tr>
       </thead>
       <tbody>
@@ -46,11 +50,24 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
             <td>
               <State watch={watch} row={row} />
             </td>
+            {hasAuthors && <td>{row.transaction && <Author row={row} length={16} />}</td>}
           </tr>
         ))}
       </tbody>
     </table>
   );
+}
+
+/** Shows a key only if its signature is valid: without a list of writers, orderers do not check. */
+export function Author({ row, length }: { readonly row: Row; readonly length?: number }) {
+  const { block } = row.checked;
+  const { author } = row.transaction!;
+  const verify = () => authorsOf(nobleCrypto).isSigned(row.transaction!, block!.header.channelId);
+  const isSigned = useMemo(verify, [block, row.index]);
+  if (author === undefined) return <span class="quiet">none</span>;
+  if (!isSigned) return <span class="bad">✗ invalid signature</span>;
+  const key = encodeKey(author);
+  return <code title={key}>{length ? `${key.slice(0, length)}…` : key}</code>;
 }
 
 const FIELDS_MAX = 8;
@@ -82,11 +99,10 @@ function State({ watch, row }: WatchProps & { readonly row: Row }) {
   const loaded = useLoaded(
     `${row.block}/${isCovered}`,
     async () => (isCovered ? watch.verification.checkCertified(row.block) : row.checked),
-    (checked) =>
-      isCovered && faultIn(checked) === null && checked.checks.at(-1)?.name !== 'certified',
+    (checked) => isCovered && faultIn(checked) === null && !isCertified(checked),
   );
   const checked = loaded.state === 'loaded' ? loaded.value : row.checked;
-  const passed = checked.checks.at(-1)?.name === 'certified' ? 'certified' : 'signed';
+  const passed = isCertified(checked) ? 'certified' : 'signed';
   const [tone, text, title] =
     states[row.id === null || faultIn(checked) !== null ? 'failed' : passed];
   return (

@@ -26,18 +26,15 @@ interface Page {
 
 async function loadPage(watch: ChannelWatch, start: ListStart): Promise<Page> {
   if (start.kind === 'invalid-time') return { rows: [] };
-  const source = {
-    height: watch.height,
-    check: (block: number) => watch.verification.check(block),
-  };
-  if (start.kind === 'from') return { rows: await readRows(source, start, -1) };
+  const { verification: source, height } = watch;
+  if (start.kind === 'from') return { rows: await readRows(source, height, start, -1) };
   if (start.kind === 'after') {
-    const rows = await readRows(source, { ...start, index: start.index + 1 }, 1);
+    const rows = await readRows(source, height, { ...start, index: start.index + 1 }, 1);
     if (rows.length === PAGE_ROWS) return { rows: rows.reverse() };
   }
   // Times are displayed in whole seconds, so include the entire second.
   const next = start.kind === 'time' ? await firstBlockSince(watch.info, start.atMs + 1_000) : null;
-  const rows = await readRows(source, { block: (next ?? END) - 1, index: END }, -1);
+  const rows = await readRows(source, height, { block: (next ?? END) - 1, index: END }, -1);
   return { rows, canGrow: start.kind === 'time' && next === null };
 }
 

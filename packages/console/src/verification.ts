@@ -9,6 +9,7 @@ import { BlockVerifier, ChannelPin } from '@cairn/client/verification';
 import {
   asHash,
   type Block,
+  bytesOfBlockJson,
   type ChainState,
   equalBytes,
   fromHex,
@@ -22,7 +23,7 @@ import {
   toHex,
   transactionAt,
 } from '@cairn/ledger';
-import { blockBytes, type ChannelInfo } from './api.ts';
+import { blockBytes, blockRange, type ChannelInfo } from './api.ts';
 import { type BlockCertificate, Certification } from './certification.ts';
 
 export interface Check {
@@ -42,6 +43,9 @@ export interface CheckedBlock {
 
 export const faultIn = ({ checks }: CheckedBlock): string | null =>
   checks.find(({ fault }) => fault !== null)?.fault ?? null;
+
+export const isCertified = ({ checks }: CheckedBlock): boolean =>
+  checks.some(({ name, fault }) => name === 'certified' && fault === null);
 
 /** Returns the block, for a page that cannot show a fault next to it. Throws if it has one. */
 export function requireVerified(checked: CheckedBlock): Block {
@@ -109,6 +113,23 @@ export class ChannelVerification {
   }
 
   /**
+   * Fetches the missing blocks of a range in one request. The range must fit in the cache. A block
+   * that the response lacks is fetched separately.
+   */
+  prefetch(first: number, last: number): void {
+    // The link check needs the previous block. The JSON of block 0 lacks part of its header.
+    let [from, to] = [Math.max(1, first - 1), last];
+    while (this.#fetched.has(from)) from++;
+    while (this.#fetched.has(to)) to--;
+    if (from >= to) return;
+    const range = blockRange(this.#channel, from, to);
+    for (let number = from; number <= to; number++) {
+      const bytes = () => range.then((blocks) => bytesOfBlockJson(blocks[number - from]!));
+      cached(this.#fetched, number, () => bytes().catch(() => blockBytes(this.#channel, number)));
+    }
+  }
+
+  /**
    * Runs `check`, then compares the block with the certified block of the same number, because a
    * single orderer could sign a conflicting block. The `certified` check is omitted if the block is
    * not certified yet.
@@ -117,13 +138,22 @@ export class ChannelVerification {
     const checked = await this.check(number);
     if (checked.block === null || faultIn(checked) !== null) return checked;
     const { block } = checked;
-    const pending =
-      this.#certificates.get(block) ?? this.certification.certificateOf(number, block.hash);
+    const pending = this.#certificates.get(block) ?? this.#certificateOf(block);
     this.#certificates.set(block, pending);
     const certificate = await pending;
     if (certificate?.fault !== null) this.#certificates.delete(block);
     if (certificate === null) return checked;
     return { ...checked, checks: [...checked.checks, { name: 'certified', ...certificate }] };
+  }
+
+  /** A certified block vouches for the previous hash in it, so consecutive blocks need one proof. */
+  async #certificateOf({ header: { number }, hash }: Block): Promise<BlockCertificate> {
+    if (this.#fetched.has(number + 1) && this.certification.covers(number + 1)) {
+      const next = await this.checkCertified(number + 1).catch(() => null);
+      const isLinked = next?.header?.previousHash === toHex(hash);
+      if (isLinked && isCertified(next)) return { fault: null };
+    }
+    return await this.certification.certificateOf(number, hash);
   }
 
   async #check(number: number): Promise<CheckedBlock> {

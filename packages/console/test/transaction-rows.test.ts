@@ -14,7 +14,7 @@ for (const count of [1, 60, 2, 25, 1, 1, 24, 7]) {
 }
 
 const source = {
-  height: channel.size,
+  prefetch: () => {},
   check: async (number: number) => ({
     header: null,
     block: channel.blocks[number]!,
@@ -29,7 +29,7 @@ test.each([1, -1] as const)(
     const pages: (string | null)[][] = [];
     let start = step > 0 ? { block: 0, index: 0 } : { block: 1e9, index: 0 };
     for (;;) {
-      const rows = await readRows(source, start, step);
+      const rows = await readRows(source, channel.size, start, step);
       const last = rows.at(-1);
       if (last === undefined) break;
       pages.push(rows.map(({ id }) => id));

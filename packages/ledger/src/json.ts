@@ -3,12 +3,13 @@
  * also given in RFC 3339, and the proposer is given by name. Field names and their order are part
  * of the public API.
  */
-import type { Block, BlockHead, BlockKind } from './block.ts';
+import { type Block, type BlockHead, type BlockKind, encodeHeader } from './block.ts';
 import { transactionAt } from './body.ts';
-import { toBase64, toHex } from './bytes.ts';
-import type { ChannelName, Hash } from './names.ts';
-import { encodeKey } from './nkey.ts';
-import type { Transaction } from './transaction.ts';
+import { concatBytes, fromBase64, fromHex, toBase64, toHex } from './bytes.ts';
+import { orThrow } from './errors.ts';
+import { asHash, type ChannelName, type Hash, parseBlockNumber, type TxId } from './names.ts';
+import { decodeKey, encodeKey } from './nkey.ts';
+import { encodeBodyTransaction, type Transaction } from './transaction.ts';
 
 export interface BlockNaming {
   readonly channel: ChannelName;
@@ -86,6 +87,24 @@ export function jsonOfBlock(block: Block, naming: BlockNaming): BlockJson {
     jsonOfTransaction(transactionAt(block.body, i)),
   );
   return { ...jsonOfHeader(block, naming), transactions };
+}
+
+/** Reverses `jsonOfBlock`, except for block 0. The result is as untrusted as the JSON. */
+export function bytesOfBlockJson(json: BlockJson): Uint8Array {
+  const header = encodeHeader({
+    ...json,
+    number: parseBlockNumber(json.number),
+    configNumber: parseBlockNumber(json.configNumber),
+    proposer: json.proposerId,
+    channelId: asHash(fromHex(json.channelId)),
+    previousHash: asHash(fromHex(json.previousHash)),
+    transactionsRoot: asHash(fromHex(json.transactionsRoot)),
+  });
+  const body = json.transactions.map(({ id, payload, author, signature = '' }) => {
+    const signed = author && { author: orThrow(decodeKey(author)), signature: fromHex(signature) };
+    return encodeBodyTransaction({ id: id as TxId, payload: fromBase64(payload), ...signed });
+  });
+  return concatBytes(header, fromHex(json.signature), ...body);
 }
 
 /** Callers in Node.js can pass its native base64 encoder, which is much faster. */

@@ -1,5 +1,6 @@
 import {
   asHash,
+  bytesOfBlockJson,
   encodeBodyTransaction,
   encodeKey,
   jsonOfBlock,
@@ -84,4 +85,8 @@ test('block 0 has no proposer', () => {
     proposer: null,
     proposerId: 0,
   });
+});
+
+test('the bytes of a block can be rebuilt from its JSON', () => {
+  expect(toHex(bytesOfBlockJson(jsonOfBlock(block, naming)))).toBe(toHex(block.bytes));
 });
