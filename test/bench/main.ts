@@ -4,6 +4,7 @@ import { type Bench, say } from './bench.ts';
 import { callsBench } from './calls/calls.ts';
 import { certifiedBench } from './certified.ts';
 import { consoleBench } from './console/console.ts';
+import { consumersBench } from './consumers/consumers.ts';
 import { distanceBench } from './distance.ts';
 import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
@@ -24,6 +25,7 @@ import { transfersBench } from './transfers.ts';
 
 const benches: readonly Bench[] = [
   callsBench,
+  consumersBench,
   accessBench,
   peersBench,
   lightBench,

@@ -62,7 +62,7 @@ export async function startCallers(plan: ClientPlan, processesMax: number): Prom
   };
 }
 
-function nextMessage<Message>(child: ChildProcess): Promise<Message> {
+export function nextMessage<Message>(child: ChildProcess): Promise<Message> {
   return new Promise((resolve, reject) => {
     const fail = () => reject(new Error('A caller process failed. Its error is printed above.'));
     if (!child.connected) fail();

@@ -108,7 +108,7 @@ function formatRatios(
   return formatTable(`Paired ratios, ${title}`, header, rows);
 }
 
-function formatTable(
+export function formatTable(
   title: string,
   header: readonly string[],
   rows: readonly string[][],

@@ -138,7 +138,11 @@ async function startGateway(cluster: ScaleCluster, usersFile: string) {
 }
 
 /** Returns the REST URL of the channel's leader, or of a follower. */
-async function findOrderer(cluster: ScaleCluster, channel: string, role: string): Promise<string> {
+export async function findOrderer(
+  cluster: ScaleCluster,
+  channel: string,
+  role: string,
+): Promise<string> {
   for (const orderer of cluster.orderers) {
     const isLeader = (await orderer.metrics()).get(`cairn_raft_is_leader{channel="${channel}"}`);
     if (isLeader === (role === 'leader' ? 1 : 0)) return orderer.http;

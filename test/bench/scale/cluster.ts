@@ -43,6 +43,7 @@ export class Orderer extends OrdererProcess {
       keys: { signingSeedFile },
       http: { port: ports[0], usersFile: options.usersFile },
       operations: { port: ports[1] },
+      limits: options.limits,
     };
     writeFileSync(this.place.config, JSON.stringify(config));
   }
@@ -107,6 +108,8 @@ export interface ClusterOptions {
   readonly checkout?: string;
   /** The REST API users file of every orderer. */
   readonly usersFile?: string;
+  /** The `limits` settings of every orderer. */
+  readonly limits?: Readonly<Record<string, number>>;
   /** Returns the Node.js options for an orderer's first start. */
   readonly nodeOptions?: (name: string) => readonly string[];
   /** The round-trip time between orderers, which covers four hops to or from the broker. */
