@@ -51,6 +51,11 @@ import {
   readBlocks,
 } from './read/ranges.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
+import {
+  type FollowTransactionsOptions,
+  followTransactions,
+  type TransactionGroup,
+} from './read/transaction-stream.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import type { AtomicItem, AtomicReceipt } from './submit/atomic.ts';
 import type { SubmittedList } from './submit/awaited.ts';
@@ -308,6 +313,23 @@ export class ChannelClient {
    */
   follow(options: FollowOptions = {}): AsyncIterableIterator<VerifiedBlock> {
     return followBlocks(this.#reader, options);
+  }
+
+  /**
+   * Like `follow`, but yields the transactions of each block, optionally only those of some keys.
+   * Save each item's `position` together with its effects, and pass that position as `from` after a
+   * restart. An atomic batch is never split between items. The first item has no transactions, and
+   * neither do the items that report progress past blocks without a match.
+   *
+   * @example
+   * for await (const { transactions } of payments.followTransactions({ keyPrefix: 'account-' })) {
+   *   for (const entry of transactions) console.log(entry.key, entry.version, jsonOf(entry));
+   * }
+   */
+  followTransactions(
+    options: FollowTransactionsOptions = {},
+  ): AsyncIterableIterator<TransactionGroup> {
+    return followTransactions(this.#reader, this.#ports.clock, options);
   }
 
   /**

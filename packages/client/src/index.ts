@@ -65,6 +65,12 @@ export type { FoundState } from './read/find-state.ts';
 export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
 export type { BlockRange } from './read/ranges.ts';
 export type { BlockName } from './read/reader.ts';
+export {
+  type FollowTransactionsOptions,
+  jsonOfGroup,
+  type StreamedTransaction,
+  type TransactionGroup,
+} from './read/transaction-stream.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
 export { rejectConditions } from './released-options.ts';
 export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic.ts';

@@ -84,6 +84,13 @@ const calls: Readonly<Record<string, Invoke>> = {
   blocks: (channel, options) => firstOf(channel.blocks(options)),
   follow: (channel, options) => firstOf(channel.follow({ from: 0, ...options })),
   followHeaders: (channel, options) => firstOf(channel.followHeaders({ from: 0, ...options })),
+  async followTransactions(channel, options) {
+    const found: unknown[] = [];
+    for await (const { position } of channel.followTransactions({ from: 0, ...options })) {
+      if (found.push(position.number) === 2) break;
+    }
+    return `items ${found.join('+')};`;
+  },
   firstBlockSince: async (channel, options) =>
     `first ${await channel.firstBlockSince(1e12, options)};`,
   prove: (channel, options) => channel.prove('seat@1', options),
@@ -231,6 +238,10 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'block certified': { testedIn: 'read/certified-blocks.test.ts' },
   'follow since': { value: () => new Date(timeOfBlockOne), effect: /items 1\+2;/ },
   'follow until': probe(AbortSignal.abort(), /items ;/),
+  'followTransactions from': probe(2, /items 1\+2;/),
+  'followTransactions since': { testedIn: 'read/transaction-stream.test.ts' },
+  'followTransactions until': probe(AbortSignal.abort(), /items ;/),
+  'followTransactions keyPrefix': probe('table', /items 0\+1;/),
   'firstBlockSince from': probe(2, /first 2;/),
   'firstBlockSince to': probe(0, /first null;/, { with: { from: 1 } }),
   'configure settledBy': probe('0'.repeat(64), /^failed CONFIG_STALE/),

@@ -12,6 +12,12 @@ export const VERSION_MAX = 9_999_999_999;
 
 export const versionId = (key: string, version: number): string => `${key}@${version}`;
 
+/** The inverse of `versionId`. Returns null if the id is not a version of a key. */
+export function parseVersionId(id: string): { key: string; version: number } | null {
+  const [, key = '', version] = /^([^@]+)@([1-9]\d{0,9})$/.exec(id) ?? [];
+  return KEY_PATTERN.test(key) ? { key, version: Number(version) } : null;
+}
+
 /** Selects versions by number and by Unix time. Only `since` is inclusive. */
 export interface VersionRange {
   readonly after: number;

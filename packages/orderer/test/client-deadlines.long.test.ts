@@ -105,6 +105,8 @@ const steppedCalls: Record<string, Call> = {
 
 const callsWithoutTimeout: Record<string, Call> = {
   follow: (channel, { signal }) => take(2, channel.follow({ from: place, signal })),
+  followTransactions: (channel, { signal }) =>
+    take(2, channel.followTransactions({ from: 1, signal })),
   followHeaders: (channel, { signal }) => take(2, channel.followHeaders({ from: 1, signal })),
 };
 

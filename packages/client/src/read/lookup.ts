@@ -48,17 +48,25 @@ export function createLookup(reader: ChannelReader, options: ReadOptions): Looku
     const { state, block: number, index } = await reader.transaction(id, options);
     if (state !== 'committed' || number === undefined || index === undefined) return null;
     if (last?.number !== number) last = { number, block: reader.knownBlock(number, options) };
-    const { channel, transactions, hash, timestamp, timestampMs, certified } = await last.block;
-    const transaction = transactions[index];
-    if (transaction?.id !== id) {
+    const block = await last.block;
+    if (block.transactions[index]?.id !== id) {
+      const { channel } = block;
       const message =
         `An orderer reported that ${id} is transaction ${index} of block ${number} of ${channel}, but the ` +
         'block does not contain it at that position. Compare the members with `cairn verify`.';
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
-    const place = { block: number, index, blockHash: hash, timestamp, timestampMs, certified };
-    return Object.assign(detach(reader, transaction), place);
+    return committedAt(reader, block, index);
   };
+}
+
+export function committedAt(
+  reader: ChannelReader,
+  { number, hash, timestamp, timestampMs, certified, transactions }: VerifiedBlock,
+  index: number,
+): CommittedTransaction {
+  const place = { block: number, index, blockHash: hash, timestamp, timestampMs, certified };
+  return Object.assign(detach(reader, transactions[index]!), place);
 }
 
 type DetachedTransaction = Transaction & Pick<CommittedTransaction, 'authorVerified'>;

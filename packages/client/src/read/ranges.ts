@@ -52,9 +52,15 @@ export async function firstBlockSince(reader: ChannelReader, since: Time, option
   return first < end ? first : null;
 }
 
-export function followBlocks(reader: ChannelReader, options: FollowOptions) {
+export function followBlocks(
+  reader: ChannelReader,
+  options: FollowOptions,
+  onStart?: StreamRange['onStart'],
+) {
   checkOptions('follow', options, followChecks);
-  return openStream(reader, followRange(options), options, (range) => reader.stream(range));
+  return openStream(reader, followRange(options), options, (range) =>
+    reader.stream({ ...range, onStart }),
+  );
 }
 
 export function followHeaders(reader: ChannelReader, options: FollowOptions) {

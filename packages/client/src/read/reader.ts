@@ -370,7 +370,7 @@ export class ChannelReader {
    * interruption. Without a leader, a range that ends at `newest` has two parts: the blocks that are
    * known to exist, and the rest once a leader has confirmed the height.
    */
-  async *#resolve({ from, to }: StreamRange, limits: ReadOptions) {
+  async *#resolve({ from, to, onStart }: StreamRange, limits: ReadOptions) {
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
     const { clock, timeoutMs: requestMs = TIMEOUT_MS_DEFAULT } = this.#ports;
@@ -397,6 +397,7 @@ export class ChannelReader {
       return (await findFirstSince(this, beganMs, { from: known.height, signal })).first;
     };
     const start = await first();
+    await onStart?.(start);
     yield { from: start, to: to === 'newest' ? known.height - 1 : to };
     if (to === 'newest') yield { from: Math.max(start, known.height), to: (await confirmed()) - 1 };
   }

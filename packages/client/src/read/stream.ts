@@ -35,6 +35,8 @@ export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionC
   /** The last block, or null to follow the channel indefinitely. */
   readonly to: number | 'newest' | null;
   readonly stallTimeoutMs: number | null;
+  /** Receives the number of the first block. The stream starts when the call has finished. */
+  readonly onStart?: ((first: number) => Promise<void>) | undefined;
 }
 
 export interface StreamOptions {

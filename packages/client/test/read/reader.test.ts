@@ -99,6 +99,7 @@ describe('without a leader', () => {
 describe.each<[string, (channel: ChannelClient) => AsyncIterableIterator<unknown>]>([
   ['follow', (channel) => channel.follow()],
   ['followHeaders', (channel) => channel.followHeaders({ until: new AbortController().signal })],
+  ['followTransactions', (channel) => channel.followTransactions()],
   ['blocks', (channel) => channel.blocks({ from: 6, to: 9 })],
   ['history', (channel) => channel.key('account-7').history()],
 ])('a pending read of %s', (name, open) => {
