@@ -3,8 +3,8 @@
 import { setImmediate } from 'node:timers/promises';
 import type { BlockName, ChannelClient } from '@cairn/client';
 import { jsonText, respond, revalidationHeaders, unchanged } from '@cairn/http';
-import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
-import { CairnError, cairnError, contentTypes } from '@cairn/transport';
+import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { CairnError, contentTypes } from '@cairn/transport';
 import { parseAccept } from 'hono/utils/accept';
 import { z } from 'zod';
 import {
@@ -18,6 +18,7 @@ import {
   PAGE_BYTES_MAX,
   PAGE_ITEMS_MAX,
   parameter,
+  parseBlockNumber,
   parseChannel,
   parseLimit,
   parseTimeMs,
@@ -145,7 +146,7 @@ function parseBlockName(text: string): BlockName {
   if (text === 'newest' || text === 'oldest' || text === 'config') return text;
   const shown = JSON.stringify(text.slice(0, 64));
   const message = `${shown} is not a valid block. Use newest, oldest, config or a non-negative integer.`;
-  return parseNumber(text, message);
+  return parseBlockNumber(text, message);
 }
 
 /** Returns true if the first supported type in the Accept header is the binary one. */
@@ -160,9 +161,9 @@ const types: ReadonlySet<string> = new Set(Object.values(contentTypes));
 
 async function getBlocks({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
   const sentence = 'from and to must be non-negative integers.';
-  const from = parseNumber(request.query('from') ?? '0', sentence);
+  const from = parseBlockNumber(request.query('from') ?? '0', sentence);
   const toText = request.query('to');
-  const to = toText === undefined ? null : parseNumber(toText, sentence);
+  const to = toText === undefined ? null : parseBlockNumber(toText, sentence);
   if (to !== null && to < from) {
     throw malformed('to must not be less than from.');
   }
@@ -249,12 +250,4 @@ async function readPage(
   // Without a leader, there may be blocks beyond the height that this orderer knows.
   const isLast = complete || (next() > last && leader !== null);
   return { texts, next: isLast ? null : next(), complete };
-}
-
-function parseNumber(text: string, message: string): number {
-  try {
-    return parseBlockNumberText(text);
-  } catch (error) {
-    throw cairnError('BAD_NUMBER', { message }, error);
-  }
 }

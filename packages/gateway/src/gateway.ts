@@ -40,6 +40,7 @@ import { CALLER_GONE, RequestRecorder } from './request-recorder.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import { streamRoutes } from './stream-routes.ts';
 import { submitRoute } from './submit-route.ts';
+import { transactionEventsRoute } from './transaction-events-route.ts';
 import { whoamiRoute } from './whoami-route.ts';
 
 export interface GatewayOptions {
@@ -73,6 +74,7 @@ export const routes: readonly Route[] = [
   ...blockRoutes,
   ...logRoutes,
   ...streamRoutes,
+  transactionEventsRoute,
   whoamiRoute,
 ];
 

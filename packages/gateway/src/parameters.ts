@@ -1,6 +1,12 @@
 /** Parameters shared by several routes, and their parsers, which throw `CairnError`. */
 import type { ChannelClient } from '@cairn/client';
-import { checkTxId, numberIn, parseUrlTime, URL_TIME_RULE } from '@cairn/ledger';
+import {
+  checkTxId,
+  numberIn,
+  parseBlockNumberText,
+  parseUrlTime,
+  URL_TIME_RULE,
+} from '@cairn/ledger';
 import { nameSchema } from '@cairn/settings';
 import {
   CairnError,
@@ -63,6 +69,14 @@ export function parseFlag({ query }: RouteRequest, name: string): boolean {
   const text = query(name) ?? 'false';
   if (text === '' || text === 'true' || text === 'false') return text !== 'false';
   throw malformed(`The query parameter ${name} must be true or false.`);
+}
+
+export function parseBlockNumber(text: string, message: string): number {
+  try {
+    return parseBlockNumberText(text);
+  } catch (error) {
+    throw cairnError('BAD_NUMBER', { message }, error);
+  }
 }
 
 export const PAGE_ITEMS_MAX = 100;

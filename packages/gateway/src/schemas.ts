@@ -164,6 +164,19 @@ export const committedSchema = transactionSchema.extend({
   certified: z.boolean().describe('True if a majority of the voters has certified the block.'),
 });
 
+const streamedSchema = named(
+  'StreamedTransaction',
+  committedSchema.extend({ key: z.string().optional(), version: z.int().min(1).optional() }),
+);
+
+export const transactionEventSchema = named(
+  'TransactionEvent',
+  reply({
+    position: z.strictObject({ number: count, hash, channelId: hash }),
+    transactions: z.array(streamedSchema),
+  }),
+);
+
 export const transactionReplySchema = named(
   'TransactionReply',
   reply({

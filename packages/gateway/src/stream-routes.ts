@@ -27,7 +27,7 @@ const lastEventIdHeader = parameter(
 );
 
 /** EventSource polyfills that cannot set headers resume a stream with this query parameter. */
-const lastEventIdQuery = parameter(
+export const lastEventIdQuery = parameter(
   'query',
   'lastEventId',
   'An alternative to the Last-Event-ID header. The header takes precedence.',
@@ -94,13 +94,15 @@ const confirmedHeight: HeightOf = (channel, { reading }) => channel.height(readi
 /** Elections are watched when there is no leader. A stale height repeats blocks, but skips none. */
 const knownHeight: HeightOf = async (channel, { reading }) => (await channel.info(reading)).height;
 
-async function stream(
-  { channels, streams, streamShares }: RouteContext,
+/**
+ * Opens an event stream that counts toward the caller's quota, and that ends when the caller loses
+ * access. `signal` is aborted when the stream ends.
+ */
+export async function admitStream(
+  { streams, streamShares }: RouteContext,
   request: RouteRequest,
-  heightOf: HeightOf,
-  eventsOf: EventsOf,
+  open: (signal: AbortSignal, end: () => void) => Promise<Response>,
 ): Promise<Response> {
-  const { seen, selector } = parseResumePoint(request);
   const { name } = request.caller;
   if (!streamShares.take(name)) throw new CairnError(throttled());
   const gone = new AbortController();
@@ -112,8 +114,23 @@ async function stream(
   };
   streams.set(end, request.header('Authorization'));
   try {
+    return await open(gone.signal, end);
+  } catch (error) {
+    end();
+    throw error;
+  }
+}
+
+function stream(
+  context: RouteContext,
+  request: RouteRequest,
+  heightOf: HeightOf,
+  eventsOf: EventsOf,
+): Promise<Response> {
+  const { seen, selector } = parseResumePoint(request);
+  return admitStream(context, request, async (signal, end) => {
     const { reading } = request;
-    const { channel, last } = await channels.use(selector, async (channel) => {
+    const { channel, last } = await context.channels.use(selector, async (channel) => {
       if (seen === null) return { channel, last: (await heightOf(channel, request)) - 1 };
       // EventSource stops reconnecting after an error status, so resume even without a leader.
       const { leader, height } = await channel.info(reading);
@@ -121,14 +138,11 @@ async function stream(
         await channel.requireBlock(seen.number, reading);
       return { channel, last: seen.number };
     });
-    const headers = channel.followHeaders({ from: last + 1, signal: gone.signal });
+    const headers = channel.followHeaders({ from: last + 1, signal });
     const blocks = blockEvents(headers, { number: last, channelId: channel.channelId });
     const startId = seen === null ? last : null;
-    return eventStreamResponse(eventsOf(channel, blocks, gone.signal), startId, end);
-  } catch (error) {
-    end();
-    throw error;
-  }
+    return eventStreamResponse(eventsOf(channel, blocks, signal), startId, end);
+  });
 }
 
 function isOnce(request: RouteRequest): boolean {

@@ -37,6 +37,7 @@ const required: Readonly<Record<string, Input>> = {
   proveTransactionById: [['query', 'id', 'seat@1']],
   getTransactionById: [['query', 'id', 'seat@1']],
   followEvents: [['query', 'lastEventId', '0']],
+  followTransactions: [['query', 'from', '0']],
   watchChannel: [['query', 'lastEventId', '0']],
 };
 
@@ -66,7 +67,7 @@ async function observe(route: Route, input: Input): Promise<string> {
   let text = '';
   for await (const chunk of response.body!) {
     text += Buffer.from(chunk);
-    if (text.includes('event: block')) break;
+    if (/event: (block|transactions)/.test(text)) break;
   }
   const length = response.headers.has('Content-Length') ? 'complete' : 'streamed';
   return [`${response.status} ${length} ${text}`, ...observed.requests].join('\n');
@@ -108,6 +109,10 @@ const probes: Readonly<Record<string, Probe>> = {
   to: ['0', /"number":1/, '2'],
   'Last-Event-ID': ['1', /"number":1,/, '0'],
   lastEventId: ['1', /"number":1,/, '0'],
+  'followTransactions from': ['2', /^id: 1:/m, '1'],
+  'followTransactions Last-Event-ID': [`1:${ZEROS}`, /^409 /, `1:${ONES}`],
+  'followTransactions lastEventId': [`1:${ZEROS}`, /^409 /, `1:${ONES}`],
+  keyPrefix: ['seat*', /^400 /, 'seat'],
   once: ['true', /^200 complete/, 'false'],
 };
 
