@@ -109,6 +109,16 @@ interface TransactionPosition {
   readonly timestamp: string;
 }
 
+/** Formats a transaction and its entire payload as one line. */
+export function transactionLine(
+  label: string,
+  { timestamp, block, payload }: Transaction & Pick<TransactionPosition, 'timestamp' | 'block'>,
+): string {
+  const place = paint('dim', `${timestamp}  block ${block}`);
+  // Hexadecimal takes two characters per byte, so this width is enough for the entire payload.
+  return `${paint('bold', label.padStart(6))}  ${place}  ${payloadPreview(payload, 2 * payload.length)}`;
+}
+
 /** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */
 export function transactionView(
   transaction: Transaction & { readonly authorVerified?: boolean },

@@ -1,5 +1,6 @@
-/** `cairn follow` prints verified blocks as they are committed, in order and exactly once. */
+/** `cairn follow` prints verified blocks or their transactions, in order and exactly once. */
 
+import { jsonOfGroup, KEY_PATTERN } from '@cairn/client';
 import { defineCommand } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
 import {
@@ -7,9 +8,10 @@ import {
   channelOption,
   connectionOptions,
   option,
+  toggle,
   wholeNumber,
 } from '@cairn/command/options';
-import { blockLine } from '@cairn/command/present';
+import { blockLine, transactionLine } from '@cairn/command/present';
 import type { Terminal } from '@cairn/command/terminal';
 import { type Cancellable, type Clock, realClock } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
@@ -79,6 +81,10 @@ export const followCommand = defineCommand({
       'cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data',
       'continue after the last block that you have processed',
     ],
+    [
+      'cairn follow -c mychannel --key-prefix account- --from oldest --json',
+      'the versions of some keys, with a position for --after on each line',
+    ],
   ],
   handlesInterrupt: true,
   schema: z.object({
@@ -100,13 +106,19 @@ export const followCommand = defineCommand({
       'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
-    count: option(wholeNumber(1).optional(), 'Exit after this many blocks'),
+    transactions: toggle('Print transactions instead of blocks'),
+    keyPrefix: option(
+      z.string().regex(KEY_PATTERN, 'must be the beginning of a key, such as account-').optional(),
+      'Print only versions of the keys that start with this text; implies --transactions',
+    ),
+    count: option(wholeNumber(1).optional(), 'Exit after printing this many blocks'),
     ...connectionOptions,
   }),
+  modes: { '--key-prefix': ['transactions'], '--transactions': [], '': ['until', 'kind'] },
   run: (input, session) =>
     withConnection(input, session, async ({ client, bus }) => {
       const { signal, terminal } = session;
-      const { json, kind, after, since, until, count = Number.POSITIVE_INFINITY } = input;
+      const { json, kind, after, since, until, keyPrefix, count } = input;
       if ([since, after, input.from].filter((start) => start !== undefined).length > 1) {
         throw usageError('Specify only one of --since, --after and --from.');
       }
@@ -127,6 +139,21 @@ export const followCommand = defineCommand({
           if (from === 'newest') from = (await channel.height({ signal })) - 1;
           else if (since === undefined) from ??= await channel.height({ signal });
           terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
+        }
+        if (input.transactions || keyPrefix !== undefined) {
+          for await (const group of channel.followTransactions({
+            from,
+            since,
+            keyPrefix,
+            signal,
+          })) {
+            if (json) terminal.print(JSON.stringify(jsonOfGroup(group)));
+            else
+              for (const each of group.transactions) terminal.print(transactionLine(each.id, each));
+            if (group.transactions.length > 0 && ++printed === count) break;
+            await terminal.drain(signal);
+          }
+          return {};
         }
         const range = { from, since, kind, signal };
         const bounded = until === undefined ? null : channel.blocks({ ...range, until });

@@ -1,5 +1,5 @@
 /** `cairn history`: prints the verified versions of a key. */
-import { jsonOfCommitted, type KeyEntry } from '@cairn/client';
+import { jsonOfCommitted } from '@cairn/client';
 import { defineCommand } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
 import {
@@ -9,19 +9,11 @@ import {
   toggle,
   wholeNumber,
 } from '@cairn/command/options';
-import { payloadPreview } from '@cairn/command/present';
-import { paint } from '@cairn/command/terminal';
+import { transactionLine } from '@cairn/command/present';
 import { notFound, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { timeSchema } from '../since.ts';
-
-function entryLine({ version, timestamp, block, payload }: KeyEntry): string {
-  const place = paint('dim', `${timestamp}  block ${block}`);
-  // Hexadecimal takes two characters per byte, so this width is enough for the entire payload.
-  const text = payloadPreview(payload, 2 * payload.length);
-  return `${paint('bold', String(version).padStart(6))}  ${place}  ${text}`;
-}
 
 export const historyCommand = defineCommand({
   name: 'history',
@@ -65,7 +57,9 @@ export const historyCommand = defineCommand({
       let printed = 0;
       for await (const entry of key.history({ ...range, ...order, signal })) {
         const shown = { version: entry.version, ...jsonOfCommitted(entry) };
-        terminal.print(json ? JSON.stringify(shown) : entryLine(entry));
+        terminal.print(
+          json ? JSON.stringify(shown) : transactionLine(String(entry.version), entry),
+        );
         printed++;
         await terminal.drain(signal);
       }
