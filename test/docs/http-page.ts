@@ -56,6 +56,53 @@ const outcomesExample = {
   ],
 };
 
+const entryExample = {
+  version: 1,
+  id: 'account-7@1',
+  payload: btoa('{"eventId":"deposit-1","amount":100}'),
+  block: 1,
+  index: 0,
+  blockHash,
+  timestamp: new Date(receiptExample.timestampMs).toISOString(),
+  timestampMs: receiptExample.timestampMs,
+  certified: true,
+};
+const historyExample = {
+  status: 200,
+  channel: 'mychannel',
+  channelId,
+  key: 'account-7',
+  entries: [entryExample],
+  next: 1,
+};
+const conflictExample = {
+  status: 409,
+  channel: 'mychannel',
+  channelId,
+  id: 'gift-2',
+  error: {
+    code: 'BATCH_CONFLICT',
+    message:
+      'The atomic batch was not committed, because the channel already has gifts@1 (block 1, same content). Read the existing transactions before you submit a new batch.',
+    retryable: false,
+    conflicts: [
+      {
+        item: 1,
+        id: 'gifts@1',
+        block: 1,
+        index: 1,
+        blockHash,
+        sameBytes: true,
+      },
+    ],
+  },
+};
+const eventExample = {
+  status: 200,
+  position: { number: 1, hash: blockHash, channelId },
+  transactions: [{ key: 'account-7', ...entryExample }],
+};
+
 const introduction = `# REST API
 
 Every orderer and every \`cairn gateway\` serves the following routes for all channels. \`/openapi.json\` contains the schemas
@@ -105,7 +152,14 @@ curl --data '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","af
 To [sign an atomic batch](../guides/writers.md#sign-an-atomic-batch), give each transaction an \`author\` (a public key) and a
 \`signature\` (in hexadecimal). This route rejects the \`Cairn-Author\` and \`Cairn-Signature\` headers.
 
-Both kinds of batch are rejected if an object in the body repeats a field with another value.
+If an id or a version is already taken, nothing is committed, and the response lists the conflicts:
+
+\`\`\`json
+${JSON.stringify(conflictExample)}
+\`\`\`
+
+**In a batch, \`payload\` is always base64**, unlike the library's field of that name. Use \`text\` for text: a word such as
+\`paid\` is valid base64, so \`"payload":"paid"\` stores three binary bytes. Both kinds of batch are rejected if an object in the body repeats a field with another value.
 
 These commands read a transaction with its payload, and the blocks of one day. To append conditionally, see
 [Keys](../guides/keys.md).
@@ -116,6 +170,37 @@ curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:
 \`\`\`
 
 If \`next\` is not null, repeat the request with \`from\` set to that number.
+
+A page of a key's history, here for \`/v1/channels/mychannel/keys/account-7?limit=1\`, looks like this. Pass its \`next\` as \`after\`:
+
+\`\`\`json
+${JSON.stringify(historyExample)}
+\`\`\`
+
+## Follow transactions
+
+This command streams the versions of all keys that start with \`account-\`, as Server-Sent Events:
+
+\`\`\`sh
+curl -N 'http://127.0.0.1:8080/v1/channels/mychannel/transaction-events?keyPrefix=account-&from=oldest'
+\`\`\`
+
+Each event has the matching transactions of one block, which the gateway has verified. An atomic batch is never split between events.
+
+\`\`\`text
+event: transactions
+id: 1:${blockHash}
+data: ${JSON.stringify(eventExample)}
+\`\`\`
+
+To process every transaction exactly once, follow these rules, as [follow.py](../languages/follow.py) does:
+
+1. Process an event only after the empty line that ends it, and ignore lines that start with a colon. An event can be several megabytes long.
+2. Save the event's \`id\` together with your results, in one database transaction. Do so even if the event has no transactions:
+   the first event reports the starting position, and others report progress once a second while blocks are skipped.
+3. After a restart or a lost connection, send the saved id as \`Last-Event-ID\`, to any gateway. The header overrides \`from\`.
+4. Stop after an error that is not \`retryable\`, whether it is the response or an \`ended\` event. \`CHANNEL_MISMATCH\` means that the
+   channel was re-created, or that \`cairn recover\` discarded blocks that you have processed.
 
 ## Protect a body in transit
 
@@ -149,7 +234,7 @@ together with the exported data. Start the next run with \`from\` set to that nu
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?from=1'
 \`\`\`
 
-A 404 with the code \`BLOCK_NOT_FOUND\` means that there is no new block yet.
+A 404 with the code \`BLOCK_NOT_FOUND\` means that no new block arrived within \`Cairn-Wait-Ms\`.
 
 ## Generate a client
 
@@ -204,12 +289,34 @@ function routeRows(routes: readonly ShownRoute[]): string[][] {
   return [...names].map(([key, all]) => [all.join(', '), ...key.split('\n')]);
 }
 
+/** Identifies a route by the rest of its path, which keeps the table narrow. */
+const shortName = ({ method, path }: ShownRoute): string =>
+  code(
+    `${method} ${path.replace('/v1/channels/{channel}/', '…/').replace('/{channelId}/', '/…/')}`,
+  );
+
 /** Lists each parameter once, because most routes share them. */
 function parameterRows(routes: readonly ShownRoute[]): string[][] {
-  const rows = routes
-    .flatMap(({ parameters = [] }) => parameters)
-    .map((each) => [code(each.name), each.in, sentence(each.description)]);
-  return [...new Map(rows.map((row) => [row.join(), row])).values()];
+  const rows = new Map<string, ShownRoute[]>();
+  for (const route of routes) {
+    for (const each of route.parameters ?? []) {
+      const key = [code(each.name), each.in, sentence(each.description)].join('\n');
+      rows.set(key, [...(rows.get(key) ?? []), route]);
+    }
+  }
+  const ofChannels = routes.filter(({ path }) => path.includes('{channel}'));
+  return [...rows].map(([key, taking]) => {
+    const [name, place] = key.split('\n');
+    const others = ofChannels
+      .filter(
+        ({ parameters }) => !parameters?.some((it) => code(it.name) === name && it.in === place),
+      )
+      .map(shortName);
+    const except = others.length === 0 ? '' : `, except ${others.join(', ')}`;
+    const isCommon = others.length < taking.length;
+    const names = isCommon ? `All routes of a channel${except}` : taking.map(shortName).join(', ');
+    return [...key.split('\n'), names];
+  });
 }
 
 export async function httpPage(): Promise<string> {
@@ -221,6 +328,9 @@ export async function httpPage(): Promise<string> {
     ['Route', 'Description', 'Response', 'Other error statuses'],
     routeRows(routes),
   );
-  const parameters = table(['Parameter', 'Location', 'Description'], parameterRows(routes));
+  const parameters = table(
+    ['Parameter', 'Location', 'Description', 'Routes'],
+    parameterRows(routes),
+  );
   return `${note}${introduction}## Routes\n\n${answers}\n## Parameters\n\n${parameters}`;
 }

@@ -46,6 +46,7 @@ cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json
 cairn follow -c mychannel --from newest --count 1
 + cairn fetch 1 -c mychannel --json | sed 's/.*"hash":"\\([^"]*\\)".*/NUMBER=1 HASH=\\1/' > variables
 ~ cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data
+~ cairn follow -c mychannel --key-prefix account- --from oldest --json
 cairn verify -c mychannel
 + cairn submit -c mychannel 'a receipt' --json > receipt.json
 cairn verify --receipt receipt.json
@@ -56,6 +57,7 @@ curl 'http://127.0.0.1:8080/v1/channels/mychannel/transactions/payment-17?payloa
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:00Z&until=2026-12-23T00:00:00Z'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?from=1'
 ~ curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
+~ curl -N 'http://127.0.0.1:8080/v1/channels/mychannel/transaction-events?keyPrefix=account-&from=oldest'
 cairn status
 cairn status -c mychannel
 cairn status -c mychannel --json
@@ -181,6 +183,7 @@ export const elsewhere: readonly Elsewhere[] = [
   { where: 'test/cli/oidc.long.test.ts', commands: [/client_credentials/] },
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
   { where: 'test/cli/languages.long.test.ts', commands: [/languages\/(cairn|submit)/] },
+  { where: 'test/cluster/killed-consumers.long.test.ts', commands: [/languages\/follow/] },
   { where: 'test/cluster/ordered-import.long.test.ts', commands: [/ ordered-import\.long$/] },
   { where: 'test/cluster/bit-flips.long.test.ts', commands: [/^CAIRN_CAMPAIGN=full /] },
   {

@@ -1,0 +1,103 @@
+"""Copies a channel's transactions into SQLite exactly once, even if it is killed and restarted.
+
+  python3 follow.py http://127.0.0.1:8080 mychannel accounts.db account-
+
+The last argument is an optional key prefix. Each event's rows and position are saved in one
+database transaction. Set CAIRN_TOKEN if the gateway requires a token.
+"""
+import base64
+import http.client
+import json
+import os
+import random
+import sqlite3
+import sys
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+
+SCHEMA = """
+CREATE TABLE IF NOT EXISTS transactions (id TEXT PRIMARY KEY, key TEXT, version INTEGER, payload BLOB);
+CREATE TABLE IF NOT EXISTS positions (source TEXT PRIMARY KEY, event_id TEXT);
+"""
+
+
+class Rejected(Exception):
+    """The stream cannot continue, for example because the channel was re-created."""
+
+
+def raise_if_permanent(reply):
+    error = reply["error"]
+    if not error["retryable"]:
+        raise Rejected(f"{error['code']}: {error['message']}")
+
+
+def connect(url, last_event_id):
+    request = urllib.request.Request(url, headers={"Last-Event-ID": last_event_id})
+    if "CAIRN_TOKEN" in os.environ:
+        request.add_header("Authorization", f"Bearer {os.environ['CAIRN_TOKEN']}")
+    try:
+        # The gateway sends a comment every 5 seconds, so a long silence means a dead connection.
+        return urllib.request.urlopen(request, timeout=30)
+    except urllib.error.HTTPError as error:
+        # A proxy may reply instead of the gateway.
+        if error.headers.get_content_type() == "application/json":
+            raise_if_permanent({"error": {"retryable": True}, **json.load(error)})
+        raise
+
+
+def read_events(response):
+    """Yields the fields of each event. Discards an event that a lost connection cuts short."""
+    fields = {}
+    for line in response:
+        if line == b"\n":
+            yield fields
+            fields = {}
+        else:
+            name, _, value = line.decode(errors="replace").rstrip("\n").partition(": ")
+            fields[name] = value
+
+
+def follow(url, last_event_id):
+    """Yields the id and the transactions of each event, and reconnects after any outage."""
+    while True:
+        try:
+            with connect(url, last_event_id) as response:
+                for event in read_events(response):
+                    if event.get("event") == "ended":
+                        raise_if_permanent(json.loads(event["data"]))
+                    if event.get("event") == "transactions":
+                        yield event["id"], json.loads(event["data"])["transactions"]
+                        last_event_id = event["id"]
+        except (OSError, http.client.HTTPException) as error:
+            print(f"Reconnecting: {error}", file=sys.stderr)
+        time.sleep(random.uniform(0.5, 1.5))
+
+
+def main(gateway, channel, path, key_prefix=None):
+    query = {"from": "oldest"} if key_prefix is None else {"from": "oldest", "keyPrefix": key_prefix}
+    # A position is valid only for the filter with which it was reached.
+    source = f"/v1/channels/{channel}/transaction-events?{urllib.parse.urlencode(query)}"
+    database = sqlite3.connect(path)
+    database.executescript(SCHEMA)
+    saved = database.execute("SELECT event_id FROM positions WHERE source = ?", [source]).fetchone()
+    for event_id, transactions in follow(gateway + source, saved[0] if saved else ""):
+        with database:
+            for each in transactions:
+                row = [each["id"], each.get("key"), each.get("version"), base64.b64decode(each["payload"])]
+                database.execute("INSERT INTO transactions VALUES (?, ?, ?, ?)", row)
+            database.execute("REPLACE INTO positions VALUES (?, ?)", [source, event_id])
+        for each in transactions:
+            print(f"saved {each['id']} of block {each['block']}", flush=True)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (4, 5):
+        sys.exit(__doc__)
+    try:
+        main(*sys.argv[1:])
+    except Rejected as error:
+        sys.exit(f"Rejected: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)
