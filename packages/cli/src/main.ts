@@ -7,7 +7,7 @@ import { localClusterDirectory } from '@cairn/client';
 import { ForkError } from '@cairn/client/verification';
 import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
 import { type Named, type Session, show } from '@cairn/command';
-import { processTerminal, type Terminal, withoutColor } from '@cairn/command/terminal';
+import { processTerminal, type Terminal, warningLine, withoutColor } from '@cairn/command/terminal';
 import { withTypedCommands } from '@cairn/command/typed-commands';
 import { variableIn } from '@cairn/platform';
 import { describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
@@ -17,6 +17,7 @@ import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
+import { describeUnknownVariables } from './unknown-variables.ts';
 
 function namesForCompletion(
   { environment }: Terminal,
@@ -94,6 +95,9 @@ export async function run(given: readonly string[], session: Session): Promise<n
     // that variable.
     if (typeof dir === 'string' && dir !== variableIn(terminal.environment, 'CAIRN_DIR')) {
       terminal = { ...terminal, directory: dir };
+    }
+    for (const warning of describeUnknownVariables(terminal.environment)) {
+      terminal.note(warningLine(warning));
     }
     const isLongRunning = command.handlesInterrupt;
     const work = command.execute(values, { terminal, signal, isLongRunning }, typed);

@@ -1,0 +1,29 @@
+/**
+ * Detects misspelled environment variables that would silently leave a listener without HTTPS,
+ * tokens or an access log. Other unknown variables are ignored, because scripts define their own.
+ */
+import { nearestOf } from '@cairn/client';
+import { ordererSettings } from '@cairn/daemon/config';
+import { commands } from './commands/index.ts';
+
+const PROTECTIVE = /^CAIRN_(HTTP|.*(TLS|SSL|CERT))/;
+/** Kubernetes defines such variables for every Service, such as `cairn-https`. */
+const SERVICE_LINK = /_(SERVICE|PORT)(_|$)/;
+
+export function describeUnknownVariables(environment: object): string[] {
+  const names = Object.keys(environment).filter(
+    (name) => PROTECTIVE.test(name) && !SERVICE_LINK.test(name),
+  );
+  if (names.length === 0) return [];
+  const known = [
+    ...ordererSettings.map(({ variable }) => variable),
+    ...commands.flatMap(({ options }) => options.flatMap(({ variables }) => variables)),
+  ];
+  return names
+    .filter((name) => !known.includes(name))
+    .map((name) => {
+      const nearest = nearestOf(name, known);
+      const advice = nearest === null ? 'Check its spelling.' : `Did you mean ${nearest}?`;
+      return `The environment variable ${name} is unknown and has no effect. ${advice}`;
+    });
+}
