@@ -97,10 +97,16 @@ async function download(uri: string): Promise<string> {
 async function parseKeySet(text: string): Promise<JWTVerifyGetKey> {
   // Most gateways have no issuer, so jose is not loaded at startup.
   const { createLocalJWKSet } = await import('jose');
+  let keySet: JSONWebKeySet;
+  let find: JWTVerifyGetKey;
   try {
-    return createLocalJWKSet(parseEditedJson(text) as JSONWebKeySet);
+    keySet = parseEditedJson(text) as JSONWebKeySet;
+    find = createLocalJWKSet(keySet);
   } catch (error) {
     const fault = error instanceof SyntaxError ? error.message : 'has no "keys" list';
     throw new Error(`expected a JSON Web Key Set, but the content ${fault}`);
   }
+  // jose would reject such a key only when a token uses it, as if the token were invalid.
+  if (keySet.keys.every(({ d }) => d === undefined)) return find;
+  throw new Error('the key set contains a private key (field "d"). List only public keys');
 }

@@ -216,6 +216,18 @@ test('keys outlast an outage and a reload for 24 hours, and then tokens get 503'
   expect(users.failingKeyRefreshes).toBe(0);
 });
 
+test('a private key in the key set is reported at startup, and not blamed on the token', async () => {
+  const { write, usersFile } = filesWith({ issuers: [trusted] });
+  write('keys.json', { keys: [{ ...rsa.privateKey.export({ format: 'jwk' }), kid: 'rsa' }] });
+  expect(await HttpUsers.problemsOf(usersFile)).toEqual([
+    expect.stringMatching(/keys\.json: the key set contains a private key/),
+  ]);
+  const users = new HttpUsers(usersFile, { changed() {}, unusable() {}, keysUnavailable() {} });
+  expect(await users.identify(`Bearer ${await sign()}`)).toMatchObject({
+    error: { code: 'ISSUER_UNAVAILABLE' },
+  });
+});
+
 const tokenSha256 = createHash('sha256').update('secret').digest('hex');
 const web = { name: 'web', tokenSha256, maySubmit: true, channels: null };
 
