@@ -89,6 +89,16 @@ describe('cairn gateway', () => {
     );
   });
 
+  test('cairn fetch names a local author, and points to the history of a key', async () => {
+    const run = (...words: string[]) => cairnHere([...words, '--dir', cluster.directory]);
+    await run('user', 'add', 'billing');
+    await run('submit', '-c', 'mychannel', '--id', 'named@1', 'pay 5', '--author', 'billing');
+    const fetch = (id: string) => run('fetch', id, '-c', 'mychannel');
+    expect((await fetch('named@1')).stdout).toContain('(billing, signature verified)');
+    expect((await fetch('named')).stderr).toMatch(/is a key.*cairn history named -c mychannel/);
+    expect((await fetch('unnamed')).stderr).toContain('has no transaction with the id unnamed');
+  });
+
   test('retries a submission under the same id across a leader failure', async () => {
     const leader = await cluster.waitForLeader();
     const killed = cluster.kill(leader);

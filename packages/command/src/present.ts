@@ -123,10 +123,11 @@ export function transactionLine(
 export function transactionView(
   transaction: Transaction & { readonly authorVerified?: boolean },
   place: TransactionPosition,
+  authorName?: string,
 ): string {
   const { id, payload, author, authorVerified } = transaction;
   const verdict = authorVerified
-    ? '(signature verified)'
+    ? `(${authorName === undefined ? '' : `${authorName}, `}signature verified)`
     : paint('red', '(not verified: the signature is invalid)');
   const rows = [
     ['block', `${place.block}, transaction ${place.index}`],

@@ -5,8 +5,10 @@ import {
   type ChannelClient,
   type CommittedTransaction,
   jsonOfCommitted,
+  KEY_PATTERN,
   type VerifiedBlock,
 } from '@cairn/client';
+import type { ClusterDirectory } from '@cairn/cluster';
 import { defineCommand, type Result } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
 import {
@@ -19,10 +21,12 @@ import {
 } from '@cairn/command/options';
 import { blockView, transactionView } from '@cairn/command/present';
 import type { Terminal } from '@cairn/command/terminal';
+import { encodeKey } from '@cairn/ledger';
 import { writeOutput } from '@cairn/platform/files';
 import { nameSchema } from '@cairn/settings';
 import { formatCount, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
+import { userNamesByKey } from './writer.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;
 
@@ -65,6 +69,10 @@ function parseTarget({ block: given, id, orderer }: Input): Wanted {
 async function find(channel: ChannelClient, id: string): Promise<CommittedTransaction> {
   const found = await channel.lookup(id);
   if (found !== null) return found;
+  if (KEY_PATTERN.test(id) && (await channel.transaction(`${id}@1`)).state === 'committed') {
+    const command = `cairn history ${id} -c ${channel.name}`;
+    throw notFound(`${id} is a key, not a transaction id. To show its versions, run "${command}".`);
+  }
   throw notFound(
     (await channel.transaction(id)).state === 'unknown'
       ? `${channel.name} has no transaction with the id ${id}, and that is not a block name either.`
@@ -100,13 +108,29 @@ function blockOutput(found: VerifiedBlock): Output {
   };
 }
 
-function transactionOutput(channel: string, found: CommittedTransaction): Output {
+/** The name is a convenience, so a directory whose keys are unreadable must not fail the command. */
+function authorNameOf(
+  { author, authorVerified }: CommittedTransaction,
+  clusterDir: ClusterDirectory,
+) {
+  try {
+    return authorVerified ? userNamesByKey(clusterDir).get(encodeKey(author!)) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function transactionOutput(
+  channel: string,
+  found: CommittedTransaction,
+  clusterDir: ClusterDirectory,
+): Output {
   return {
     bytes: found.payload,
     certified: found.certified,
     name: `The payload of ${found.id}`,
     json: { status: 200, transaction: { channel, ...jsonOfCommitted(found) } },
-    text: () => transactionView(found, { ...found, channel }),
+    text: () => transactionView(found, { ...found, channel }, authorNameOf(found, clusterDir)),
   };
 }
 
@@ -138,7 +162,8 @@ export const fetchCommand = defineCommand({
     }
     const shown = await withConnection(input, session, async ({ client }) => {
       const channel = client.channel(input.channel);
-      if ('id' in wanted) return transactionOutput(channel.name, await find(channel, wanted.id));
+      if ('id' in wanted)
+        return transactionOutput(channel.name, await find(channel, wanted.id), session.clusterDir);
       if (orderer !== undefined) return blockOutput(await channel.blockOf(orderer, wanted.block));
       return await channel.block(wanted.block).then(blockOutput, async (error: unknown) => {
         const isMissing = error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND';

@@ -55,7 +55,7 @@ function nextPolicy(
   );
 }
 
-function namesIn(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {
+export function userNamesByKey(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {
   const names = readUsers(clusterDir).map(({ name }) => name);
   const known = names.filter((name) => existsSync(clusterDir.signingSeed(name)));
   return new Map(known.map((name) => [publicKeyOf(clusterDir.signingSeed(name)), name]));
@@ -64,7 +64,7 @@ function namesIn(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {
 function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: ClusterDirectory) {
   const writers = policies.writers?.keys ?? null;
   const accepts = dryRun ? 'would accept' : 'accepts';
-  const names = namesIn(clusterDir);
+  const names = userNamesByKey(clusterDir);
   const text =
     writers === null
       ? `${channel} ${accepts} transactions from any client.`
