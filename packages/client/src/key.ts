@@ -235,7 +235,7 @@ const READ_AND_RETRY =
 const AFTER_MISSING =
   'append requires the option after: the newest version that you have read, or 0 for a new key.';
 const ID_GIVEN =
-  'append has no option id, because the key and version determine the id. Use the eventId field of the payload.';
+  'append has no option id, because the key and version determine the id. To apply an event at most once, use update or submitAtomic with the id.';
 
 /** Converts a time to a whole number that the protocol accepts, and that selects the same blocks. */
 function blockTimeOf(time: Time | undefined): number | undefined {

@@ -46,7 +46,7 @@ export const payloadFields = {
       'has a lone surrogate, which cannot be encoded as UTF-8',
     )
     .nullish(),
-  payload: base64Schema.nullish(),
+  payload: base64Schema.nullish().describe('Binary data in base64. For text, use `text`.'),
 };
 
 type PayloadFields = z.output<z.ZodObject<typeof payloadFields>>;

@@ -89,10 +89,11 @@ export const blockRoutes: readonly Route[] = [
         'Return only blocks with a timestamp before this time, in the same format as `since`.',
       ),
       limitParameter,
+      waitParameter,
     ],
     isList: true,
     answer:
-      'The blocks, the value of `from` for the next page, and whether the range is complete. The page is empty if no block is in the time range. If block `from` does not exist yet, the response is a retryable 404.',
+      'The blocks, the value of `from` for the next page, and whether the range is complete. The page is empty if no block is in the time range. If block `from` does not exist after the wait, the response is a retryable 404.',
     content: { [contentTypes.json]: pageSchema },
     refusals: [400, 404, 409, 429, 503],
     handle: getBlocks,
@@ -112,12 +113,16 @@ function nextTurn(): Promise<void> {
   return turn;
 }
 
-async function getBlock({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
+function parseWaiting(request: RouteRequest) {
+  const { signal, timeoutMs } = request.reading;
   const waitMs = parseWaitMs(request);
+  return { signal, waitMs, timeoutMs: timeoutMs + waitMs };
+}
+
+async function getBlock({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
+  const options = parseWaiting(request);
   const selector = parseChannel(request);
   const name = parseBlockName(request.path('block'));
-  const { reading } = request;
-  const options = { signal: reading.signal, waitMs, timeoutMs: reading.timeoutMs + waitMs };
   await nextTurn();
   const found = channels.use(selector, (channel) =>
     channel.block(name, options).catch(retryIfMissing),
@@ -173,8 +178,14 @@ async function getBlocks({ channels }: RouteContext, request: RouteRequest): Pro
     throw malformed('until must not be earlier than since.');
   }
   const limit = parseLimit(request);
+  const selector = parseChannel(request);
+  if (request.header(waitParameter.name) !== undefined) {
+    // A long poll must not hold the memory that the caller's other reads need.
+    const options = parseWaiting(request);
+    await channels.use(selector, (channel) => channel.block(from, options).catch(retryIfMissing));
+  }
   await request.caller.reserveInTurn(IN_FLIGHT_BYTES);
-  const { texts, next, complete } = await channels.use(parseChannel(request), (channel) =>
+  const { texts, next, complete } = await channels.use(selector, (channel) =>
     readPageSince(channel, request, sinceMs, { from, to, untilMs, limit }),
   );
   const blocks = texts.join(',');

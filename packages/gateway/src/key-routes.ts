@@ -161,7 +161,7 @@ async function append(context: RouteContext, request: RouteRequest): Promise<Res
   const payload = await readPayload(request);
   if (idempotencyKeyOf(request) !== undefined) {
     throw badHeader(
-      'An append takes no Idempotency-Key or id, because the key and version determine the id. Use the eventId field of the payload.',
+      'An append takes no Idempotency-Key or id, because the key and version determine the id. To apply an event at most once, post it to /v1/channels/{channel}/atomic-batches together with a transaction that has the id.',
     );
   }
   const options = { ...optionsOf(request), after: parseAfter(request.query('after')) };

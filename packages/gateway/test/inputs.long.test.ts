@@ -153,3 +153,24 @@ test('a stream does not resume at a position of another ledger', async () => {
   ];
   expect(await observe(routeOf('followEvents'), input)).toMatch(/^409 .*CHANNEL_MISMATCH/);
 });
+
+test('a page waits for its first block as long as Cairn-Wait-Ms allows', async () => {
+  const from = await ledger.channel.height();
+  const poll = (waitMs: number) =>
+    observe(routeOf('getBlocks'), [
+      ['query', 'from', `${from}`],
+      ['header', 'Cairn-Wait-Ms', `${waitMs}`],
+    ]);
+  expect(await poll(0)).toMatch(/^404 .*"retryable":true/);
+  const polling = poll(10_000);
+  await expect
+    .poll(() => observed.requests.join(), { timeout: 30_000 })
+    .toContain('Wait-Ms":"10000"');
+  await ledger.channel.submit('late', { id: 'late' });
+  expect(await polling).toMatch(/^200 .*"id":"late"/);
+});
+
+test('an append with an Idempotency-Key is pointed to atomic batches', async () => {
+  const input: Input = [['header', 'Idempotency-Key', 'payment-17']];
+  expect(await observe(routeOf('appendToKey'), input)).toMatch(/^400 .*atomic-batches/);
+});

@@ -1,6 +1,14 @@
+import { createHash } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { nodeCrypto } from '@cairn/platform';
+import { temporaryFolder } from '@cairn/test/support/folder';
 import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
+import { headerNames } from '@cairn/transport';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { AccessLogFile } from '../src/access-log-file.ts';
+import { type GatewayOptions, routes } from '../src/gateway.ts';
+import { RequestRecorder } from '../src/request-recorder.ts';
 import { transactionEventSchema } from '../src/schemas.ts';
 import { serveGateway } from './support/served-gateway.ts';
 
@@ -17,9 +25,9 @@ beforeAll(async () => {
 });
 afterAll(() => ledger.close());
 
-async function serve(streamsMax = 10) {
+async function serve(options: Partial<GatewayOptions> = {}) {
   const { bus } = ledger.observe();
-  const served = await serveGateway({ bus, streamsMax });
+  const served = await serveGateway({ bus, ...options });
   onTestFinished(served.close);
   const open = (query: string, headers: Record<string, string> = {}) =>
     fetch(`${served.url}/mychannel/transaction-events?${query}`, { headers });
@@ -85,13 +93,13 @@ test.each([
   [`lastEventId=1:${'0'.repeat(64)}`, 409, 'CHANNEL_MISMATCH'],
   [`lastEventId=99:${'0'.repeat(64)}`, 409, 'CHANNEL_MISMATCH'],
 ])('%s is rejected, and uses up no stream', async (query, status, code) => {
-  const { open } = await serve(2);
+  const { open } = await serve({ streamsMax: 2 });
   expect(await (await open(query)).json()).toMatchObject({ status, error: { code } });
   expect(await read(await open(''), 1)).toHaveLength(1);
 });
 
 test('a stream counts toward the quota, and a closed stream releases its subscription', async () => {
-  const { bus, open } = await serve(2);
+  const { bus, open } = await serve({ streamsMax: 2 });
   const subscribe = bus.subscribe.bind(bus);
   const closes: (() => void)[] = [];
   bus.subscribe = (...args) => {
@@ -106,4 +114,44 @@ test('a stream counts toward the quota, and a closed stream releases its subscri
   expect(closes).not.toEqual([]);
   await vi.waitFor(() => closes.map((close) => expect(close).toHaveBeenCalled()), 10_000);
   expect(await read(await open(''), 1)).toHaveLength(1);
+});
+
+test('a stream requires access to its channel, is logged, and ends when its user is removed', async () => {
+  const folder = temporaryFolder();
+  const [usersFile, logFile] = [join(folder, 'http-users.json'), join(folder, 'access.log')];
+  const allow = (...names: string[]) => {
+    const users = names.map((name) => {
+      const tokenSha256 = createHash('sha256').update(name).digest('hex');
+      return { name, tokenSha256, maySubmit: false, channels: [name] };
+    });
+    writeFileSync(usersFile, JSON.stringify({ tokensRequired: true, users }));
+  };
+  allow('mychannel', 'other');
+  const log = { debug() {}, info() {}, error() {} };
+  const recorder = new RequestRecorder(routes, new AccessLogFile(logFile, log), true);
+  const { open } = await serve({ usersFile, recorder });
+  const openAs = (user: string) => open('', { Authorization: `Bearer ${user}` });
+  expect((await openAs('other')).status).toBe(403);
+  const response = await openAs('mychannel');
+  allow('other');
+  expect(await response.text()).toContain('event: transactions');
+  expect((await openAs('mychannel')).status).toBe(401);
+  await recorder.close();
+  const lines = readFileSync(logFile, 'utf8').trim().split('\n');
+  expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+    { user: 'other', operation: 'followTransactions', outcome: 'denied' },
+    { user: 'mychannel', channel: 'mychannel', outcome: 'served' },
+    { status: 401 },
+  ]);
+});
+
+test('the last event reports that the channel was removed', async () => {
+  const { bus, open } = await serve();
+  const publish = bus.publish.bind(bus);
+  const removed = { headers: { [headerNames.status]: '410' } };
+  bus.publish = (subject, payload, options) =>
+    subject.includes('.deliver')
+      ? publish(options!.reply!, new Uint8Array(0), removed)
+      : publish(subject, payload, options);
+  expect(await (await open('')).text()).toMatch(/event: ended\ndata: .*CHANNEL_REMOVED.*\n\n$/);
 });

@@ -1,6 +1,6 @@
 import { CairnError, isReceipt, textOf } from '@cairn/client';
 import { verifyProof } from '@cairn/client/verification';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { startTestLedger, type TestLedger } from '../src/index.ts';
 
 let ledger: TestLedger;
@@ -88,4 +88,11 @@ test('invalid options are rejected', async () => {
   await expect(startTestLedger({ channels: [] })).rejects.toThrow('one or more channel names');
   await expect(startTestLedger({ channels: ['Not Valid'] })).rejects.toThrow(/channel/);
   expect(() => ledger.injectUnknownOutcome({} as never)).toThrow('committed: true');
+});
+
+test('blocks get the time of a fake Date', async () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  vi.setSystemTime(Date.now() + 40 * 86_400_000);
+  expect((await ledger.channel.submit('next month')).timestampMs).toBe(Date.now());
 });

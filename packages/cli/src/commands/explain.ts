@@ -33,7 +33,7 @@ export const explainCommand = defineCommand({
       throw notFound(`Unknown error code ${code}. Run "cairn explain" to list all codes.`);
     }
     const row = errorRow(code);
-    const again = row.retryable ? 'a retry may succeed' : 'a retry will not help';
+    const again = row.retryable ? 'a retry may succeed' : 'not retryable unless the reply says so';
     const text = [
       `${paint('bold', code)} (status ${row.status}, ${again})`,
       withTypedCommands(terminal, `  ${row.meaning}\n  ${row.whatToDo}`),

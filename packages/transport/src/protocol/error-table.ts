@@ -143,7 +143,8 @@ const errorTable = {
   BLOCK_NOT_FOUND: {
     status: 404,
     meaning: 'The channel has no block with this number yet.',
-    whatToDo: 'Retry when the height exceeds the number, or follow the channel.',
+    whatToDo:
+      'Check the number, or follow the channel to wait for new blocks. When you request a future block over REST, the reply is marked as retryable, so that you can poll.',
   },
   NOT_CERTIFIED: {
     status: 503,
