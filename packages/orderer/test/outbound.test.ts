@@ -88,6 +88,14 @@ test('an append that is repeated for one node is sent once, directly to that nod
 test('the next entries for a member carry the commit index, so no separate notification is sent', () => {
   const { subjectsOf } = sending();
   const toSecond = to('orderer2');
-  expect(subjectsOf([withEntry], [append], [withEntry])).toEqual([toSecond, toSecond]);
+  const backToBack = [[withEntry], [append], [withEntry], [append], [withEntry]];
+  // Only the first notification is sent, because no block has followed a commit yet.
+  expect(subjectsOf(...backToBack)).toEqual([toSecond, toSecond, toSecond, toSecond]);
   expect(subjectsOf([append])).toEqual([toSecond]);
+});
+
+test('a commit notification is not held after a pause between blocks', () => {
+  const { subjectsOf } = sending();
+  subjectsOf([withEntry], [append], [withEntry], [append]);
+  expect(subjectsOf([withEntry], [append], [withEntry])).toHaveLength(3);
 });

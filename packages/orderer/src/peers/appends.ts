@@ -3,8 +3,9 @@
  * commit notifications are delayed in case they become redundant.
  *
  * After its entries commit, the leader sends an empty append that carries only the new commit
- * index. The next append to the same members carries that index too, so the notification is held
- * briefly. If transactions arrive back to back, it is never sent.
+ * index. The next append to the same members carries that index too, so while blocks follow each
+ * other back to back, the notification is held briefly, and is usually never sent. Otherwise it is
+ * sent immediately, because the consumers of a follower are waiting for it.
  */
 
 import { getOrCreate } from '@cairn/platform';
@@ -23,7 +24,7 @@ export interface Append {
 const COMMIT_DELAY_MS = 2;
 
 export class Appends {
-  readonly #clock: Pick<Clock, 'after'>;
+  readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
   readonly #publish: (appends: readonly Append[]) => void;
   #ready: Append[] = [];
   /** Held commit notifications. A timer is running whenever this is not empty. */
@@ -32,9 +33,15 @@ export class Appends {
    * Members that have been sent entries but have not been told that those entries are committed.
    */
   readonly #unaware = new WeakMap<Channel, Set<MemberId>>();
+  #committedAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether the latest entries, of any channel, followed a commit within `COMMIT_DELAY_MS`. */
+  #isBackToBack = false;
 
   /** `publish` receives the commit notifications that no later append made redundant. */
-  constructor(clock: Pick<Clock, 'after'>, publish: (appends: readonly Append[]) => void) {
+  constructor(
+    clock: Pick<Clock, 'after' | 'monotonicMs'>,
+    publish: (appends: readonly Append[]) => void,
+  ) {
     this.#clock = clock;
     this.#publish = publish;
   }
@@ -49,12 +56,18 @@ export class Appends {
       if (about === channel && members.includes(to)) members.splice(members.indexOf(to), 1);
     }
     const unaware = getOrCreate(this.#unaware, channel, () => new Set<MemberId>());
-    if (entries.length > 0) unaware.add(to);
+    const nowMs = this.#clock.monotonicMs();
     const isCommitOnly = entries.length === 0 && unaware.delete(to);
-    if (isCommitOnly && this.#commitOnly.length === 0) {
+    if (isCommitOnly) this.#committedAtMs = nowMs;
+    if (entries.length > 0) {
+      unaware.add(to);
+      this.#isBackToBack = nowMs - this.#committedAtMs < COMMIT_DELAY_MS;
+    }
+    const isHeld = isCommitOnly && this.#isBackToBack;
+    if (isHeld && this.#commitOnly.length === 0) {
       this.#clock.after(COMMIT_DELAY_MS, () => this.#publishCommitOnly());
     }
-    const appends = isCommitOnly ? this.#commitOnly : this.#ready;
+    const appends = isHeld ? this.#commitOnly : this.#ready;
     const same = appends.find(
       (each) => each.channel === channel && isSameAppend(each.message, message),
     );
