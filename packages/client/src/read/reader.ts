@@ -57,6 +57,7 @@ import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
 import { ChannelVerifier, type Verification, type VerifiedExcerpt } from './channel-verifier.ts';
 import { countDown, waitWithin } from './deadline.ts';
 import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
+import type { LiveStream } from './live-stream.ts';
 import { notServed } from './presence.ts';
 import {
   badReply,
@@ -66,7 +67,7 @@ import {
   presentInfo,
   transactionReplyIn,
 } from './replies.ts';
-import { type Check, type StreamContent, type StreamRange, streamBlocks } from './stream.ts';
+import { type Check, type StreamRange, streamBlocks } from './stream.ts';
 import { findFirstSince } from './time-range.ts';
 import { nullIfMissing } from './tree-source.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
@@ -116,11 +117,16 @@ export class ChannelReader {
   readonly #options: ReaderOptions;
   readonly #ports: AskingPorts;
   readonly #verifier: ChannelVerifier;
+  readonly #live: Readonly<Record<LiveStream['content'], LiveStream>>;
+  /** The blocks that several consumers receive, by their bytes. */
+  readonly #sharedBlocks = new WeakMap<Uint8Array, Block>();
   #identity: Pick<BlockNaming, 'channel' | 'channelId'> | null = null;
 
   constructor(options: ReaderOptions, ports: AskingPorts) {
     this.#options = options;
     this.#ports = ports;
+    const idle = { ports, subjects: options.subjects, pin: options.pin, live: null, cursors: 0 };
+    this.#live = { bytes: { ...idle, content: 'bytes' }, header: { ...idle, content: 'header' } };
     this.#verifier = new ChannelVerifier({
       ...options,
       clock: ports.clock,
@@ -330,35 +336,31 @@ export class ChannelReader {
   }
 
   stream(range: StreamRange): AsyncGenerator<VerifiedBlock, void, undefined> {
-    return this.#stream(range, 'bytes', this.#chain());
+    return this.#stream(range, this.#live.bytes, this.#chain());
   }
 
   headers(range: StreamRange): AsyncGenerator<HeaderJson, void, undefined> {
-    return this.#stream(range, 'header', this.#headerChain());
+    return this.#stream(range, this.#live.header, this.#headerChain());
   }
 
   async *#stream<T extends Pick<HeaderJson, 'kind'>>(
     range: StreamRange,
-    content: StreamContent,
+    live: LiveStream,
     check: Check<T>,
   ): AsyncGenerator<T, void, undefined> {
-    const { channel, subjects, pin } = this.#options;
     const { signal, release } = eitherSignal(this.#ports.closed, range.signal);
     try {
-      const subject = subjects.deliver(channel);
-      const info = subjects.info(channel);
-      const infoFrom = (orderer: string) => subjects.infoFrom(channel, orderer);
       const { clock } = this.#ports;
       const limits = { signal, timeoutMs: range.stallTimeoutMs ?? undefined };
-      const checkInTime: Check<T> = (bytes, at) => waitWithin(clock, limits, check(bytes, at));
+      const checkInTime: Check<T> = (...block) => waitWithin(clock, limits, check(...block));
       for await (const places of this.#resolve(range, limits)) {
-        const options = { ...range, ...places, subject, info, infoFrom, content, pin, signal };
-        for await (const block of streamBlocks(this.#ports, options, checkInTime)) {
+        const options = { ...range, ...places, signal };
+        for await (const block of streamBlocks(live, options, checkInTime)) {
           if (range.kind === undefined || block.kind === range.kind) yield block;
         }
       }
     } catch (error) {
-      if (isMismatch(error)) pin.giveUpFor(error.refusal.channelId);
+      if (isMismatch(error)) live.pin.giveUpFor(error.refusal.channelId);
       throw error;
     } finally {
       release();
@@ -445,9 +447,11 @@ export class ChannelReader {
     const verify = this.#verifier.createStreamVerifier(({ number, hash }) =>
       this.#requireNotLost(number, toHex(hash)),
     );
-    return async (bytes, number) => {
-      const block = this.#verifier.signatures.read(bytes, number);
-      return this.#toVerifiedBlock(block, await verify(block));
+    return async (bytes, number, isShared) => {
+      const block = this.#sharedBlocks.get(bytes) ?? this.#verifier.signatures.read(bytes, number);
+      if (isShared) this.#sharedBlocks.set(bytes, block);
+      const verification = await verify(block);
+      return this.#toVerifiedBlock(isShared ? copyOf(block) : block, verification);
     };
   }
 
@@ -582,6 +586,12 @@ export class ChannelReader {
     const message = `Orderer ${orderer} does not serve ${channel}, or is not running. See \`cairn status\`.`;
     return { subject, unserved: () => refusal('NOT_FOUND', { channel, message }), isNamed: true };
   }
+}
+
+/** Payloads are mutable views, so consumers must not share their bytes. */
+function copyOf(block: Block): Block {
+  const bytes = Buffer.from(block.bytes);
+  return { ...block, bytes, body: { ...block.body, bytes } };
 }
 
 function requireBytes(message: BusMessage): Uint8Array {

@@ -7,7 +7,6 @@ import { headerNames, type Refusal, subjectsOf } from '@cairn/transport';
 import { CHANNEL, type SampleChannel } from './sample-channel.ts';
 import { publishRefusal, type Stage } from './scripted-orderer.ts';
 
-const WINDOW = 16;
 const LEAVING = {
   [headerNames.status]: '503',
   [headerNames.errorCode]: '503',
@@ -39,11 +38,17 @@ export interface DeliverScript {
    * each message.
    */
   readonly batch?: number;
+  /** The limit on unacknowledged messages. The default is 16. */
+  readonly window?: number;
 }
 
 export interface DeliverLog {
   readonly starts: number[];
   unacknowledgedMax: number;
+  /** The sequence numbers of all acknowledgments. */
+  readonly acknowledged: number[];
+  /** Counts the open streams. A heartbeat closes a stream whose reader has gone. */
+  open(): number;
   /** Sends the blocks that were added since the last call. */
   announce(): void;
 }
@@ -51,13 +56,21 @@ export interface DeliverLog {
 export function serveDeliver(
   world: Stage,
   channel: Pick<SampleChannel, 'blocks'>,
-  { fate = () => 'send', tamper = ({ bytes }) => bytes, batch = 1 }: DeliverScript = {},
+  {
+    fate = () => 'send',
+    tamper = ({ bytes }) => bytes,
+    batch = 1,
+    window = 16,
+  }: DeliverScript = {},
 ): DeliverLog {
   const { ordererBus, time } = world;
   const announces: (() => void)[] = [];
+  const areOpen: (() => boolean)[] = [];
   const log: DeliverLog = {
     starts: [],
     unacknowledgedMax: 0,
+    acknowledged: [],
+    open: () => areOpen.filter((isOpen) => isOpen()).length,
     announce: () => {
       for (const send of announces) send();
     },
@@ -102,26 +115,28 @@ export function serveDeliver(
       }
     };
     const send = () => {
-      while (open && sequence - acknowledged < WINDOW && next < channel.blocks.length) {
+      while (open && sequence - acknowledged < window && next < channel.blocks.length) {
         if (stop !== undefined && next > stop) break;
         step(channel.blocks[next]!, fate(next, stream));
         next = Math.min(next + batch, channel.blocks.length);
       }
-      if (open && stop !== undefined && next > stop && sequence - acknowledged < WINDOW) end();
+      if (open && stop !== undefined && next > stop && sequence - acknowledged < window) end();
     };
     const beat = () => {
       if (!open) return;
-      if (sequence - acknowledged < WINDOW)
+      if (sequence - acknowledged < window)
         publish(new Uint8Array(0), { [headerNames.status]: '100' });
       time.after(2_000, beat);
     };
     ordererBus.subscribe(`${inbox}.*`, (message) => {
       const { subject } = message;
       if (message.header(headerNames.status) === '503') open = false;
-      acknowledged = Math.max(acknowledged, Number(subject.slice(subject.lastIndexOf('.') + 1)));
+      log.acknowledged.push(Number(subject.slice(subject.lastIndexOf('.') + 1)));
+      acknowledged = Math.max(acknowledged, log.acknowledged.at(-1)!);
       send();
     });
     announces.push(send);
+    areOpen.push(() => open);
     time.after(2_000, beat);
     send();
   });
