@@ -2,14 +2,31 @@
  * Server-Sent Events. The body is pull-based, so a slow client applies backpressure. Keep-alive
  * comments are sent between events to detect closed connections, and the response headers disable
  * proxy buffering.
+ *
+ * An orderer may share this event loop, so the streams of a process take turns to write, and each
+ * write carries all the events that are ready.
  */
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { respond } from '@cairn/http';
-import { type HeaderJson, utf8 } from '@cairn/ledger';
-import { CairnError, type ErrorCode } from '@cairn/transport';
 
 /** Clients may assume that a connection is dead if it is silent for longer than this. */
 const COMMENT_EVERY_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
+/** No further event is added to a write of this size. */
+const CHUNK_CHARACTERS_MAX = 64 * 1024;
+/** Limits all streams together to 4,000 writes per second. */
+const WRITE_INTERVAL_MS = 0.25;
+/** Unused turns of this period can be taken at once, so that a few streams never wait. */
+const BURST_MS = 4;
+
+let lastTurnMs = 0;
+
+/** Reserves the next turn to write, and returns the time until then. */
+function reserveTurn(): number {
+  const nowMs = performance.now();
+  lastTurnMs = Math.max(lastTurnMs + WRITE_INTERVAL_MS, nowMs - BURST_MS);
+  return lastTurnMs - nowMs;
+}
 
 /**
  * Streams `events`. Calls `ended` when they finish or fail, or when the client disconnects.
@@ -22,33 +39,39 @@ export function eventStreamResponse(
 ): Response {
   const preamble = `retry: ${RECONNECT_AFTER_MS}\n${startId === null ? '' : `id: ${startId}\n`}\n`;
   let coming: Promise<IteratorResult<string>> | null = null;
+  /** Returns the next event, or null if `limit` resolves first. */
+  const nextBefore = async (limit: Promise<null>) => {
+    // An error ends the body, and the client reconnects with Last-Event-ID.
+    coming ??= events.next().catch(() => endOfEvents);
+    const step = await Promise.race([coming, limit]);
+    if (step !== null) coming = null;
+    return step;
+  };
   const body = new ReadableStream<Uint8Array>(
     {
-      start: (controller) => controller.enqueue(utf8(preamble)),
+      start: (controller) => controller.enqueue(Buffer.from(preamble)),
       pull: async (controller) => {
-        // An error ends the body, and the client reconnects with Last-Event-ID.
-        coming ??= events.next().catch(() => endOfEvents);
         let timer: NodeJS.Timeout | undefined;
         const silence = new Promise<null>((resolve) => {
-          timer = setTimeout(() => resolve(null), COMMENT_EVERY_MS);
+          timer = setTimeout(resolve, COMMENT_EVERY_MS, null);
         });
-        const step = await Promise.race([coming, silence]);
+        let step = await nextBefore(silence);
         clearTimeout(timer);
-        if (step === null) {
-          controller.enqueue(utf8(': nothing new\n\n'));
-          return;
+        let chunk = step === null ? ': nothing new\n\n' : '';
+        const waitMs = reserveTurn();
+        if (waitMs > 0) await sleep(Math.ceil(waitMs));
+        for (const turnEnd = setImmediate(null); step !== null && step.done !== true; ) {
+          chunk += step.value;
+          step = chunk.length < CHUNK_CHARACTERS_MAX ? await nextBefore(turnEnd) : null;
         }
-        coming = null;
-        if (step.done !== true) {
-          controller.enqueue(utf8(step.value));
-          return;
-        }
+        if (chunk !== '') controller.enqueue(Buffer.from(chunk));
+        if (step === null) return;
         controller.close();
         ended();
       },
       cancel: ended,
     },
-    { highWaterMark: 1 },
+    { highWaterMark: 0 },
   );
   return respond(body, { ...eventFields, 'X-Accel-Buffering': 'no' });
 }
@@ -69,36 +92,6 @@ export interface EventPosition {
   /** The ledger that the block number refers to, or null for the current ledger of that name. */
   readonly channelId: string | null;
 }
-
-/**
- * Yields a `block` event for each block after `before`. The event id is the block number, and the
- * data is the block's JSON without transactions.
- *
- * If the channel is removed or replaced, the last event is `ended`, with the error as its data. Its
- * id includes the channel id, so a client that reconnects automatically is rejected instead of
- * resuming in a different ledger.
- */
-export async function* blockEvents(
-  headers: AsyncIterable<HeaderJson>,
-  before: EventPosition,
-): AsyncGenerator<string> {
-  let { number } = before;
-  try {
-    for await (const block of headers) {
-      ({ number } = block);
-      yield blockEvent(block);
-    }
-  } catch (error) {
-    const hasEnded = error instanceof CairnError && endings.includes(error.code);
-    if (!hasEnded) throw error;
-    yield eventText('ended', error.refusal, `${number}@${before.channelId}`);
-  }
-}
-
-export const blockEvent = (block: HeaderJson): string =>
-  eventText('block', { status: 200, block }, `${block.number}`);
-
-const endings: readonly ErrorCode[] = ['CHANNEL_MISMATCH', 'CHANNEL_REMOVED'];
 
 /** Parses an event id. Returns null if the text is not a valid event id. */
 export function parseEventId(text: string): EventPosition | null {

@@ -4,10 +4,9 @@ import type { ChannelClient } from '@cairn/client';
 import { throttled } from '@cairn/http';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
+import { blockEvent, blockEvents } from './block-events.ts';
 import type { ChannelSelector } from './channels.ts';
 import {
-  blockEvent,
-  blockEvents,
   type EventPosition,
   eventStreamResponse,
   eventsResponse,
@@ -130,18 +129,19 @@ function stream(
   const { seen, selector } = parseResumePoint(request);
   return admitStream(context, request, async (signal, end) => {
     const { reading } = request;
-    const { channel, last } = await context.channels.use(selector, async (channel) => {
-      if (seen === null) return { channel, last: (await heightOf(channel, request)) - 1 };
+    const { channel, ...start } = await context.channels.use(selector, async (channel) => {
+      if (seen === null) {
+        const height = await heightOf(channel, request);
+        return { channel, last: height - 1, height };
+      }
       // EventSource stops reconnecting after an error status, so resume even without a leader.
       const { leader, height } = await channel.info(reading);
       if (leader !== null && seen.number >= height)
         await channel.requireBlock(seen.number, reading);
-      return { channel, last: seen.number };
+      return { channel, last: seen.number, height };
     });
-    const headers = channel.followHeaders({ from: last + 1, signal });
-    const blocks = blockEvents(headers, { number: last, channelId: channel.channelId });
-    const startId = seen === null ? last : null;
-    return eventStreamResponse(eventsOf(channel, blocks, signal), startId, end);
+    const events = eventsOf(channel, blockEvents(channel, start, signal), signal);
+    return eventStreamResponse(events, seen === null ? start.last : null, end);
   });
 }
 
