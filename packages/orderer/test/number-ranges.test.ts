@@ -1,6 +1,6 @@
 import { seededBelow } from '@cairn/test/support/bit-flips';
 import { expect, test } from 'vitest';
-import { NumberRanges } from '../src/repair/number-ranges.ts';
+import { NumberRanges } from '../src/blocks/number-ranges.ts';
 
 test('ranges hold exactly the numbers that were added and not deleted', () => {
   const below = seededBelow(1);

@@ -39,9 +39,10 @@ import {
   toIndex,
 } from '@cairn/raft';
 import type { ChannelStore, StoredEntry } from '@cairn/store';
+import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import { assert } from '../errors.ts';
 import type { VerifyReason } from '../telemetry.ts';
-import { type PrunedBlocks, prunedBlockIn } from './pruned-blocks.ts';
+import { prunedBlockIn } from './damage.ts';
 
 export interface LogPoint {
   readonly index: Index;
@@ -372,7 +373,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface LogSources {
   readonly log: ChainLog;
   readonly store: ChannelStore;
-  readonly fetcher: Pick<PrunedBlocks, 'find'>;
+  readonly fetcher: Pick<BlockFetcher, 'find'>;
   /** Called for each damaged entry that a member needs. */
   unreadable(error: unknown): void;
   /** Called for each pruned block that must be fetched before it can be sent to a member. */

@@ -19,12 +19,13 @@ import {
 } from '@cairn/ledger';
 import { type Index, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
+import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import { assert } from '../errors.ts';
 import type { ChainLog, LogPoint } from './chain-log.ts';
-import { type DamageReports, damageIn, decodeStored } from './damage.ts';
+import { damageIn, decodeStored, unlessDamaged } from './damage.ts';
 import type { IndexBacklog } from './index-backlog.ts';
+import type { KnownDamage } from './known-damage.ts';
 import type { KnownNodes } from './known-nodes.ts';
-import type { PrunedBlocks } from './pruned-blocks.ts';
 import type { TransactionIds } from './transaction-ids.ts';
 
 /** This orderer's copy of a channel's chain: on disk, in the log and in memory. */
@@ -36,8 +37,8 @@ export interface ChainRecord {
   readonly nodes: KnownNodes;
   readonly ids: TransactionIds;
   readonly backlog: IndexBacklog;
-  readonly damage: DamageReports;
-  readonly fetcher: PrunedBlocks;
+  readonly damage: KnownDamage;
+  readonly fetcher: BlockFetcher;
   /** The configurations that were committed when the channel was opened, oldest first. */
   readonly configs: readonly ConfigAt[];
 }
@@ -161,12 +162,7 @@ export class ChannelBlocks {
    */
   heightHeldBy(match: number): number {
     const { log, damage } = this.#chain;
-    try {
-      return this.heightAt(toIndex(match), log.base);
-    } catch (error) {
-      if (damage.note(error) === null) throw error;
-      return 0;
-    }
+    return unlessDamaged(() => this.heightAt(toIndex(match), log.base), damage) ?? 0;
   }
 
   /**

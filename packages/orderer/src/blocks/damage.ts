@@ -1,19 +1,34 @@
-/** Recognizes the errors that damaged records cause. `repair/` tracks and repairs the records. */
+/** Recognizes the errors that damaged and pruned records cause. `repair/` repairs the records. */
 import { type Block, type Crypto, decodeBlock, LedgerError } from '@cairn/ledger';
 import { type ChannelPlace, damagedRecord, StoreError } from '@cairn/store';
 
-/** Where a reader reports the damage that it finds. */
-export interface DamageReports {
-  /** The number of damaged records that have been found and not yet repaired. */
-  readonly count: number;
-  /** Records the damage and returns its description, or null for any other kind of error. */
-  note(error: unknown): string | null;
+/** Returns the block number if the error reports a pruned block, or null otherwise. */
+export function prunedBlockIn(error: unknown): number | null {
+  const isPruned = error instanceof StoreError && error.code === 'BLOCK_ELSEWHERE';
+  return isPruned ? (error.details.number ?? null) : null;
 }
 
 /** Returns the error if it reports damaged data, or null otherwise. */
 export function damageIn(error: unknown): StoreError | null {
   if (!(error instanceof StoreError)) return null;
   return error.code === 'RECORD_DAMAGED' || error.code === 'DATA_FILE_DAMAGED' ? error : null;
+}
+
+/**
+ * Returns the result of `read`, or null if a record that it needs is damaged. The damage is recorded
+ * in `damage`, if that is given. Any other error is rethrown.
+ */
+export function unlessDamaged<Result>(
+  read: () => Result,
+  damage?: { note(error: unknown): void },
+): Result | null {
+  try {
+    return read();
+  } catch (error) {
+    if (damageIn(error) === null) throw error;
+    damage?.note(error);
+    return null;
+  }
 }
 
 /** Decodes a stored block that passed its checksum. Throws `RECORD_DAMAGED` if it is malformed. */

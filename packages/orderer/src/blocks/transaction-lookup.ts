@@ -13,7 +13,7 @@ import type { Index, Term } from '@cairn/raft';
 import type { IndexStatistics } from '@cairn/store';
 import { assert } from '../errors.ts';
 import type { ChainRecord, ChannelBlocks } from './channel-blocks.ts';
-import { damageIn } from './damage.ts';
+import { unlessDamaged } from './damage.ts';
 import { type LeafMark, leafMarkIn } from './leaf-mark.ts';
 
 const HEADS_KEPT = 256;
@@ -120,12 +120,7 @@ export class TransactionLookup {
 
   #timestampOf(number: number): number {
     if (this.#chain.store.isPruned(number)) return 0;
-    try {
-      return this.#blocks.headOf(number).header.timestampMs;
-    } catch (error) {
-      if (damageIn(error) === null) throw error;
-      return 0;
-    }
+    return unlessDamaged(() => this.#blocks.headOf(number).header.timestampMs) ?? 0;
   }
 }
 

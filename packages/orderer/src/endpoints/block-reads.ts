@@ -19,8 +19,7 @@
 import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
 import type { FetchFailure } from '../archive/block-fetcher.ts';
-import { damageIn } from '../blocks/damage.ts';
-import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
+import { damageIn, prunedBlockIn } from '../blocks/damage.ts';
 import type { ChannelServices, EndpointContext, PendingRead, Reader } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 

@@ -14,6 +14,7 @@
  * a reader failed to find is checked immediately. An archive's checkpoint is read every minute for
  * as long as the archive might have received new blocks.
  */
+
 import {
   type Checkpoint,
   equalBytes,
@@ -25,6 +26,7 @@ import {
 import { clauseOf, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
 import { archivedFileOf, isLack, isOfFile, isUnproved, newQuestion } from '../archive/archives.ts';
+import { unlessDamaged } from '../blocks/damage.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { ArchiveAnswer, ArchiveSettings, Random } from '../ports.ts';
 import type { Logger } from '../telemetry.ts';
@@ -296,13 +298,8 @@ export class ChannelPruner {
     const { certification, damage } = this.#channel;
     const { height, tree } = certification;
     if (size > height || !tree.isStored) return false;
-    try {
-      return !equalBytes(tree.storedRootAt(size), root);
-    } catch (error) {
-      // Nothing is pruned until the hashes are repaired.
-      if (damage.note(error) === null) throw error;
-      return false;
-    }
+    // If the hashes are damaged, nothing is pruned until they are repaired.
+    return unlessDamaged(() => !equalBytes(tree.storedRootAt(size), root), damage) ?? false;
   }
 
   /**
@@ -334,14 +331,10 @@ export class ChannelPruner {
   #isBlock(number: number, bytes: Uint8Array): boolean {
     const { blocks, damage } = this.#channel;
     if (this.#store.isPruned(number)) return blocks.isBlock(number, bytes);
-    try {
-      // A byte-by-byte loop such as `equalBytes` is thirty times slower.
-      return Buffer.compare(blocks.bytesOf(number), bytes) === 0;
-    } catch (error) {
-      // Pruning waits until the block is repaired.
-      if (damage.note(error) === null) throw error;
-      return blocks.isBlock(number, bytes);
-    }
+    // If the local copy is damaged, pruning waits until it is repaired.
+    const local = unlessDamaged(() => blocks.bytesOf(number), damage);
+    // A byte-by-byte loop such as `equalBytes` is thirty times slower.
+    return local === null ? blocks.isBlock(number, bytes) : Buffer.compare(local, bytes) === 0;
   }
 
   /** Records the outcome of a read that started at block `from`. */

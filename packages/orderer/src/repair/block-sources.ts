@@ -1,7 +1,7 @@
 /** The places that can supply a copy of a damaged block: members, archives and this disk. */
 import { decodeBlock, LedgerError, toHex } from '@cairn/ledger';
 import { isOfFile } from '../archive/archives.ts';
-import type { RepairedChannel } from './repaired-channel.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 const ARCHIVE_READ_BYTES = 64 * 1024;
 
@@ -15,7 +15,7 @@ export interface BlockSource {
   fetchTile?(path: `tile/${string}`, done: (tile: Uint8Array | null) => void): void;
 }
 
-export function sourcesOf(channel: RepairedChannel): BlockSource[] {
+export function sourcesOf(channel: ChannelRecord): BlockSource[] {
   const others = channel.log.config.members.filter(
     ({ name }) => name !== channel.orderer.ordererName,
   );
@@ -24,7 +24,7 @@ export function sourcesOf(channel: RepairedChannel): BlockSource[] {
 }
 
 /** A block whose checksum record is damaged may itself be intact, and be the only copy. */
-const localSource = ({ store }: RepairedChannel): BlockSource => ({
+const localSource = ({ store }: ChannelRecord): BlockSource => ({
   name: 'this disk',
   fetch(numbers, done) {
     const copies = new Map<number, Uint8Array>();
@@ -36,7 +36,7 @@ const localSource = ({ store }: RepairedChannel): BlockSource => ({
   },
 });
 
-const memberSource = ({ link }: RepairedChannel, name: string): BlockSource => ({
+const memberSource = ({ link }: ChannelRecord, name: string): BlockSource => ({
   name,
   fetchTile: (path, done) => link.fetchBlock(name, path, ({ bytes }) => done(bytes)),
   fetch(numbers, done) {
@@ -52,7 +52,7 @@ const memberSource = ({ link }: RepairedChannel, name: string): BlockSource => (
   },
 });
 
-function archiveSource({ host, crypto, blocks, channelId }: RepairedChannel): BlockSource {
+function archiveSource({ host, crypto, blocks, channelId }: ChannelRecord): BlockSource {
   const wanted = {
     channelId: toHex(channelId),
     bytesMax: ARCHIVE_READ_BYTES,

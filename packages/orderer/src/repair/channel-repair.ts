@@ -15,15 +15,15 @@
  */
 import { ID_INDEX, SCRUB_PARTS, SCRUB_START, type ScrubPosition } from '@cairn/store';
 import { STEP_MS } from '../resources/background-work.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { IndexRebuild } from './index-rebuild.ts';
 import { RepairPass } from './repair-pass.ts';
-import type { RepairedChannel } from './repaired-channel.ts';
 
 const RETRY_MS = 10_000;
 const STORE_POSITION_MS = 10_000;
 
 export class ChannelRepair {
-  readonly #channel: RepairedChannel;
+  readonly #channel: ChannelRecord;
   readonly #indexRebuild: IndexRebuild;
   /** The position in the mark on disk, or null if there is no mark. */
   #mark: ScrubPosition | null;
@@ -38,7 +38,7 @@ export class ChannelRepair {
   /** Whether damage was found since the latest pass started, which that pass may have missed. */
   #hasNewDamage = false;
 
-  constructor(channel: RepairedChannel) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
     this.#indexRebuild = new IndexRebuild(channel);
     this.#mark = channel.store.unverified;

@@ -7,9 +7,9 @@
  */
 import { leavesOf } from '@cairn/ledger';
 import type { IndexBatch, IndexSource } from '@cairn/store';
-import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
+import { prunedBlockIn } from '../blocks/damage.ts';
 import { STEP_MS } from '../resources/background-work.ts';
-import type { RepairedChannel } from './repaired-channel.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 
 const BATCH_IDS = 5_000;
 const BATCH_BYTES = 8 * 1024 * 1024;
@@ -20,13 +20,13 @@ const LOG_EVERY_MS = 30_000;
 const emptyBatch = () => ({ sources: [] as IndexSource[], blocks: 0, ids: 0, bytes: 0 });
 
 export class IndexRebuild {
-  readonly #channel: RepairedChannel;
+  readonly #channel: ChannelRecord;
   #batch = emptyBatch();
   #isRunning = false;
   #waitingFor: string | null = null;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(channel: RepairedChannel) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
   }
 

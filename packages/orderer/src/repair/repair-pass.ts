@@ -23,11 +23,11 @@ import {
   tilePath,
 } from '@cairn/ledger';
 import { toIndex } from '@cairn/raft';
-import { damageIn, decodeStored } from '../blocks/damage.ts';
+import { decodeStored, unlessDamaged } from '../blocks/damage.ts';
+import { describeBlocks } from '../blocks/known-damage.ts';
+import type { NumberRange } from '../blocks/number-ranges.ts';
+import type { ChannelRecord } from '../state/channel-record.ts';
 import { type BlockSource, type Copies, sourcesOf } from './block-sources.ts';
-import { describeBlocks } from './known-damage.ts';
-import type { NumberRange } from './number-ranges.ts';
-import type { RepairedChannel } from './repaired-channel.ts';
 
 const BATCH_BLOCKS_MAX = 32;
 /** The number of blocks in a batch adapts to this size. */
@@ -60,7 +60,7 @@ const descending = ({ first, last }: NumberRange, countMax: number): number[] =>
 
 export class RepairPass {
   hasRepaired = false;
-  readonly #channel: RepairedChannel;
+  readonly #channel: ChannelRecord;
   /** The latest useful source comes first. A source that does not respond is not asked again. */
   #sources: readonly BlockSource[];
   /** The blocks from this number on have had their turn. */
@@ -69,7 +69,7 @@ export class RepairPass {
   /** The subtree that was requested last. It has no hashes if no member supplied them. */
   #tile = { index: -1, hashes: [] as readonly Uint8Array[] };
 
-  constructor(channel: RepairedChannel) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
     this.#sources = sourcesOf(channel);
     this.#end = channel.store.committed + 1;
@@ -130,26 +130,20 @@ export class RepairPass {
 
   #isIntact(number: number): boolean {
     const { crypto, store } = this.#channel;
-    try {
+    const check = (): true => {
       store.checkBlock(number);
       if (!store.isPruned(number)) decodeStored(crypto, store, number, store.block(number)!);
       return true;
-    } catch (error) {
-      if (damageIn(error) === null) throw error;
-      return false;
-    }
+    };
+    return unlessDamaged(check) ?? false;
   }
 
   /** Returns the hash that a block must have, or null if it is unknown. */
   #hashOf(number: number): Hash | null {
     const { log, damage, blocks, store } = this.#channel;
     if (number === log.base.state.number) return log.base.state.hash;
-    try {
-      const hash = blocks.hashNamedAfter(number);
-      if (hash !== null) return hash;
-    } catch (error) {
-      if (damage.note(error) === null) throw error;
-    }
+    const hash = unlessDamaged(() => blocks.hashNamedAfter(number), damage);
+    if (hash !== null) return hash;
     const [stored] = store.tree.hashes(number, number + 1);
     const fetched = this.#tile.hashes[number - this.#tile.index * TILE_WIDTH];
     return (stored ?? fetched ?? null) as Hash | null;

@@ -3,13 +3,13 @@
  * record is read once a day, a few per tick.
  */
 import type { ScrubPosition, ScrubStep, Store } from '@cairn/store';
-import type { DamageReports } from '../blocks/damage.ts';
+import type { KnownDamage } from '../blocks/known-damage.ts';
 import type { Ports } from '../ports.ts';
 import type { DiskReserve } from '../resources/disk-reserve.ts';
 
 interface Channel {
   readonly name: string;
-  readonly damage: DamageReports;
+  readonly damage: Pick<KnownDamage, 'note'>;
   scrub(from?: ScrubPosition): Generator<ScrubStep, void>;
 }
 

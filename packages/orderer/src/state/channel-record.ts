@@ -8,14 +8,12 @@
 
 import type { Block, ChannelConfig } from '@cairn/ledger';
 import { type MemberId, toMemberId } from '@cairn/raft';
-import type { BlockFetcher } from '../archive/block-fetcher.ts';
 import type { AuthorSignatures } from '../blocks/author-signatures.ts';
 import type { ChainRecord } from '../blocks/channel-blocks.ts';
 import type { KeyVersions } from '../blocks/key-versions.ts';
 import type { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import type { Random } from '../ports.ts';
-import type { KnownDamage } from '../repair/known-damage.ts';
 import type { ChannelCounters } from '../telemetry.ts';
 import type { LeaderStatus } from './leader-status.ts';
 import type { ChannelHost } from './orderer-services.ts';
@@ -46,8 +44,6 @@ export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly leader: LeaderStatus;
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
-  readonly fetcher: BlockFetcher;
-  readonly damage: KnownDamage;
   readonly visible: VisibleBlocks;
   readonly quorumChecks: QuorumChecks;
   readonly authors: AuthorSignatures;

@@ -5,7 +5,7 @@
  * needs the record. A record is forgotten only when it has been repaired.
  */
 import { ID_INDEX } from '@cairn/store';
-import { type DamageReports, damageIn } from '../blocks/damage.ts';
+import { damageIn } from './damage.ts';
 import { type NumberRange, NumberRanges } from './number-ranges.ts';
 
 /** A record is logged only while fewer than this many are damaged, so a gap cannot flood the log. */
@@ -18,7 +18,7 @@ export const describeBlocks = (range: NumberRange): string => describe('block', 
 const describe = (one: string, many: string, { first, last }: NumberRange): string =>
   first === last ? `${one} ${first}` : `${many} ${first} to ${last}`;
 
-export class KnownDamage implements DamageReports {
+export class KnownDamage {
   readonly blocks = new NumberRanges();
   readonly entries = new NumberRanges();
   /** True while every record is being checked, so more damage may be found. */
@@ -33,10 +33,12 @@ export class KnownDamage implements DamageReports {
     this.#found = found;
   }
 
+  /** The number of damaged records that have been found and not yet repaired. */
   get count(): number {
     return this.blocks.count + this.entries.count + this.#others.size;
   }
 
+  /** Records the damage and returns its description, or null for any other kind of error. */
   note(error: unknown): string | null {
     const damage = damageIn(error);
     if (damage === null) return null;
