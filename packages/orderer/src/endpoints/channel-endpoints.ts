@@ -16,19 +16,17 @@
 import { CONFIG_BYTES_MAX } from '@cairn/ledger';
 import {
   channelMismatch,
-  EVERY_USER,
   findIgnoredHeader,
   headerNames,
   type ServiceEndpoint,
   type ServiceRequest,
   type Subjects,
   type Subscription,
-  subjectsOf,
 } from '@cairn/transport';
 import { countReason } from '../telemetry.ts';
 import { answerOrFetch } from './block-reads.ts';
 import { handleConfigure } from './configure.ts';
-import { type ChannelServices, type EndpointContext, senderOf } from './context.ts';
+import { type ChannelServices, type EndpointContext, forAllSenders, senderOf } from './context.ts';
 import { DeliverEndpoint } from './deliver.ts';
 import { handleFetch } from './fetch.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
@@ -59,11 +57,8 @@ export class ChannelEndpoints {
 
   constructor(services: ChannelServices) {
     const reads = new LinearizableReads(services);
-    const askLeader: EndpointContext['askLeader'] = (request, user, done) =>
-      reads.ask(request, user, done);
-    const context = { ...services, askLeader };
-    this.#context = context;
-    this.#deliver = new DeliverEndpoint(context);
+    this.#context = { ...services, askLeader: reads.ask.bind(reads) };
+    this.#deliver = new DeliverEndpoint(this.#context);
     this.#isShared = this.#shouldShare;
     this.#readers = this.#serveReaders();
   }
@@ -190,25 +185,16 @@ export class ChannelEndpoints {
     ];
   }
 
-  /**
-   * Registers each endpoint twice: once for subjects without a user token and once for per-user
-   * subjects.
-   */
   #serve(
     description: string,
     endpointsOn: (subjects: Subjects) => readonly ServiceEndpoint[],
   ): Subscription {
     const { bus, channel, ordererName: orderer, subjects, version } = this.#context;
-    const ofUsers = endpointsOn(subjectsOf(subjects.prefix, EVERY_USER));
-    const endpoints = [
-      ...endpointsOn(subjects),
-      ...ofUsers.map((endpoint) => ({ ...endpoint, name: `${endpoint.name}-user` })),
-    ];
     return bus.serve({
       version,
       description,
       metadata: { channel: channel.name, orderer },
-      endpoints: endpoints.map((endpoint) => ({
+      endpoints: forAllSenders(subjects, endpointsOn).map((endpoint) => ({
         ...endpoint,
         handle: (request) => this.#receive(request, endpoint.handle),
       })),

@@ -2,11 +2,14 @@
 import {
   type Bus,
   type DiskOutlook,
+  EVERY_USER,
   type InfoReply,
   type NetworkView,
+  type ServiceEndpoint,
   type ServiceRequest,
   type SoftQuota,
   type Subjects,
+  subjectsOf,
   UNNAMED_USER,
   userIn,
 } from '@cairn/transport';
@@ -98,4 +101,16 @@ export interface PendingRead extends Reader {
  */
 export function senderOf({ subject }: ServiceRequest): string {
   return userIn(subject) ?? UNNAMED_USER;
+}
+
+/** Lists each endpoint twice: for subjects without a user token, and for per-user subjects. */
+export function forAllSenders(
+  subjects: Subjects,
+  endpointsOn: (subjects: Subjects) => readonly ServiceEndpoint[],
+): ServiceEndpoint[] {
+  const ofUsers = endpointsOn(subjectsOf(subjects.prefix, EVERY_USER));
+  return [
+    ...endpointsOn(subjects),
+    ...ofUsers.map((each) => ({ ...each, name: `${each.name}-user` })),
+  ];
 }

@@ -28,31 +28,26 @@ import {
   type BackupReply,
   type DrainReply,
   type ErrorCode,
-  EVERY_USER,
   headerNames,
   jsonIn,
   type RecoverReply,
   type ServiceEndpoint,
   type ServiceRequest,
   type Subscription,
-  subjectsOf,
 } from '@cairn/transport';
 import { z } from 'zod';
 import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
-import { recover, type Survivor } from '../joining/recovery.ts';
+import { recover } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
+import { forAllSenders } from './context.ts';
 import type { Operators } from './operators.ts';
 import { respondRefusal } from './replies.ts';
 
 export type BackupOutcome = { readonly path: string } | { readonly fault: string };
 
 interface AdminContext {
-  readonly orderer: Pick<
-    OrdererRecord,
-    'ordererName' | 'site' | 'version' | 'subjects' | 'ports' | 'bootstrap'
-  > &
-    Survivor;
+  readonly orderer: OrdererRecord;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
   /** Copies the data directory. Undefined if backups are not supported. */
@@ -144,6 +139,7 @@ export function serveOrderer(admin: AdminContext): Subscription {
     }),
     payloadBytesMax: JOIN_BYTES_MAX,
   });
+  const answerInfo = (request: ServiceRequest) => handleInfo(admin, request);
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
   return ports.bus.serve({
@@ -169,11 +165,9 @@ export function serveOrderer(admin: AdminContext): Subscription {
         if (code === null) respond(request, { status: 200, orderer, ...body });
         else refuse(request, code);
       }),
-      ...[subjects, subjectsOf(subjects.prefix, EVERY_USER)].map((asked, at) => ({
-        name: at === 0 ? 'info-any' : 'info-any-user',
-        subject: asked.infoFrom('*', orderer),
-        handle: (request: ServiceRequest) => handleInfo(admin, request),
-      })),
+      ...forAllSenders(subjects, (asked) => [
+        { name: 'info-any', subject: asked.infoFrom('*', orderer), handle: answerInfo },
+      ]),
     ],
   });
 }

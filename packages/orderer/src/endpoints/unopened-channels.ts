@@ -9,17 +9,13 @@
  * unknown name is also reported as damaged. Otherwise, an administrator could create the channel a
  * second time.
  */
+
 import { toHex, utf8 } from '@cairn/ledger';
 import type { ChannelPlace } from '@cairn/store';
-import {
-  EVERY_USER,
-  type InfoReply,
-  type ServiceRequest,
-  type Subscription,
-  subjectsOf,
-} from '@cairn/transport';
+import type { InfoReply, ServiceRequest, Subscription } from '@cairn/transport';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { type ChannelProblem, problemOf } from '../state/problem.ts';
+import { forAllSenders } from './context.ts';
 import { respondRefusal } from './replies.ts';
 
 type OrdererFields = Pick<
@@ -65,15 +61,11 @@ export class UnopenedChannels {
     const identity = { channel: name, channelId: toHex(place.channelId) };
     const handle = (request: ServiceRequest): void =>
       respondRefusal(request, identity, 'DATA_DAMAGED', { message: problem.message });
-    const senders = [subjects, subjectsOf(subjects.prefix, EVERY_USER)];
-    const endpoints = senders.flatMap((asked, at) => {
-      const end = at === 0 ? '' : '-user';
-      return [
-        { name: `fetch-here${end}`, subject: asked.fetchFrom(name, orderer), handle },
-        { name: `submit-here${end}`, subject: asked.submitTo(name, orderer), handle },
-        { name: `batch-here${end}`, subject: asked.batchTo(name, orderer), handle },
-      ];
-    });
+    const endpoints = forAllSenders(subjects, (asked) => [
+      { name: 'fetch-here', subject: asked.fetchFrom(name, orderer), handle },
+      { name: 'submit-here', subject: asked.submitTo(name, orderer), handle },
+      { name: 'batch-here', subject: asked.batchTo(name, orderer), handle },
+    ]);
     const description = 'Cairn: a channel whose data is damaged';
     const metadata = { channel: name, orderer };
     const service = ports.bus.serve({ version, description, metadata, endpoints });

@@ -17,7 +17,7 @@
  * Only a voter votes. Without a quorum there is no leader to invite anyone, so an administrator
  * chooses the new voters instead (`recovery.ts`).
  */
-import type { Signer } from '@cairn/ledger';
+import type { Crypto, Signer } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import type { CommitNotice, MemberNotice } from '../frames/index.ts';
@@ -26,6 +26,7 @@ import type { ChannelBootstrap } from './bootstrap.ts';
 
 export interface JoiningOrderer {
   readonly ordererName: string;
+  readonly crypto: Crypto;
   readonly signer: Signer;
   readonly ports: Pick<Ports, 'clock'>;
   readonly bootstrap: ChannelBootstrap;

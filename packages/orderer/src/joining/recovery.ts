@@ -16,13 +16,13 @@
  * Invariant: this orderer's earlier votes and acknowledgements belong to its previous node, which
  * loses its vote.
  */
+
 import {
   type Approval,
   attempt,
   type Block,
   type ChainState,
   type ChannelConfig,
-  type Crypto,
   checkRecoveryApprovals,
   configBlockPart,
   LedgerError,
@@ -31,7 +31,6 @@ import {
   type OrdererName,
   proposersOf,
   recoveredConfig,
-  type Signer,
   stepOver,
   toHex,
 } from '@cairn/ledger';
@@ -41,18 +40,9 @@ import type { RecoverReply } from '@cairn/transport';
 import type { LogPoint } from '../blocks/chain-log.ts';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
-import type { Ports } from '../ports.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { type ChannelBootstrap, noDataMessage, type StepRefusal } from './bootstrap.ts';
-
-/** The orderer that continues alone. */
-export interface Survivor {
-  readonly crypto: Crypto;
-  readonly signer: Signer;
-  readonly ordererName: string;
-  readonly bootstrap: ChannelBootstrap;
-  readonly ports: Pick<Ports, 'clock'>;
-}
+import { noDataMessage, type StepRefusal } from './bootstrap.ts';
+import type { JoiningOrderer } from './joining-orderer.ts';
 
 /** An administrator's recovery request. It needs `approvals` if the channel has administrators. */
 export interface RecoveryRequest {
@@ -89,7 +79,7 @@ type Done = (outcome: RecoverReply | StepRefusal) => void;
 /**
  * Recovers a channel on this orderer alone, or only describes its log if the request has no hash.
  */
-export function recover(survivor: Survivor, request: RecoveryRequest, done: Done): void {
+export function recover(survivor: JoiningOrderer, request: RecoveryRequest, done: Done): void {
   const { bootstrap, ordererName } = survivor;
   bootstrap.step(request.channel, done, (end) => {
     const channel = bootstrap.channel(request.channel);
@@ -99,7 +89,7 @@ export function recover(survivor: Survivor, request: RecoveryRequest, done: Done
 }
 
 function recoverOpen(
-  survivor: Survivor,
+  survivor: JoiningOrderer,
   channel: Channel,
   { hash, approvals }: RecoveryRequest,
   done: Done,
@@ -123,7 +113,7 @@ function recoverOpen(
  * continue alone.
  */
 function recoveryUpdate(
-  { crypto, signer, ordererName: name, ports }: Survivor,
+  { crypto, signer, ordererName: name, ports }: JoiningOrderer,
   { newest, term, blocks: ended, state }: Continuation,
   directory: number,
   approvals: readonly Approval[],
@@ -165,7 +155,10 @@ function recoveryUpdate(
  * a new block that completes the change. That block's timestamp and term must be known before it is
  * written, because administrators sign its hash.
  */
-function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Channel): Continuation {
+function continuationOf(
+  { crypto, signer, ordererName }: JoiningOrderer,
+  channel: Channel,
+): Continuation {
   const { newest } = channel.log;
   const { state } = newest;
   const term = (channel.term + TERM_GAP) as Term;
@@ -190,7 +183,7 @@ function formerNodeOf(config: ChannelConfig, name: string): number {
 
 /** Describes this orderer's log. Administrators compare these descriptions to choose an orderer. */
 function recoverReply(
-  { ordererName: orderer }: Survivor,
+  { ordererName: orderer }: JoiningOrderer,
   { identity }: Channel,
   { newest, state }: Continuation,
 ): RecoverReply {
@@ -209,7 +202,7 @@ function recoverReply(
 }
 
 function refusalOfRecovery(
-  { crypto, ordererName: orderer }: Survivor,
+  { crypto, ordererName: orderer }: JoiningOrderer,
   { name, channelId, quorum }: Channel,
   { state }: Continuation,
   { hash, approvals }: Pick<RecoveryRequest, 'hash' | 'approvals'>,
