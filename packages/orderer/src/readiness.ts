@@ -81,15 +81,8 @@ export function channelFacts(channel: Channel, blocksBehind: number) {
   const isMember = membership.isMember && !isOutdated;
   const lacksVote = membership.lacksVote && !isOutdated;
   const recovery = channel.repair.isRecovering ? channel.repair.problem : null;
-  const own = {
-    state,
-    problem,
-    leaderName,
-    hasBegun,
-    unreadMembers,
-    ...(recovery && { recovery }),
-  };
-  return { ...own, isMember, lacksVote, blocksBehind, isOutdated };
+  const own = { state, problem, leaderName, hasBegun, unreadMembers, isMember, lacksVote };
+  return { ...own, blocksBehind, isOutdated, ...(recovery && { recovery }) };
 }
 
 /**

@@ -20,6 +20,7 @@ import { getOrCreate, type NetworkFailure, networkFailure, type Random } from '@
 import {
   ARCHIVE_READ_BYTES_MAX,
   type ArchiveAnswer,
+  type ArchiveRead,
   type ArchiveSettings,
   type Ports,
 } from '../ports.ts';
@@ -76,13 +77,10 @@ type TakeBlocks = (blocks: readonly Uint8Array[] | NetworkFailure) => void;
 /** Called when an archive responded but did not return a block. */
 type Missed = (address: string, wanted: WantedBlocks) => void;
 
-interface ArchivedFile {
-  readonly address: string;
-  readonly path: string;
-  readonly question: string | null;
-}
+type ArchivedFile = Omit<ArchiveRead, 'from' | 'to'>;
 
-interface Backoff {
+/** Why an address is skipped, and until when. */
+export interface Backoff {
   readonly untilMs: number;
   readonly why: NetworkFailure;
 }
@@ -108,16 +106,11 @@ export class Archives {
   }
 
   read(wanted: WantedBlocks, done: (found: ArchiveResult) => void): void {
-    const available = this.#addresses.filter((each) => this.#backoffOf(each) === null);
-    const skipped = this.#addresses.flatMap((each) => this.#backoffOf(each)?.why ?? []);
+    const nowMs = this.#ports.clock.monotonicMs();
+    const isResting = (address: string) => (this.#backoffs.get(address)?.untilMs ?? nowMs) > nowMs;
+    const available = this.#addresses.filter((each) => !isResting(each));
+    const skipped = this.#addresses.filter(isResting).map((each) => this.#backoffs.get(each)!.why);
     this.#readFrom(available, wanted, skipped, done);
-  }
-
-  #backoffOf(address: string): Backoff | null {
-    const backoff = this.#backoffs.get(address);
-    return backoff !== undefined && backoff.untilMs > this.#ports.clock.monotonicMs()
-      ? backoff
-      : null;
   }
 
   #readFrom(

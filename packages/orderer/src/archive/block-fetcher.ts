@@ -179,13 +179,8 @@ export class BlockFetcher {
   #readArchives(request: Request, bytesMax: number): void {
     const { archives, cache, isBlock, guard } = this.#options;
     const { number } = request;
-    const wanted = {
-      channelId: this.#channelId,
-      number,
-      bytesMax,
-      isFirst: (bytes: Uint8Array) => isBlock(number, bytes),
-    };
-    archives.read(wanted, (found) =>
+    const isFirst = (bytes: Uint8Array) => isBlock(number, bytes);
+    archives.read({ channelId: this.#channelId, number, bytesMax, isFirst }, (found) =>
       guard(() => {
         const piece = found.blocks && this.#keep(number, found.blocks, bytesMax);
         cache.ended(Archives.memoryBytesFor(bytesMax), piece);
@@ -253,12 +248,10 @@ function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
   return { isLost: transient === undefined, failure: transient ?? failures[0] ?? null };
 }
 
-interface PieceOptions {
+interface PieceOptions extends Pick<CacheEntry, 'readAtMs' | 'leave'> {
   readonly unread: readonly number[];
   /** Whether this piece continues a sequential read. */
   readonly isContinued: boolean;
-  readonly readAtMs: number;
-  readonly leave: () => void;
 }
 
 /**

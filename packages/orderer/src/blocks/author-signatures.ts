@@ -20,18 +20,20 @@ import {
 import type { Signatures } from '../ports.ts';
 
 export class AuthorSignatures {
+  /** See `Signatures`. */
+  readonly verify: Signatures['verify'];
   readonly #crypto: Crypto;
   readonly #channelId: Hash;
-  readonly #verifyLater: Signatures['verify'];
+
   /** The bytes of blocks in which all authors' signatures are valid. */
   readonly #authentic = new WeakSet<Uint8Array>();
   /** Maps a block's bytes to the key with which its proposer's signature was verified. */
   readonly #proposerKeys = new WeakMap<Uint8Array, Uint8Array>();
 
-  constructor(crypto: Crypto, channelId: Hash, verifyLater: Signatures['verify']) {
+  constructor(crypto: Crypto, channelId: Hash, verify: Signatures['verify']) {
     this.#crypto = crypto;
     this.#channelId = channelId;
-    this.#verifyLater = verifyLater;
+    this.verify = verify;
   }
 
   /** Returns the signed message of the transaction at [start, end), or null if it has no author. */
@@ -40,11 +42,6 @@ export class AuthorSignatures {
     if (author === undefined || signature === undefined) return null;
     const message = transactionSigningBytes(this.#crypto, this.#channelId, author, content);
     return { author, message, signature };
-  }
-
-  /** See `Signatures`. */
-  verify(signed: readonly SignedMessage[], done: (isValid: readonly boolean[]) => void): void {
-    this.#verifyLater(signed, done);
   }
 
   /** Records that all authors' signatures in this block are valid. */

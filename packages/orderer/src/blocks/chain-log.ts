@@ -103,7 +103,7 @@ export interface FrameSender {
 }
 
 /** A read-only view of the log for code outside the channel. */
-export type LogView = Pick<ChainLog, 'base' | 'newest' | 'blocksInTail' | 'hasBegun'>;
+export type LogView = Pick<ChainLog, 'base' | 'newest' | 'blocksInTail' | 'hasBegun' | 'known'>;
 
 /** The log index of the genesis block, which exists before any election. */
 const GENESIS_INDEX = 1;
@@ -186,7 +186,7 @@ export class ChainLog {
     return this.#entries.find((entry) => entry.block?.header.number === number);
   }
 
-  /** An object that is replaced whenever the results of `senderOf` might change. */
+  /** A cache key, which is replaced whenever the newest or the applied configuration changes. */
   get known(): object {
     return this.#known;
   }
@@ -312,12 +312,8 @@ export class ChainLog {
     }
     const head = decodeBlockHead(this.#crypto, entry.data);
     if (head instanceof LedgerError) return { kind: 'drop', reason: 'MALFORMED' };
-    const expectations = expectationsOf(
-      this.#crypto,
-      previous.state,
-      entry.term,
-      this.#isAuthentic,
-    );
+    const { state } = previous;
+    const expectations = expectationsOf(this.#crypto, state, entry.term, this.#isAuthentic);
     const proposer = expectations.verifierOf(head.header.proposer, head.header.kind);
     if (proposer === undefined || !this.#isSignedBy(entry.data, proposer.publicKey)) {
       const signed = verifyProposer(head, expectations.verifierOf);

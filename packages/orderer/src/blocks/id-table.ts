@@ -10,10 +10,17 @@
  * Invariants: each id appears at most once, no empty slot lies between an entry and its home slot,
  * and the table is at most half full.
  */
-import { equalBytes } from '@cairn/ledger';
+import { equalBytes, TRANSACTIONS_MAX } from '@cairn/ledger';
 import { assert } from '../errors.ts';
 
 export const NO_PLACE = -1;
+
+/**
+ * Exceeds every position in a block or a request, so that its number and a position pack into one
+ * place.
+ */
+export const POSITIONS = 8192;
+assert(TRANSACTIONS_MAX <= POSITIONS, 'every position must fit into a packed place');
 
 /** The exclusive upper bound for a seed, which is a non-negative integer. */
 export const SEEDS = 0x1_0000_0000;

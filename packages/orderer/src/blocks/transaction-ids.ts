@@ -7,21 +7,12 @@
  * and no id of a truncated block.
  */
 import type { BlockHeader, BlockNumber, BodyIndex } from '@cairn/ledger';
-import { TRANSACTIONS_MAX } from '@cairn/ledger';
-import { assert } from '../errors.ts';
-import { IdTable, NO_PLACE } from './id-table.ts';
+import { IdTable, NO_PLACE, POSITIONS } from './id-table.ts';
 
 export interface TransactionPlace {
   readonly block: BlockNumber;
   readonly index: number;
 }
-
-/**
- * This constant exceeds every position in a block, so that a block number and a position can be
- * packed into one number.
- */
-const POSITIONS = 8192;
-assert(TRANSACTIONS_MAX <= POSITIONS, 'the index within a block must fit into a packed position');
 
 interface BlockOfIds {
   readonly body: BodyIndex;

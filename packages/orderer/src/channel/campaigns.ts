@@ -5,11 +5,6 @@
 import { type MemberId, NO_MEMBER } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<
-  ChannelRecord,
-  'clock' | 'raft' | 'host' | 'random' | 'leader' | 'peers' | 'quiescence' | 'state'
->;
-
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
 const OTHERS_FIRST_ELECTIONS = 4;
 /** After the leader's process exits, each voter campaigns at a random time within this window. */
@@ -20,14 +15,14 @@ const EARLY_CAMPAIGN_MS = 100;
 const EARLY_ROUNDS = 5;
 
 export class Campaigns {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
   #heardLeaderAtMs: number;
   #isStalled = false;
   /** Whether this orderer is drained and is still waiting for another voter to win the election. */
   #isYielding = false;
   #isDue = false;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
     this.#heardLeaderAtMs = channel.clock.monotonicMs();
   }

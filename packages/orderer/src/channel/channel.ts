@@ -308,12 +308,8 @@ export class Channel {
   hearQuietHeartbeat(from: MemberId, heartbeat: Heartbeat): boolean {
     if (!this.takesPart) return false;
     if (heartbeat.type === 'heartbeat') {
-      const isQuiet = this.#raft.hearQuietHeartbeat(
-        from,
-        heartbeat.term as Term,
-        heartbeat.commit as Index,
-      );
-      if (!isQuiet) return false;
+      const { term, commit } = heartbeat;
+      if (!this.#raft.hearQuietHeartbeat(from, term as Term, commit as Index)) return false;
       // This heartbeat resets the election timeout.
       this.quiescence.takeMissedTicks();
       if (this.quiescence.isQuiescent) this.quiescence.begin(this.#raft.quietTicks);

@@ -16,22 +16,6 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../state/channel-r
 
 import { isDataLost } from '../state/problem.ts';
 
-type ChannelFields = Pick<
-  ChannelRecord,
-  | 'log'
-  | 'nodes'
-  | 'configs'
-  | 'clock'
-  | 'raft'
-  | 'orderer'
-  | 'host'
-  | 'peers'
-  | 'visible'
-  | 'leader'
-  | 'state'
-  | 'problem'
->;
-
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNNAMED = toMemberId(0xffff_ffff);
 
@@ -42,12 +26,12 @@ export const UNNAMED = toMemberId(0xffff_ffff);
 const CONFIRMED_AFTER_MS = 300;
 
 export class Membership {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
   #idInFrames: number;
   #isConfirmed = false;
   #isOutdated = false;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
     this.#idInFrames = ownNodeIn(channel.log.config, channel.orderer) ?? 0;
   }
@@ -253,14 +237,6 @@ export class Membership {
   keyOf(name: string): string | null {
     const { log, nodes } = this.#channel;
     return keyIn(this.#newest, name) ?? keyIn(log.config, name) ?? nodes.keyOfOrderer(name);
-  }
-
-  /**
-   * A cache key. This object is replaced whenever the results of `senderOf` or `keyOf` might
-   * change.
-   */
-  get knownConfigs(): object {
-    return this.#channel.log.known;
   }
 
   /** Returns whether only a configuration that is not in the local log could list this node id. */

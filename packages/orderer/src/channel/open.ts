@@ -18,7 +18,7 @@ import {
   orThrow,
   resumeChain,
 } from '@cairn/ledger';
-import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
+import { type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord, ID_INDEX } from '@cairn/store';
 import { BlockFetcher } from '../archive/block-fetcher.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
@@ -76,10 +76,8 @@ export function openChannel(context: ChannelContext): Channel {
     guard: host.guard,
     askMember: link.fetchBlock,
     isBlock: (number, bytes) => channel.blocks.isBlock(number, bytes),
-    members: () => {
-      const names = log.config.members.map(({ name }) => name);
-      return names.filter((name) => name !== orderer.ordererName);
-    },
+    members: () =>
+      log.config.members.map(({ name }) => name).filter((name) => name !== orderer.ordererName),
   });
   const nodes = new KnownNodes(log, configs);
   const chain = { channelId, crypto, store, log, nodes, ids, backlog, damage, fetcher, configs };
@@ -137,19 +135,15 @@ function recover(
   const { hard, configBlocks, indexMark, terms, first, last } = store.load();
   const { commit } = hard;
   const newest = store.numberAtIndex(commit) ?? 0;
-  const committed = configBlocks.filter(({ number }) => number <= newest);
+  const committed = configBlocks.map(({ number }) => number).filter((number) => number <= newest);
   const configs = readConfigs(store, crypto, committed);
   const base = readBlock(store, crypto, newest);
   const state = resumeChain(store.channelId as Hash, base, configs.at(-1)!);
   // A log index has the term of the last run that begins at or below that index.
   const run = terms.findLast((each) => each.first <= commit);
   if (run === undefined) throw damaged(`no term is known for log index ${commit}`);
-  const log = new ChainLog(
-    crypto,
-    isAuthentic,
-    { index: commit, term: run.term, state },
-    isSignedBy,
-  );
+  const committedAt = { index: commit, term: run.term, state };
+  const log = new ChainLog(crypto, isAuthentic, committedAt, isSignedBy);
   const ids = new TransactionIds(idSeed);
   const backlog = new IndexBacklog();
   for (let number = indexMark + 1; number <= newest; number++) {
@@ -157,20 +151,7 @@ function recover(
     ids.add(block);
     backlog.add(block, nowMs);
   }
-  readTail(log, store, crypto, last, ids);
-  const conf = confStateOf(log.config);
-  const raftInit = { hard, conf, terms, first, last, applied: commit };
-  return { log, ids, backlog, configs, raftInit };
-}
-
-function readTail(
-  log: ChainLog,
-  store: ChannelStore,
-  crypto: Crypto,
-  last: Index,
-  ids: TransactionIds,
-): void {
-  for (let next = log.base.index + 1; next <= last; next++) {
+  for (let next = commit + 1; next <= last; next++) {
     const [entry] = store.entries(toIndex(next), toIndex(next + 1), 0);
     if (entry === undefined) throw damaged(`log entry ${next} is missing`);
     const block =
@@ -178,15 +159,14 @@ function readTail(
     if (block !== null) ids.add(block);
     log.append(log.entryAfter(log.newest, entry, block));
   }
+  const conf = confStateOf(log.config);
+  const raftInit = { hard, conf, terms, first, last, applied: commit };
+  return { log, ids, backlog, configs, raftInit };
 }
 
-function readConfigs(
-  store: ChannelStore,
-  crypto: Crypto,
-  places: readonly { readonly number: number }[],
-): ConfigAt[] {
+function readConfigs(store: ChannelStore, crypto: Crypto, numbers: readonly number[]): ConfigAt[] {
   const configs: ConfigAt[] = [];
-  for (const { number } of places) {
+  for (const number of numbers) {
     const block = readBlock(store, crypto, number);
     const config = configOf(block);
     if (config instanceof LedgerError) throw damaged(`config block ${number}: ${config.message}`);
@@ -214,11 +194,7 @@ function damaged(what: string): StartError {
 }
 
 /** Timing comes from the channel's configuration. Options that protect data are always enabled. */
-function raftOptions(
-  id: MemberId,
-  { raft }: ChannelConfig,
-  { catchUpBytesMax }: ChannelLink,
-): RaftOptions {
+function raftOptions(id: MemberId, { raft }: ChannelConfig, link: ChannelLink): RaftOptions {
   const { electionTicks, heartbeatTicks } = raft;
   return {
     id,
@@ -232,6 +208,6 @@ function raftOptions(
     inflightAppendsMax: 64,
     inflightBytesMax: 16 * 1024 * 1024,
     applyBytesMax: 64 * 1024 * 1024,
-    catchUpBytesMax,
+    catchUpBytesMax: link.catchUpBytesMax,
   };
 }

@@ -40,11 +40,9 @@ export function checkPins(pins: readonly Pin[], context: PinContext): string[] {
 }
 
 /** Returns a warning if the pinned channel is not in the data directory, and null if it is. */
-function whyMissing(
-  { name, genesis: bytes }: Pin,
-  { store, crypto, identity }: PinContext,
-): string | null {
-  const genesis = decodeGenesis(crypto, bytes);
+function whyMissing(pin: Pin, { store, crypto, identity }: PinContext): string | null {
+  const { name } = pin;
+  const genesis = decodeGenesis(crypto, pin.genesis);
   if (genesis instanceof LedgerError) throw badGenesis(genesis.message);
   const { block, config } = genesis;
   if (store.hasLeft(block.hash)) {

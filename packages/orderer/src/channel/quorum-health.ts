@@ -2,15 +2,10 @@
 import { type MemberId, majorityOf } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
-type ChannelFields = Pick<
-  ChannelRecord,
-  'log' | 'damage' | 'link' | 'raft' | 'host' | 'leader' | 'peers'
->;
-
 export class QuorumHealth {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
   }
 

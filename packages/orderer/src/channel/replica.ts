@@ -28,11 +28,6 @@ import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
 
-type ChannelFields = Pick<
-  ChannelRecord,
-  'store' | 'log' | 'ids' | 'clock' | 'link' | 'raft' | 'orderer' | 'host' | 'counters'
->;
-
 /**
  * The result of checking a message. A violation stops the channel, and a conflict with the
  * committed log makes this orderer query the other members. Null means that the message was passed
@@ -41,7 +36,7 @@ type ChannelFields = Pick<
 type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
 
 export class Replica {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
   #commitOnDisk: Index;
   /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
@@ -49,7 +44,7 @@ export class Replica {
   /** Messages that are held back until the write with the given sequence number is durable. */
   readonly #held: { readonly seq: number; readonly messages: readonly Message[] }[] = [];
 
-  constructor(channel: ChannelFields) {
+  constructor(channel: ChannelRecord) {
     this.#channel = channel;
     // The channel was just opened, so Raft's commit index is the one on disk.
     this.#commitOnDisk = channel.raft.commit;
@@ -155,13 +150,8 @@ export class Replica {
     const { host, store, log } = this.#channel;
     assert(seq > this.#issuedSeq, 'writes must be issued in order');
     this.#issuedSeq = seq;
-    host.write(seq, {
-      channel: store,
-      hard,
-      truncateFrom,
-      entries: entries.map((entry) => storedEntry(log, entry)),
-      index: null,
-    });
+    const stored = entries.map((entry) => storedEntry(log, entry));
+    host.write(seq, { channel: store, hard, truncateFrom, entries: stored, index: null });
   }
 
   /**

@@ -43,11 +43,6 @@ import type { ChannelRecord } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import type { Proposer } from './proposer.ts';
 
-type ChannelFields = Pick<
-  ChannelRecord,
-  'channelId' | 'crypto' | 'log' | 'configs' | 'link' | 'peers'
->;
-
 export interface SettingsChange {
   readonly settings: ChannelSettings;
   /** Sorted by key. */
@@ -73,7 +68,7 @@ export type ChangeOutcome = Receipt | 'wouldBeAccepted' | ChangeRefusal;
 type ReplyToChange = (outcome: ChangeOutcome) => void;
 
 export class SettingsChanges {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
   readonly #certification: Certification;
   readonly #proposer: Proposer;
   /** Configurations that changed the settings, keyed by the hash that administrators signed. */
@@ -82,7 +77,7 @@ export class SettingsChanges {
   #settled: ConfigAt | null = null;
   #awaited: { readonly change: string; readonly reply: ReplyToChange } | null = null;
 
-  constructor(channel: ChannelFields, certification: Certification, proposer: Proposer) {
+  constructor(channel: ChannelRecord, certification: Certification, proposer: Proposer) {
     this.#channel = channel;
     this.#certification = certification;
     this.#proposer = proposer;
@@ -156,12 +151,8 @@ export class SettingsChanges {
     return toHex(crypto.sha256(settingsSigningBytes(crypto, { channelId, settledBy }, settings)));
   }
 
-  #validate({
-    settings,
-    approvals,
-    settledBy,
-    force,
-  }: SettingsChange): ChannelConfig | ChangeRefusal {
+  #validate(change: SettingsChange): ChannelConfig | ChangeRefusal {
+    const { settings, approvals, settledBy, force } = change;
     const { crypto, channelId, log, link } = this.#channel;
     const before = log.configAt;
     if (settledBy !== toHex(before.settledBy)) return { code: 'CONFIG_STALE' };

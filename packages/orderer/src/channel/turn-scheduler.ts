@@ -213,7 +213,7 @@ export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): Channel
   return {
     channel: earlier.channel,
     hard: later.hard ?? earlier.hard,
-    truncateFrom: mergedTruncation(earlier, later, kept.length > 0),
+    truncateFrom: mergedTruncation(earlier.truncateFrom, later.truncateFrom, kept.length > 0),
     entries: [...kept, ...later.entries],
     index: later.index ?? earlier.index,
   };
@@ -223,12 +223,7 @@ export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): Channel
  * Returns the truncation point of the merged write. The later write's truncation point is used only
  * if that truncation removes every entry of the earlier write.
  */
-function mergedTruncation(
-  earlier: ChannelWrite,
-  later: ChannelWrite,
-  keepsEarlierEntries: boolean,
-): Index {
-  if (later.truncateFrom === 0 || keepsEarlierEntries) return earlier.truncateFrom;
-  if (earlier.truncateFrom === 0) return later.truncateFrom;
-  return Math.min(earlier.truncateFrom, later.truncateFrom) as Index;
+function mergedTruncation(earlier: Index, later: Index, keepsEarlierEntries: boolean): Index {
+  if (later === 0 || keepsEarlierEntries) return earlier;
+  return earlier === 0 ? later : (Math.min(earlier, later) as Index);
 }

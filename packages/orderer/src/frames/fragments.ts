@@ -84,11 +84,8 @@ interface PartialFrame {
 
 export type Reassembler = ReturnType<typeof createReassembler>;
 
-export function createReassembler({
-  frameBytesMax,
-  partialFramesMax,
-  ageTicksMax,
-}: ReassemblyLimits) {
+export function createReassembler(limits: ReassemblyLimits) {
+  const { frameBytesMax, partialFramesMax, ageTicksMax } = limits;
   /** Each peer's incomplete frames, oldest first. */
   const peers = new Map<string, Map<string, PartialFrame>>();
   return {

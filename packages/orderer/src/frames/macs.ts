@@ -110,14 +110,9 @@ export function addMacs(
   crypto: Crypto,
   frame: Payload,
   keys: readonly MacKey[],
-  {
-    version,
-    start,
-    count,
-    question,
-    answer,
-  }: FrameNumbers & Greeting & { readonly version: number },
+  trailer: FrameNumbers & Greeting & { readonly version: number },
 ): Payload {
+  const { version, start, count, question, answer } = trailer;
   const [first, ...others] = isPieces(frame) ? frame : [frame];
   const head = new ByteWriter(first!.length + macTrailerBytes(keys.length)).put(first!);
   markAuthenticated(head.finish(), version);

@@ -107,13 +107,10 @@ export function decodeCommitNotice({ kind, body }: Frame): CommitNotice | FrameF
   if (kind !== 'commitQuestion' && kind !== 'commitAnswer') return 'unknownKind';
   const index = body.u64();
   if (kind === 'commitQuestion') return finish(body, { kind: 'question', index });
+  const term = body.u64();
   // Copy the hash, because the answer may outlive the message.
-  return finish(body, {
-    kind: 'answer',
-    index,
-    term: body.u64(),
-    hash: new Uint8Array(body.take(hashBytes)),
-  });
+  const hash = new Uint8Array(body.take(hashBytes));
+  return finish(body, { kind: 'answer', index, term, hash });
 }
 
 /** Sent by the leader to tell the other members that a block contains a traced transaction. */

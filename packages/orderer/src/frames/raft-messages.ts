@@ -80,10 +80,7 @@ function writeFields(writer: FrameWriter, message: FramedMessage): void {
   }
 }
 
-export interface MessageAddress {
-  readonly from: MemberId;
-  readonly to: MemberId;
-}
+export type MessageAddress = Pick<Message, 'from' | 'to'>;
 
 export interface DecodedMessage {
   readonly message: FramedMessage;

@@ -73,16 +73,7 @@ export class HostedChannel {
     const { turns, telemetry, ports, subjects } = orderer;
     const guard = (work: () => void): boolean => turns.guard(this.channel, work);
     return {
-      limits: orderer.limits,
-      crypto: orderer.crypto,
-      signer: orderer.signer,
-      pace: orderer.pace,
-      diskReserve: orderer.diskReserve,
-      spread: orderer.spread,
-      diskGrowth: orderer.diskGrowth,
-      cache: orderer.cache,
-      archives: orderer.archives,
-      keepAbandoned: orderer.keepAbandoned,
+      ...orderer,
       logger: orderer.logOf(name),
       observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
       guard,

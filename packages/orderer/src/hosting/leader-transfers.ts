@@ -15,11 +15,6 @@ import type { Leadership } from '../channel/leadership.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Logger } from '../telemetry.ts';
 
-type OrdererFields = Pick<
-  OrdererRecord,
-  'spread' | 'ordererName' | 'ports' | 'turns' | 'logOf' | 'channels'
->;
-
 const PAUSE_MS = 2_000;
 /** One second, which is longer than a move to another NATS server takes. */
 const UNREACHABLE_TICKS = 10;
@@ -55,7 +50,7 @@ export class StallWatch {
 }
 
 export class LeaderTransfers {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecord;
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
@@ -63,7 +58,7 @@ export class LeaderTransfers {
   #nextRebalanceAtMs = 0;
   #isStopping = false;
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
     this.#logger = orderer.logOf(null);
   }

@@ -121,12 +121,9 @@ export class InvitedChannels {
     const { crypto, fetchBlock } = this.#needs;
     fetchBlock(from, ({ bytes }) => {
       const genesis = bytes === null ? null : decodeGenesis(crypto, bytes);
-      const isExpected =
-        genesis !== null &&
-        !(genesis instanceof LedgerError) &&
-        genesis.config.channel === from.channel &&
-        equalBytes(genesis.block.hash, channelId);
-      done(isExpected ? genesis : null);
+      if (genesis === null || genesis instanceof LedgerError) return done(null);
+      const { config, block } = genesis;
+      done(config.channel === from.channel && equalBytes(block.hash, channelId) ? genesis : null);
     });
   }
 

@@ -27,9 +27,7 @@ const NODES_MAX = 64;
 const REMEDY =
   'This orderer neither votes nor acknowledges until it rejoins as a new node, which happens automatically if a majority of the members is up';
 
-type Remembered = {
-  -readonly [Field in keyof SealedAcknowledgement]: SealedAcknowledgement[Field];
-};
+type Remembered = { -readonly [Key in keyof SealedAcknowledgement]: SealedAcknowledgement[Key] };
 
 export class LostData {
   readonly #orderer: JoiningOrderer;

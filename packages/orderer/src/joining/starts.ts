@@ -103,11 +103,8 @@ export class Starts<Peer extends StartingPeer> {
     this.#store.countStarts(by, (starts) => {
       const { directory } = this.#store;
       const at = { directory, member: this.#nonce, term: starts, index: 0 };
-      this.#own = {
-        starts,
-        nonce: this.#nonce,
-        seal: Uint8Array.from(this.#needs.seal.of(NO_CHANNEL, at)),
-      };
+      const seal = Uint8Array.from(this.#needs.seal.of(NO_CHANNEL, at));
+      this.#own = { starts, nonce: this.#nonce, seal };
       done();
     });
   }

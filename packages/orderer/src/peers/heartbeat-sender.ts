@@ -17,11 +17,6 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { Publisher } from './publisher.ts';
 
-type OrdererFields = Pick<
-  OrdererRecord,
-  'diskReserve' | 'spread' | 'ports' | 'store' | 'turns' | 'leads'
->;
-
 /** Maximum number of challenges sent to one orderer per tick. */
 const GREETINGS_MAX = 5;
 
@@ -36,7 +31,7 @@ export interface HeartbeatSenderNeeds {
 }
 
 export class HeartbeatSender {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecord;
   readonly #publisher: Publisher;
   readonly #needs: HeartbeatSenderNeeds;
   /**
@@ -49,7 +44,7 @@ export class HeartbeatSender {
   /** Number of challenges sent to each orderer in this tick. */
   readonly #greeted = new Map<Peer, number>();
 
-  constructor(orderer: OrdererFields, publisher: Publisher, needs: HeartbeatSenderNeeds) {
+  constructor(orderer: OrdererRecord, publisher: Publisher, needs: HeartbeatSenderNeeds) {
     this.#orderer = orderer;
     this.#publisher = publisher;
     this.#needs = needs;

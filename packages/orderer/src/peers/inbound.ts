@@ -37,7 +37,6 @@ import {
   type HeartbeatFrame,
   isMemberNotice,
   openFrame,
-  type Reassembler,
   readMacs,
 } from '../frames/index.ts';
 import { isAcknowledgement } from '../joining/acknowledgements.ts';
@@ -92,7 +91,7 @@ export class Inbound {
   readonly #byName = new Map<string, Channel>();
   /** Channels by the first four bytes of their id. One frame may require a thousand lookups. */
   readonly #byIdPrefix = new Map<number, readonly Channel[]>();
-  readonly #reassembler: Reassembler = createReassembler(REASSEMBLY);
+  readonly #reassembler = createReassembler(REASSEMBLY);
   readonly #subscriptions: readonly Subscription[];
 
   constructor(orderer: OrdererRecord, needs: InboundNeeds) {
@@ -236,10 +235,8 @@ export class Inbound {
     // A sender numbers its frames across channels, so one limit applies to all of its partial
     // frames.
     const reassembly = this.#reassembler.accept(peer!.id, frame);
-    if (reassembly.kind === 'refused') return reassembly.fault;
-    return reassembly.kind === 'frame'
-      ? this.#receiveComplete(channel, from, reassembly.frame)
-      : null;
+    if (reassembly.kind === 'frame') return this.#receiveComplete(channel, from, reassembly.frame);
+    return reassembly.kind === 'refused' ? reassembly.fault : null;
   }
 
   /**

@@ -6,6 +6,7 @@
  * verifies forward from there, as clients do. The result is used only for keys. Blocks still arrive
  * through Raft.
  */
+
 import {
   type Block,
   type ChainState,
@@ -18,6 +19,7 @@ import {
   type WalkedBlock,
   walkConfigs,
 } from '@cairn/ledger';
+import type { ChannelPlace } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
 import type { FetchBlock } from '../joining/invited-channels.ts';
 import type { OrdererRecord } from './orderer-record.ts';
@@ -30,10 +32,7 @@ const PAUSE_TICKS = 10;
 /** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
 const PATH_BYTES_MAX = 32 * 1024 * 1024;
 
-interface ChannelRef {
-  readonly name: string;
-  readonly channelId: Uint8Array;
-}
+type ChannelRef = Pick<ChannelPlace, 'name' | 'channelId'>;
 
 export class NewerConfigs {
   readonly #orderer: OrdererFields;
@@ -161,10 +160,8 @@ export class NewerConfigs {
   #read(bytes: Uint8Array): WalkedBlock | null {
     const { crypto } = this.#orderer;
     const head = decodeBlockHead(crypto, bytes);
-    if (head instanceof LedgerError || head.header.kind === 'data') {
-      return head instanceof LedgerError ? null : head;
-    }
-    const block = decodeBlock(crypto, bytes);
+    if (head instanceof LedgerError) return null;
+    const block = head.header.kind === 'data' ? head : decodeBlock(crypto, bytes);
     return block instanceof LedgerError ? null : block;
   }
 }

@@ -69,7 +69,7 @@ export class PeerTable {
    * name.
    */
   of(channel: Channel, name: string): Peer | null {
-    const configs = channel.membership.knownConfigs;
+    const configs = channel.log.known;
     const learned = this.#learned.get(channel.name);
     let known = this.#byChannel.get(channel);
     if (known?.configs !== configs || known.learned !== learned) {

@@ -92,25 +92,17 @@ export class Publisher {
   }
 
   #publishOne({ subject, version, receivers }: Route, kind: TrafficKind, frame: Payload): void {
-    const { ports, traffic } = this.#orderer;
+    const { crypto, ports, traffic } = this.#orderer;
     const written = this.#versions.write(frame, version);
-    const payload = this.#markAuthenticated(written, version, receivers);
-    traffic.count(kind, 'out', bytesIn(payload));
-    if (!ports.memberBus.publish(subject, payload)) traffic.drop('notSent');
-  }
-
-  #markAuthenticated(
-    frame: Payload,
-    { number }: FrameVersion,
-    receivers: readonly Peer[],
-  ): Payload {
     this.#count += 1;
     const keys = receivers.map(({ sending }) => sending);
-    return addMacs(this.#orderer.crypto, frame, keys, {
-      version: number,
+    const payload = addMacs(crypto, written, keys, {
+      version: version.number,
       start: this.#start,
       count: this.#count,
       ...receivers[0]!.arrivals.greeting,
     });
+    traffic.count(kind, 'out', bytesIn(payload));
+    if (!ports.memberBus.publish(subject, payload)) traffic.drop('notSent');
   }
 }

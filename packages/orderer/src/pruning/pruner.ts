@@ -5,9 +5,8 @@
  * All channels back off for a minute from an archive that does not respond.
  */
 
-import type { NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
-import { isOfFile, type WantedBlocks } from '../archive/archives.ts';
+import { type Backoff, isOfFile, type WantedBlocks } from '../archive/archives.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { PruningInfo } from '../endpoints/context.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
@@ -15,11 +14,6 @@ import type { Archive, ArchiveSettings } from '../ports.ts';
 import { ChannelPruner, type ChannelPrunerNeeds, type PruningSettings } from './channel-pruner.ts';
 
 type OrdererFields = Pick<OrdererRecord, 'diskGrowth' | 'ports' | 'turns' | 'logOf'>;
-
-interface Backoff {
-  readonly untilMs: number;
-  readonly why: NetworkFailure;
-}
 
 const LOOK_EVERY_MS = 1_000;
 const BACKOFF_MS = 60_000;

@@ -74,11 +74,8 @@ export class IndexRebuild {
     try {
       const block = blocks.blockOf(number);
       if (block.header.kind === 'data') {
-        this.#batch.sources.push({
-          block: number,
-          ids: block.body,
-          leaves: leavesOf(crypto, block),
-        });
+        const leaves = leavesOf(crypto, block);
+        this.#batch.sources.push({ block: number, ids: block.body, leaves });
       }
       this.#batch.blocks += 1;
       this.#batch.ids += block.body.count;

@@ -61,10 +61,11 @@ export class Scrub {
   }
 
   tick(): void {
+    const channels = this.#orderer.channels();
     // The records of a channel that this orderer has left are being deleted, so they are not
     // missing.
-    if (this.#scrub !== null && !this.#isOpen(this.#scrub.channel)) this.#scrub = null;
-    this.#scrub ??= this.#next();
+    if (this.#scrub !== null && !channels.includes(this.#scrub.channel)) this.#scrub = null;
+    this.#scrub ??= this.#next(channels);
     if (this.#scrub === null) return;
     const { channel, steps, bytesPerTick } = this.#scrub;
     const records = Math.ceil(bytesPerTick / RECORD_BYTES_MIN);
@@ -89,16 +90,11 @@ export class Scrub {
     });
   }
 
-  #isOpen(channel: Channel): boolean {
-    return this.#orderer.channels().includes(channel);
-  }
-
   /**
    * Starts scrubbing the next channel, in round-robin order. The first scrub resumes at the
    * position that the previous process stored.
    */
-  #next(): ChannelScrub | null {
-    const channels = this.#orderer.channels();
+  #next(channels: readonly Channel[]): ChannelScrub | null {
     if (channels.length === 0) return null;
     const stored = this.#nextChannel === null ? this.#orderer.store.scrubPosition() : null;
     const resumed = channels.findIndex(({ name }) => name === stored?.channel);

@@ -22,14 +22,10 @@ export const isDataLost = (code: string | undefined): boolean =>
 export function problemOf(error: unknown): ChannelProblem {
   const damage = damageIn(error);
   if (damage !== null) return { code: 'DATA_DAMAGED', message: damage.message };
-  if (
-    error instanceof StartError ||
-    error instanceof StoreError ||
-    error instanceof InvariantError
-  ) {
+  if (error instanceof StartError || error instanceof StoreError) {
     return { code: error.code, message: error.message };
   }
-  if (error instanceof RaftInvariantError) {
+  if (error instanceof InvariantError || error instanceof RaftInvariantError) {
     return { code: 'INVARIANT_BROKEN', message: error.message };
   }
   const message = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -17,14 +17,13 @@ import { medianClock } from '@cairn/transport';
 import type { PeerActivity, RaftGroup } from './peer-activity.ts';
 import { confStateOf } from './raft-configuration.ts';
 
+type VoterSets = readonly (readonly MemberId[])[];
+
 export class ChannelTime {
   readonly #channel: RaftGroup;
   readonly #peers: PeerActivity;
   #leadsSinceMs = 0;
-  #voters: {
-    readonly config: ChannelConfig;
-    readonly sets: readonly (readonly MemberId[])[];
-  } | null = null;
+  #voters: { readonly config: ChannelConfig; readonly sets: VoterSets } | null = null;
 
   constructor(channel: RaftGroup, peers: PeerActivity) {
     this.#channel = channel;
@@ -80,7 +79,7 @@ export class ChannelTime {
    * The voters: one set, or two in a joint configuration. Cached because each block reads it
    * several times.
    */
-  get #voterSets(): readonly (readonly MemberId[])[] {
+  get #voterSets(): VoterSets {
     const { config } = this.#channel.log;
     if (this.#voters?.config !== config) {
       const { voters, outgoing } = confStateOf(config);

@@ -75,14 +75,11 @@ export function brokenRuleIn(
   { isAuthentic }: { readonly isAuthentic: IsAuthentic },
 ): BrokenWriteRule | null {
   const [start, end] = [request.transactionStartOf(position), request.endOf(position)];
-  const known: IsAuthentic | null =
-    rules.policies.writers === undefined
-      ? null
-      : (...signed) => {
-          // A transaction admitted before the channel restricted its writers has not been verified
-          // yet.
-          request.authentic[position] ??= isAuthentic(...signed);
-          return request.authentic[position];
-        };
-  return brokenWriteRule(rules, request.bytes, start, end, known ?? isAuthentic);
+  if (rules.policies.writers === undefined)
+    return brokenWriteRule(rules, request.bytes, start, end, isAuthentic);
+  return brokenWriteRule(rules, request.bytes, start, end, (...signed) => {
+    // A transaction admitted before the channel restricted its writers has not been verified yet.
+    request.authentic[position] ??= isAuthentic(...signed);
+    return request.authentic[position];
+  });
 }

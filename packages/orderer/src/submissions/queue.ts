@@ -12,9 +12,8 @@
  * Invariants: an id is queued at most once, `bytes` is the sum of the body sizes, no lane is empty,
  * and an atomic batch is always one run.
  */
-import { TRANSACTIONS_MAX } from '@cairn/ledger';
 import { Lanes } from '@cairn/transport';
-import { IdTable, NO_PLACE } from '../blocks/id-table.ts';
+import { IdTable, NO_PLACE, POSITIONS } from '../blocks/id-table.ts';
 import { assert } from '../errors.ts';
 import type { QueueLimits } from '../state/orderer-services.ts';
 import { type BlockCapacity, countToCut } from './batcher.ts';
@@ -25,10 +24,6 @@ import type { SubmitRequest } from './request.ts';
  * transaction or one atomic batch.
  */
 const TURN: BlockCapacity = { maxTransactions: 50, preferredBytes: 64 * 1024 };
-
-/** Exceeds every position in a request, so a request number and a position pack into one number. */
-const POSITIONS = 8192;
-assert(TRANSACTIONS_MAX <= POSITIONS, 'every position in a frame must be less than POSITIONS');
 
 /** Consecutive transactions of one request, at positions [from, to). */
 export interface Run {

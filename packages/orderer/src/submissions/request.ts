@@ -286,12 +286,8 @@ export class SubmitRequest {
     this.#states.fill(ENDED, from, to);
     this.#openCount -= to - from;
     const verdict = { place, duplicate };
-    this.#answered({
-      at: from,
-      count: to - from,
-      verdict,
-      idAt: (offset) => this.idOf(from + offset),
-    });
+    const idAt = (offset: number) => this.idOf(from + offset);
+    this.#answered({ at: from, count: to - from, verdict, idAt });
   }
 
   #answered(part: Part): void {

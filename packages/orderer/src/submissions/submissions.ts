@@ -34,8 +34,7 @@
  * An atomic batch passes through these states as a unit, and never waits (`atomic.ts`).
  */
 
-import type { Block, WriteRules } from '@cairn/ledger';
-import { txIdUuidV7 } from '@cairn/ledger';
+import { type Block, txIdUuidV7, type WriteRules } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import { type SubmissionCode, VERIFY_BATCH_SIZE } from '@cairn/transport';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
@@ -54,12 +53,8 @@ import { type Known, Waiters } from './waiters.ts';
 /** The codes with which a channel that has stopped on this orderer rejects transactions. */
 export type StoppedCode = 'CHANNEL_FAILED' | 'CHANNEL_FORKED';
 
-export type SubmissionRefusal =
-  | 'NOT_LEADER'
-  | 'STOPPING'
-  | 'OVERLOADED'
-  | 'THROTTLED'
-  | StoppedCode;
+/** The codes with which an orderer that does not lead the channel rejects transactions. */
+export type SubmissionRefusal = 'NOT_LEADER' | 'STOPPING' | StoppedCode;
 
 interface Quorum {
   readonly isOutOfSpace: boolean;
@@ -350,7 +345,7 @@ export class Submissions {
    * Rejects queued transactions, which were never in a block. Proposed ones keep waiting, because
    * they may still commit.
    */
-  lostLeadership(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
+  lostLeadership(code: SubmissionRefusal): void {
     this.#channel.quorumChecks.failAll();
     for (const request of this.#unverified.takeAll()) this.outcomes.refuseRequest(request, code);
     for (const run of this.queue.take(this.queue.count)) this.#refuseQueued(run, () => code);
@@ -386,7 +381,7 @@ export class Submissions {
    * Answers every open request. Called when this orderer will not learn their outcomes because it
    * is stopping or its disk has stalled.
    */
-  endAll(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
+  endAll(code: SubmissionRefusal): void {
     this.lostLeadership(code);
     for (const request of this.#open) {
       for (const waiter of request.waiters) this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');

@@ -11,7 +11,7 @@
  * Invariant: each request is removed exactly once, and is then either admitted or ended by the
  * caller.
  */
-import { authorAt, mayWrite, type SignedMessage } from '@cairn/ledger';
+import { authorAt, mayWrite } from '@cairn/ledger';
 import { Lanes, SoftQuota } from '@cairn/transport';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { faultIn } from './admission.ts';
@@ -118,12 +118,7 @@ export class UnverifiedRequests {
     // An earlier attempt by the same client may have been ordered while this request waited.
     const positions = this.#positionsToVerify(request);
     const signed = positions.map(
-      (position): SignedMessage =>
-        authors.signedAt(
-          request.bytes,
-          request.transactionStartOf(position),
-          request.endOf(position),
-        )!,
+      (at) => authors.signedAt(request.bytes, request.transactionStartOf(at), request.endOf(at))!,
     );
     this.#transactionsVerifying += signed.length;
     authors.verify(signed, (isValid) => {
