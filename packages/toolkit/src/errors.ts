@@ -4,7 +4,13 @@
  */
 
 import { systemReason } from '@cairn/platform/files';
-import { adviceFor, CairnError, exitCodeOfError, exitCodes } from '@cairn/transport';
+import {
+  adviceFor,
+  CairnError,
+  type ErrorCode,
+  exitCodeOfError,
+  exitCodes,
+} from '@cairn/transport';
 
 export type CommandErrorCode =
   | 'USAGE'
@@ -60,6 +66,17 @@ export const verificationFailed = (message: string): CommandError =>
 
 export const interrupted = (): CommandError =>
   new CommandError('INTERRUPTED', exitCodes.interrupted, 'Interrupted.');
+
+/**
+ * Returns a `catch` handler that turns a `CairnError` into null, and rethrows any other error. With
+ * `code`, it also rethrows a `CairnError` that has another code.
+ */
+export const nullOnCairnError =
+  (code?: ErrorCode) =>
+  (error: unknown): null => {
+    if (error instanceof CairnError && error.code === (code ?? error.code)) return null;
+    throw error;
+  };
 
 export interface Failure {
   readonly code: string;

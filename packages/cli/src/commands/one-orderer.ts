@@ -21,8 +21,8 @@ import {
   wholeNumber,
 } from '@cairn/command/options';
 import { warningLine } from '@cairn/command/terminal';
-import { unavailable } from '@cairn/toolkit';
-import { CairnError, cairnError } from '@cairn/transport';
+import { nullOnCairnError, unavailable } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
 
 const options = { orderer: ordererArgument, ...commonOptions };
@@ -43,13 +43,8 @@ async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<
   requireOrderer(clusterDir, orderer);
   const isUp = runningProcess(clusterDir, orderer) !== null && (await isNatsRunning(clusterDir));
   if (!isUp) return null;
-  try {
-    return await describeQuorumRisk(clusterDir, orderer);
-  } catch (error) {
-    // Another cluster's NATS server has taken the port.
-    if (error instanceof CairnError && error.code === 'NOT_AUTHENTICATED') return null;
-    throw error;
-  }
+  // The login fails if another cluster's NATS server has taken the port.
+  return await describeQuorumRisk(clusterDir, orderer).catch(nullOnCairnError('NOT_AUTHENTICATED'));
 }
 
 /** Longer than an orderer takes to stop, so that concurrent commands can run in turn. */
@@ -63,37 +58,28 @@ const startTimeout = setting(
   'Maximum time to wait for the next block or vote, in milliseconds',
 );
 
-interface Stopping {
-  readonly orderer: string;
-  readonly force: boolean;
-}
+const stopSchema = z.object({ ...options, force: forceOption });
+const startSchema = z.object({ ...options, timeoutMs: startTimeout });
 
-async function stop({ orderer, force }: Stopping, clusterDir: ClusterDirectory): Promise<Result> {
+async function stop(
+  { orderer, force }: z.output<typeof stopSchema>,
+  { clusterDir }: CommandSession,
+): Promise<Result> {
   requireOrderer(clusterDir, orderer);
-  const stopNow = async (): Promise<Result> =>
-    resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
-  if (force) return await stopNow();
+  const stopIfSafe = async (): Promise<Result> => {
+    const why = force ? null : await stopRisk(clusterDir, orderer);
+    if (why === null) return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
+    const advice = 'Wait until "cairn status" shows no problem, or add --force.';
+    throw cairnError('QUORUM_AT_RISK', { message: `${why} ${advice}` });
+  };
+  if (force) return await stopIfSafe();
   // Hold the lock so that no other command stops a voter between the quorum check and the stop.
-  return await withProcessLock(
-    clusterDir,
-    async () => {
-      const why = await stopRisk(clusterDir, orderer);
-      if (why === null) return await stopNow();
-      const advice = 'Wait until "cairn status" shows no problem, or add --force.';
-      throw cairnError('QUORUM_AT_RISK', { message: `${why} ${advice}` });
-    },
-    { patienceMs: LOCK_TIMEOUT_MS, otherwise: ', or add --force' },
-  );
-}
-
-interface Starting {
-  readonly orderer: string;
-  readonly timeoutMs: number;
-  readonly json: boolean;
+  const waiting = { patienceMs: LOCK_TIMEOUT_MS, otherwise: ', or add --force' };
+  return await withProcessLock(clusterDir, stopIfSafe, waiting);
 }
 
 async function start(
-  { orderer, timeoutMs, json }: Starting,
+  { orderer, timeoutMs, json }: z.output<typeof startSchema>,
   { clusterDir, terminal }: CommandSession,
 ): Promise<Result> {
   requireOrderer(clusterDir, orderer);
@@ -122,8 +108,8 @@ export const stopCommand = defineCommand({
     ['cairn orderer start orderer3', 'let it rejoin'],
   ],
   isDestructive: true,
-  schema: z.object({ ...options, force: forceOption }),
-  run: (input, { clusterDir }) => stop(input, clusterDir),
+  schema: stopSchema,
+  run: stop,
 });
 
 export const killCommand = defineCommand({
@@ -156,7 +142,7 @@ export const startCommand = defineCommand({
     ['cairn orderer start orderer3 --json', 'print the result as JSON'],
     ['cairn up', 'start the whole cluster instead'],
   ],
-  schema: z.object({ ...options, timeoutMs: startTimeout }),
+  schema: startSchema,
   run: start,
 });
 
@@ -172,7 +158,7 @@ export const restartCommand = defineCommand({
   isDestructive: true,
   schema: z.object({ ...options, force: forceOption, timeoutMs: startTimeout }),
   run: async (input, session) => {
-    await stop(input, session.clusterDir);
+    await stop(input, session);
     return await start(input, session);
   },
 });

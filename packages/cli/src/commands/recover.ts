@@ -44,7 +44,15 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { writeOutput } from '@cairn/platform/files';
-import { CommandError, notFound, refused, retryOnCode, until, usageError } from '@cairn/toolkit';
+import {
+  CommandError,
+  notFound,
+  nullOnCairnError,
+  refused,
+  retryOnCode,
+  until,
+  usageError,
+} from '@cairn/toolkit';
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import { z } from 'zod';
 import { type Recovery, reviewRecovery } from './recovery-review.ts';
@@ -68,13 +76,9 @@ type RecoveryInput = Pick<Input, 'orderer' | 'channel' | 'all' | 'force'>;
 /** Returns the orderers that have data for the channel, most complete log first. */
 async function survivorsOf(channel: string, connection: Connection): Promise<RecoverReply[]> {
   const asked = (await ordererNames(connection)).map(async (name) => {
-    try {
-      const message = await administer(name, 'recover', { channel, hash: null }, connection);
-      return message && (jsonIn(message) as RecoverReply);
-    } catch (error) {
-      if (error instanceof CairnError && error.code === 'NOT_FOUNDED') return null;
-      throw error;
-    }
+    const request = administer(name, 'recover', { channel, hash: null }, connection);
+    const message = await request.catch(nullOnCairnError('NOT_FOUNDED'));
+    return message && (jsonIn(message) as RecoverReply);
   });
   const replies = (await Promise.all(asked)).filter((reply) => reply !== null);
   return replies.sort(
@@ -109,8 +113,7 @@ async function planRecovery(
   }
   const chosen = survivors.find((each) => each.orderer === (orderer ?? best.orderer));
   if (chosen === undefined) {
-    const message = `${orderer} did not respond or has no blocks of ${channel}.`;
-    throw notFound(message);
+    throw notFound(`${orderer} did not respond or has no blocks of ${channel}.`);
   }
   const abandoned = await abandonedBy(chosen, survivors, connection);
   const names = await ordererNames(connection);
@@ -148,15 +151,14 @@ export async function planRecoveries(
   for (const channel of channels) {
     const asked = await surveyChannel(connection, channel, orderers);
     const { leader, up, quorum } = channelStatus(asked);
+    if (input.all && (leader !== null || asked.answers.length === 0)) continue;
+    // Reject only the obvious case here. The orderer that performs the recovery checks the other
+    // preconditions.
+    if (leader !== null && up >= quorum) {
+      const message = `${leader} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
+      throw cairnError('MAJORITY_ANSWERS', { message });
+    }
     try {
-      if (!input.all) {
-        // Reject only the obvious case here. The orderer that performs the recovery checks the
-        // other preconditions.
-        if (leader !== null && up >= quorum) {
-          const message = `${leader} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
-          throw cairnError('MAJORITY_ANSWERS', { message });
-        }
-      } else if (leader !== null || asked.answers.length === 0) continue;
       recoveries.push(await planRecovery(channel, input, connection));
     } catch (error) {
       const isKnown = error instanceof CommandError || error instanceof CairnError;
@@ -223,10 +225,8 @@ async function saveRecovery(
   const { channelId, channel, orderer, blocks, hash } = plan.chosen;
   const { approvals } = await collectApprovals(input, plan, connection, []);
   const review = await reviewRecovery(plan, approvals, connection);
-  writeOutput(
-    file,
-    formatRecoveryFile({ channelId, approvals, recovery: { channel, orderer, blocks, hash } }),
-  );
+  const recovery = { channel, orderer, blocks, hash };
+  writeOutput(file, formatRecoveryFile({ channelId, approvals, recovery }));
   return savedFileResult(session, file, review);
 }
 
@@ -245,17 +245,14 @@ export async function recoverChannel(
   const request = () => administer(chosen.orderer, 'recover', body, connection.patient);
   await retryOnCode('MAJORITY_ANSWERS', RECENTLY_STOPPED_MS, request, { signal });
   if (detach) return;
-  const led = await until(
-    connection.patient.timeoutMs,
-    async () => {
-      const { info } = await readOwnCopy(chosen, connection);
-      if (info.leader !== chosen.orderer) return null;
-      const { leader } = channelStatus(await surveyChannel(connection, channel, []));
-      return leader === chosen.orderer ? leader : null;
-    },
-    { signal },
-  );
-  if (led === null) throw cairnError('NO_LEADER', { channel });
+  const leads = async (): Promise<true | null> => {
+    const { info } = await readOwnCopy(chosen, connection);
+    if (info.leader !== chosen.orderer) return null;
+    const { leader } = channelStatus(await surveyChannel(connection, channel, []));
+    return leader === chosen.orderer ? true : null;
+  };
+  if (await until(connection.patient.timeoutMs, leads, { signal })) return;
+  throw cairnError('NO_LEADER', { channel });
 }
 
 export async function confirmRecovery(
@@ -279,11 +276,9 @@ export async function confirmRecovery(
       );
     }
   }
-  const what = recoveries
-    .map(
-      ({ channel, chosen }) => `${chosen.orderer} will continue as the only voter in ${channel}.`,
-    )
-    .join(' ');
+  const describe = ({ channel, chosen }: Recovery): string =>
+    `${chosen.orderer} will continue as the only voter in ${channel}.`;
+  const what = recoveries.map(describe).join(' ');
   await confirm(session, {
     loss: recoveries.every(({ isAlone }) => isAlone)
       ? `${what} Compare the number of blocks with your latest receipt: any later blocks will be lost permanently.`

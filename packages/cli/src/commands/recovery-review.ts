@@ -5,8 +5,8 @@
 import { type Connection, readClusterFile, readOwnCopy } from '@cairn/cluster';
 import { type Review, reviewSignatures } from '@cairn/command/review';
 import type { Approval } from '@cairn/ledger';
-import { formatCount } from '@cairn/toolkit';
-import { CairnError, type RecoverReply } from '@cairn/transport';
+import { formatCount, nullOnCairnError } from '@cairn/toolkit';
+import type { RecoverReply } from '@cairn/transport';
 
 export interface Recovery {
   readonly channel: string;
@@ -24,16 +24,10 @@ async function servesLatestBlock(
   { channel, channelId, blocks, hash }: RecoverReply,
   { client, timeoutMs }: Connection,
 ): Promise<boolean> {
-  try {
-    // The hash covers the block's number and predecessor, so a match needs no signature check.
-    const reader = client.channel(channel, { channelId, verify: false });
-    return (
-      (await reader.blockOf(holder.orderer, blocks - 1, { timeoutMs, waitMs: 0 })).hash === hash
-    );
-  } catch (error) {
-    if (error instanceof CairnError) return false;
-    throw error;
-  }
+  // The hash covers the block's number and predecessor, so a match needs no signature check.
+  const reader = client.channel(channel, { channelId, verify: false });
+  const reading = reader.blockOf(holder.orderer, blocks - 1, { timeoutMs, waitMs: 0 });
+  return (await reading.catch(nullOnCairnError()))?.hash === hash;
 }
 
 /** Returns how the survivor's copy relates to one of the signer's, or null if that is unknown. */

@@ -6,6 +6,7 @@
 import { askOrderer, discoverOrderers, leaveChannel, requireDiscovery } from '@cairn/client';
 import {
   type Approval,
+  type Block,
   type ChannelConfig,
   type ConfigAt,
   decodeBlock,
@@ -19,6 +20,7 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { nullOnCairnError } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
@@ -76,13 +78,8 @@ async function isStale(
   if (info.leader !== null || channelId === null) return false;
   if (removedId(connection.clusterDir, channel) === channelId) return true;
   const names = info.members.map(({ name }) => name);
-  if (
-    haveLeft(
-      answers.filter((each) => names.includes(each.orderer)),
-      channelId,
-    )
-  )
-    return true;
+  const members = answers.filter((each) => names.includes(each.orderer));
+  if (haveLeft(members, channelId)) return true;
   const active = names.includes(orderer) ? await activeChannelInfo(channel, connection) : null;
   return active?.channelId === channelId && !active.members.some(({ name }) => name === orderer);
 }
@@ -99,13 +96,8 @@ async function activeChannelInfo(
   channel: string,
   { client, timeoutMs }: Connection,
 ): Promise<InfoReply | null> {
-  try {
-    const info = await client.info(channel, { timeoutMs });
-    return info.leader === null ? null : info;
-  } catch (error) {
-    if (error instanceof CairnError) return null;
-    throw error;
-  }
+  const info = await client.info(channel, { timeoutMs }).catch(nullOnCairnError());
+  return info?.leader === null ? null : info;
 }
 
 export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId'>;
@@ -132,14 +124,9 @@ async function verifyOwnConfig(
 ): Promise<ConfigAt | null> {
   // The reader still checks that block 0 hashes to the channel id.
   const channel = client.channel(name, { verify: false, channelId });
-  const walk = walkConfigs(
-    {
-      crypto: nodeCrypto,
-      begin: (genesis) => orThrow(startChain(nodeCrypto, genesis)),
-      known: () => undefined,
-    },
-    parseBlockNumber(configNumber),
-  );
+  const begin = (genesis: Block) => orThrow(startChain(nodeCrypto, genesis));
+  const options = { crypto: nodeCrypto, begin, known: () => undefined };
+  const walk = walkConfigs(options, parseBlockNumber(configNumber));
   let step = walk.next();
   while (step.done !== true) {
     const { bytes } = await channel.blockOf(orderer, step.value, { timeoutMs });
