@@ -127,12 +127,17 @@ const receiptSchema = z.looseObject({
   proof: z.string().exactOptional(),
 });
 
+/** Reads a text file, or standard input for `-`. `source` names the input in messages. */
+export async function readTextInput(path: string) {
+  if (path !== '-') return { source: path, text: readTextOrFail(path) };
+  const source = 'Standard input';
+  return { source, text: decodeText(await buffer(process.stdin), source) };
+}
+
 /** Reads the output of `cairn submit --json` from a file, or from standard input for `-`. */
 export async function readReceipt(path: string): Promise<Receipt> {
   if (path !== '-') requireKind(path, 'receipt');
-  const source = path === '-' ? 'Standard input' : path;
-  const text =
-    path === '-' ? decodeText(await buffer(process.stdin), source) : readTextOrFail(path);
+  const { source, text } = await readTextInput(path);
   return parseJsonFile(source, text, receiptSchema, (fault) =>
     usageError(`${fault} A receipt is the output of "cairn submit --json".`),
   );

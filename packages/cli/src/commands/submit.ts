@@ -3,12 +3,13 @@
  * line of a file, or an atomic batch.
  */
 
-import { constants, statSync } from 'node:fs';
+import { constants, existsSync, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { ChannelClient, Receipt } from '@cairn/client';
-import { authorFile } from '@cairn/cluster';
+import { authorFile, type ClusterDirectory } from '@cairn/cluster';
 import { defineCommand, flagsFor, type Result, type Session, shellWord } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
+import { readTextInput } from '@cairn/command/given-file';
 import {
   channelOption,
   connectionOptions,
@@ -23,11 +24,9 @@ import {
 import { tick } from '@cairn/command/present';
 import { paint } from '@cairn/command/terminal';
 import { submitLines } from '@cairn/importer/command';
-import { decodeText } from '@cairn/platform';
-import { isAccessible, readTextOrFail, saveToTempFile, usageError } from '@cairn/toolkit';
-import { withoutSecrets } from '@cairn/transport';
+import { isAccessible, saveToTempFile, usageError } from '@cairn/toolkit';
+import { CairnError, withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
-import { withAuthorHint } from '../unsigned.ts';
 
 const idPrefixSchema = z
   .string()
@@ -147,12 +146,28 @@ async function submitAtomic(
 ): Promise<Result> {
   // The file has the format of the REST API. Other uses of this command do not need that package.
   const { parseAtomicBatch } = await import('@cairn/gateway');
-  const source = path === '-' ? 'Standard input' : path;
-  const json =
-    path === '-' ? decodeText(await buffer(process.stdin), source) : readTextOrFail(path);
-  const items = parseAtomicBatch(Buffer.from(json), source);
+  const { source, text } = await readTextInput(path);
+  const items = parseAtomicBatch(Buffer.from(text), source);
   const receipts = await channel.submitAtomic(items, { signal });
   return { json: { status: 200, receipts }, text: receipts.map(describeReceipt).join('\n') };
+}
+
+/**
+ * Adds a hint to a `NOT_SIGNED` error, and returns other errors unchanged. `--user` selects the
+ * login and `--author` selects the signer. Both take the same user name, so it is easy to assume
+ * that one is enough.
+ */
+export function withAuthorHint(
+  error: unknown,
+  { user, author }: Pick<Input, 'user' | 'author'>,
+  clusterDir: ClusterDirectory,
+): unknown {
+  const isUnsigned = error instanceof CairnError && error.code === 'NOT_SIGNED';
+  if (!isUnsigned || author !== undefined || user === undefined) return error;
+  if (!existsSync(clusterDir.signingSeed(user))) return error;
+  const { refusal } = error;
+  const message = `This channel only accepts transactions signed by its writers. Add "--author ${user}"; --user only sets the login.`;
+  return new CairnError({ ...refusal, error: { ...refusal.error, message } });
 }
 
 /** Returns the command that repeats an import with the same id for each line. */

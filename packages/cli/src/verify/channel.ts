@@ -118,16 +118,9 @@ export async function verifyMembers(
   // different history during the audit.
   const certificate = await certificateOf(light);
   const isCompared = light !== null && (newest !== null || certifiedHeight === 0);
-  const uncompared = {
-    height: 0,
-    problem: 'The certified blocks could not be fetched for comparison.',
-  };
-  return membersResult(
-    channel,
-    { ...audit, findings },
-    answers,
-    isCompared ? certificate : uncompared,
-  );
+  const problem = 'The certified blocks could not be fetched for comparison.';
+  const reported = isCompared ? certificate : { height: 0, problem };
+  return membersResult(channel, { ...audit, findings }, answers, reported);
 }
 
 /**

@@ -20,6 +20,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type StoreFinding, verifyStore } from '@cairn/store';
+import type { Fault } from './faults.ts';
 import { SignatureLookahead } from './signature-lookahead.ts';
 
 export interface ChannelAudit {
@@ -32,11 +33,9 @@ export interface ChannelAudit {
   readonly elsewhere: number;
 }
 
-export interface DataFinding {
-  /** Null if the finding is not specific to one channel or block. */
+export interface DataFinding extends Fault {
+  /** Null if the finding is not specific to one channel. */
   readonly channel: string | null;
-  readonly number: number | null;
-  readonly message: string;
 }
 
 export interface DataAudit {

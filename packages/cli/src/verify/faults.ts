@@ -3,7 +3,8 @@
 import { summarizeErrors } from '@cairn/command/present';
 import { verificationFailed } from '@cairn/toolkit';
 
-interface Fault {
+export interface Fault {
+  /** The block, or null if the fault is not specific to one. */
   readonly number: number | null;
   readonly message: string;
 }

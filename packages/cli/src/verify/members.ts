@@ -10,6 +10,7 @@ import type { ChannelClient, InfoReply } from '@cairn/client';
 import { type ChainState, TILE_WIDTH, toHex, verifyNext } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { CairnError } from '@cairn/transport';
+import type { Fault } from './faults.ts';
 import { SignatureLookahead } from './signature-lookahead.ts';
 
 export interface MemberHeight {
@@ -19,11 +20,8 @@ export interface MemberHeight {
   readonly kept?: number;
 }
 
-export interface Finding {
+export interface Finding extends Fault {
   readonly member: string;
-  /** Null if the finding concerns the whole channel. */
-  readonly number: number | null;
-  readonly message: string;
 }
 
 export interface MembersAudit {

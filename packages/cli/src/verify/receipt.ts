@@ -6,10 +6,31 @@ import { type ConnectionInput, withConnection } from '@cairn/command/connection'
 import { genesisFor, readReceipt, type TrustInput } from '@cairn/command/given-file';
 import { tick } from '@cairn/command/present';
 import { warningLine } from '@cairn/command/terminal';
+import { decodeBlock, isRecovery, LedgerError } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
-import { recoveryBelow } from './lost-block.ts';
 import { checkEmbeddedProof, OTHER_HISTORY } from './proof.ts';
+
+/**
+ * Returns the latest block at or below `number` that `cairn recover` wrote. The recovery may have
+ * discarded the blocks that previously had that block's number or a higher one. Returns null if
+ * there is no such recovery, in which case block `number` was never discarded. A receipt for a
+ * discarded block was valid when it was issued.
+ */
+export async function recoveryBelow(
+  reader: Pick<ChannelClient, 'block'>,
+  number: number,
+): Promise<number | null> {
+  const newest = (await reader.block('newest')).number;
+  for (let next = Math.min(number, newest); next >= 0; ) {
+    const { configNumber } = await reader.block(next);
+    const block = decodeBlock(nodeCrypto, (await reader.block(configNumber)).bytes);
+    if (!(block instanceof LedgerError) && isRecovery(block)) return configNumber;
+    next = configNumber - 1;
+  }
+  return null;
+}
 
 /** Returns the first way in which the receipt contradicts the block, or null. */
 function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
@@ -73,13 +94,9 @@ export async function verifyReceipt(
     return { json: { receipt, valid: false, recovery }, failure: verificationFailed(message) };
   }
   const json = { receipt, valid: fault === null, ...(caveats.length > 0 && { caveats }) };
-  return fault === null
-    ? {
-        json,
-        text: [
-          `${tick} ${id} is transaction ${index} of block ${number} of ${channel}.`,
-          ...caveats.map(warningLine),
-        ],
-      }
-    : { json, failure: verificationFailed(`The receipt of ${id} is false: ${fault}.`) };
+  if (fault !== null) {
+    return { json, failure: verificationFailed(`The receipt of ${id} is false: ${fault}.`) };
+  }
+  const found = `${tick} ${id} is transaction ${index} of block ${number} of ${channel}.`;
+  return { json, text: [found, ...caveats.map(warningLine)] };
 }

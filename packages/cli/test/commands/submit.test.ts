@@ -5,7 +5,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { describeFailure } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { afterAll, expect, test } from 'vitest';
-import { withAuthorHint } from '../src/unsigned.ts';
+import { withAuthorHint } from '../../src/commands/submit.ts';
 
 const directory = temporaryFolder(afterAll);
 const clusterDir = clusterDirectoryAt(directory);

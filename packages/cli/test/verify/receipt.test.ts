@@ -2,7 +2,7 @@
 import type { VerifiedBlock } from '@cairn/client';
 import { ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
-import { recoveryBelow } from '../../src/verify/lost-block.ts';
+import { recoveryBelow } from '../../src/verify/receipt.ts';
 
 const readerOf = ({ blocks }: ModelChannel) => ({
   block: async (wanted: number | string) => {
