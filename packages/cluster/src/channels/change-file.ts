@@ -26,9 +26,7 @@ export interface ChangeFile {
 }
 
 /** Approvals cover only the channel id, `orderer` and `hash`, so signers must check `blocks`. */
-export interface RecoveryFile {
-  readonly channelId: string;
-  readonly approvals: readonly Approval[];
+export interface RecoveryFile extends Pick<ChangeFile, 'channelId' | 'approvals'> {
   readonly recovery: z.output<typeof recoverySchema>['recovery'];
 }
 

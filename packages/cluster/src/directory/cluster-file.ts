@@ -48,13 +48,10 @@ export function requireOwnDirectory({ directory }: ClusterDirectory): void {
 /** Returns null if there is no cluster. */
 export function readClusterFile(clusterDir: ClusterDirectory): ClusterFile | null {
   requireOwnDirectory(clusterDir);
-  if (!existsSync(clusterDir.clusterFile)) return null;
-  return parseJsonFile(
-    clusterDir.clusterFile,
-    readTextOrFail(clusterDir.clusterFile),
-    clusterFileSchema,
-    (fault) =>
-      clusterMismatch(`${fault} Fix the file, or delete it and run "cairn init" to recreate it.`),
+  const path = clusterDir.clusterFile;
+  if (!existsSync(path)) return null;
+  return parseJsonFile(path, readTextOrFail(path), clusterFileSchema, (fault) =>
+    clusterMismatch(`${fault} Fix the file, or delete it and run "cairn init" to recreate it.`),
   );
 }
 
@@ -102,10 +99,7 @@ export const setChannelListed = (
   channel: string,
   isThere: boolean,
 ): Promise<void> =>
-  changeClusterFile(clusterDir, ({ channels, ...others }) => ({
-    ...others,
-    channels: [
-      ...channels.filter((name) => name !== channel),
-      ...(isThere ? [channel] : []),
-    ].sort(),
-  }));
+  changeClusterFile(clusterDir, ({ channels, ...rest }) => {
+    const others = channels.filter((name) => name !== channel);
+    return { ...rest, channels: (isThere ? [...others, channel] : others).sort() };
+  });

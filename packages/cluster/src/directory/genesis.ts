@@ -10,6 +10,7 @@ import {
   type ChannelConfig,
   type ChannelSettings,
   decodeGenesis,
+  defaultBatch,
   initialSettings,
   LedgerError,
   nobleCrypto,
@@ -26,7 +27,6 @@ import {
   verificationFailed,
 } from '@cairn/toolkit';
 import { type ChannelFile, invalidFile } from './channel-file.ts';
-import { withFormerDefaults } from './first-release.ts';
 import { signingKeyOf } from './keys.ts';
 import { knownOrganizations, ordererKeyOf } from './organizations.ts';
 import type { ClusterDirectory } from './paths.ts';
@@ -50,12 +50,9 @@ export function resolveDefinition(
   const knownKeyOf = (name: string) =>
     keyOf(name) ?? signingKeyOf(clusterDir, name) ?? ordererKeyOf(organizations, name) ?? undefined;
   const named = (members === 'all' ? orderers : members).map((member) => {
-    const {
-      name,
-      role = 'voter',
-      key,
-    } = typeof member === 'string' ? { name: member, key: undefined } : member;
-    return { name, role, key: key ?? knownKeyOf(name) };
+    if (typeof member !== 'string')
+      return { ...member, key: member.key ?? knownKeyOf(member.name) };
+    return { name: member, role: 'voter' as const, key: knownKeyOf(member) };
   });
   return { channel, batch, raft, policies, members: named };
 }
@@ -106,6 +103,9 @@ export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string
   }
 }
 
+/** The default of `batch.maxTransactions` in release 0.1. */
+const FORMER_MAX_TRANSACTIONS = 500;
+
 /**
  * Returns whether the definition differs from the genesis block. Throws if the definition is
  * invalid.
@@ -127,5 +127,7 @@ export function isEdited(
   const policies = { ...kept?.policies, ...spec.policies };
   const defined = settingsIn({ ...spec, policies }, kept?.createdMs ?? 0);
   if (kept === null || sameSettings(defined, kept)) return false;
-  return !sameSettings(withFormerDefaults(defined), kept);
+  if (defined.batch.maxTransactions !== defaultBatch.maxTransactions) return true;
+  const batch = { ...defined.batch, maxTransactions: FORMER_MAX_TRANSACTIONS };
+  return !sameSettings({ ...defined, batch }, kept);
 }

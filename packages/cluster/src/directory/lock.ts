@@ -11,8 +11,8 @@ import { finishInPlaceWrite, unavailable } from '@cairn/toolkit';
 import { requireAccess } from './access.ts';
 import type { ClusterDirectory } from './paths.ts';
 
-/** Long enough for a queue of 100 commands. */
-const LOCK_TIMEOUT_MS = 60_000;
+/** The wait is long enough for a queue of 100 commands. */
+const FILE_LOCK: LockWaitOptions = { what: 'is modifying the files', patienceMs: 60_000 };
 
 /**
  * Runs `change` while holding the file lock, which is not reentrant. First completes any write that
@@ -24,16 +24,11 @@ export const withFileLock = <Result>(
   change: () => Result | Promise<Result>,
   finishWrite = finishInPlaceWrite,
 ): Promise<Result> =>
-  withLock(
-    clusterDir,
-    clusterDir.directory,
-    { what: 'is modifying the files', patienceMs: LOCK_TIMEOUT_MS },
-    () => {
-      const { httpUsers, httpAccess, natsUsers } = clusterDir;
-      for (const path of [httpUsers, httpAccess, natsUsers]) finishWrite(path);
-      return change();
-    },
-  );
+  withLock(clusterDir, clusterDir.directory, FILE_LOCK, () => {
+    const { httpUsers, httpAccess, natsUsers } = clusterDir;
+    for (const path of [httpUsers, httpAccess, natsUsers]) finishWrite(path);
+    return change();
+  });
 
 /** Runs `work` while no other command starts the cluster, or adds, removes, renews or stops orderers. */
 export const withProcessLock = <Result>(

@@ -28,6 +28,7 @@ import {
 } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
+import { type ClusterSpec, channelsDirectory } from './init.ts';
 
 /**
  * Creates a channel. If the definition lists no administrators, uses those of the cluster
@@ -42,15 +43,10 @@ export async function createChannel(
   const admins = spec.policies?.admins ?? administratorsOf(clusterDir);
   const policies = { ...spec.policies, ...(admins !== undefined && { admins }) };
   try {
-    return await foundChannel(
-      { ...spec, policies },
-      {
-        ...connection.patient,
-        crypto: nodeCrypto,
-        kept: existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null,
-        keep: (genesis) => writeFile(path, genesis),
-      },
-    );
+    const kept = existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null;
+    const keep = (genesis: Uint8Array) => writeFile(path, genesis);
+    const ports = { ...connection.patient, crypto: nodeCrypto, kept, keep };
+    return await foundChannel({ ...spec, policies }, ports);
   } catch (error) {
     throw error instanceof LedgerError ? invalidDefinition(spec.channel, error.message) : error;
   }
@@ -79,10 +75,11 @@ function channelsToCreate(
 export async function createChannels(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
-  directory: string,
+  clusterSpec: ClusterSpec,
   empty: readonly string[],
   progress: (step: string) => void,
 ) {
+  const directory = channelsDirectory(clusterDir, clusterSpec);
   // The channels that have a quorum and can elect a leader.
   const able: string[] = [];
   const problems: string[] = [];

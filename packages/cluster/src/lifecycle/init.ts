@@ -17,6 +17,7 @@ import {
   writeIfDifferent,
 } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
+import { stringify } from 'yaml';
 import { requireAccess } from '../directory/access.ts';
 import {
   channelFilesIn,
@@ -25,7 +26,6 @@ import {
   readChannelFiles,
 } from '../directory/channel-file.ts';
 import { type ClusterFile, readClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
-import { definitionText } from '../directory/first-release.ts';
 import { isEdited, isRemovedHere, knownChannels, readGenesisConfig } from '../directory/genesis.ts';
 import {
   generateMissingKeys,
@@ -100,11 +100,8 @@ export const prepareCluster = (
     if (organization !== null) {
       writeIfDifferent(clusterDir.ownOrganization, `${JSON.stringify({ name: organization })}\n`);
     }
-    return initialise(clusterDir, {
-      channelsDirectory: channelsDirectory(clusterDir, spec),
-      ports,
-      prefix: spec.prefix,
-    });
+    const directory = channelsDirectory(clusterDir, spec);
+    return initialise(clusterDir, { channelsDirectory: directory, ports, prefix: spec.prefix });
   });
 
 /** Returns the directory's organization. The names of existing keys and logins cannot change. */
@@ -270,9 +267,10 @@ const firstChannel = 'mychannel';
 function defineFirstChannel(clusterDir: ClusterDirectory): void {
   if (hasChannelFiles(clusterDir.channelsDirectory)) return;
   const known = knownChannels(clusterDir);
-  for (const channel of known) {
-    const text = definitionText(readGenesisConfig(clusterDir.genesis(channel)));
-    writeFile(clusterDir.definition(channel), text);
+  // Release 0.1 did not keep definitions, so reconstruct them from the genesis blocks.
+  for (const name of known) {
+    const { channel, members, batch, raft } = readGenesisConfig(clusterDir.genesis(name));
+    writeFile(clusterDir.definition(name), stringify({ channel, members, batch, raft }));
   }
   if (known.length > 0) return;
   writeFile(clusterDir.definition(firstChannel), `channel: ${firstChannel}\n`);

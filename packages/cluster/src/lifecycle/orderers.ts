@@ -3,7 +3,6 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
-import { isName } from '@cairn/ledger';
 import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
 import { refused, usageError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
@@ -22,7 +21,7 @@ import { listUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
 import { destroyOldKey, warnKeyKept } from './old-keys.ts';
 import { startOrderer } from './start.ts';
-import { nameRule, reloadUsers, signalNatsReload } from './users.ts';
+import { reloadUsers, requireValidName, signalNatsReload } from './users.ts';
 
 /**
  * Adds an orderer and starts it if the cluster is running. The orderer serves no channel until it
@@ -55,19 +54,12 @@ export async function addOrderer(
     await startOrderer(clusterDir, name);
   }
   const key = signingKeyOf(clusterDir, name)!;
-  return {
-    name,
-    key,
-    configuration: clusterDir.ordererFile(name),
-    usersFile: clusterDir.natsUsers,
-    isRunning,
-  };
+  const configuration = clusterDir.ordererFile(name);
+  return { name, key, configuration, usersFile: clusterDir.natsUsers, isRunning };
 }
 
 function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
-  if (!isName(name)) {
-    throw usageError(`${JSON.stringify(name)} is not a valid orderer name: ${nameRule}.`);
-  }
+  requireValidName('orderer', name);
   // The orderer would share that process's log and pid file.
   if (name === consoleName || name === natsServerName) {
     throw usageError(`The name ${name} belongs to a process of the cluster. Choose another name.`);
@@ -107,13 +99,10 @@ export async function removeOrderer(name: string, connection: Connection, observ
     const kept = moveToRemoved(clusterDir, name);
     removeFile(clusterDir.signingKey(name));
     const orderers = present.orderers.filter((each) => each.name !== name);
-    writeNatsConfiguration(
-      clusterDir,
-      { ...present, orderers },
-      prefixInEffect(clusterDir, present),
-    );
+    const cluster = { ...present, orderers };
+    writeNatsConfiguration(clusterDir, cluster, prefixInEffect(clusterDir, present));
     signalNatsReload(clusterDir);
-    writeClusterFile(clusterDir, { ...present, orderers });
+    writeClusterFile(clusterDir, cluster);
     return kept;
   });
   if (why !== null) warnKeyKept(observer, join(kept, basename(seed)), why);

@@ -21,7 +21,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
-import { type ChannelSettings, parseOrdererName } from '@cairn/ledger';
+import { type Member, parseOrdererName } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { parseJsonFile } from '@cairn/settings';
 import { type CommandError, readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
@@ -98,7 +98,7 @@ export async function rotateKey(context: RotationContext) {
   const isHere = hasData(clusterDir, name);
   const keyNow = () => (isHere ? publicKeyOf(clusterDir.signingSeed(name)) : keyOf(context));
   if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
-  if (isHere) await restartWithNextKey(clusterDir, name, oldKey);
+  if (isHere) await restartWithNextKey(context, oldKey);
   for (const { channel } of ended) {
     const holder = await askOrderer(name, channel, connection);
     if (holder?.state === 'active') await deleteCopy(holder, input, connection);
@@ -158,20 +158,14 @@ async function leaveAll(
   throwFirst(failures);
 }
 
-async function restartWithNextKey(
-  clusterDir: ClusterDirectory,
-  name: string,
-  oldKey: string,
-): Promise<void> {
-  const next = clusterDir.nextSigningSeed(name);
+async function restartWithNextKey(context: RotationContext, oldKey: string): Promise<void> {
+  const { name, connection } = context;
+  const { clusterDir } = connection;
+  const [seed, next] = [clusterDir.signingSeed(name), clusterDir.nextSigningSeed(name)];
   if (existsSync(next)) {
     await stopProcess(clusterDir, name);
-    const files = {
-      seed: clusterDir.signingSeed(name),
-      next,
-      old: clusterDir.removedSigningSeed(oldKey),
-    };
-    await replaceSeed(dataDirectoryOf(clusterDir, name), files);
+    const old = clusterDir.removedSigningSeed(oldKey);
+    await replaceSeed(dataDirectoryOf(clusterDir, name), { seed, next, old });
   }
   await startOrderer(clusterDir, name);
 }
@@ -192,10 +186,8 @@ interface ActiveRotation extends Rotation {
 }
 
 /** Returns the remaining work of an interrupted rotation, or null if there is none. */
-async function resumeRotation({
-  name,
-  connection,
-}: RotationContext): Promise<ActiveRotation | null> {
+async function resumeRotation(context: RotationContext): Promise<ActiveRotation | null> {
+  const { name, connection } = context;
   const { clusterDir } = connection;
   const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
@@ -262,14 +254,11 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
  * Checks that ordering can continue without the orderer, and that its absence does not reduce the
  * number of keys needed to sign for the channel.
  */
-async function requireVoters(
-  { name, connection }: RotationContext,
-  channel: string,
-): Promise<void> {
+async function requireVoters(context: RotationContext, channel: string): Promise<void> {
+  const { name, connection } = context;
   const asked = await surveyChannel(connection, channel, []);
   const { voters, members } = channelStatus(asked);
-  if (voters % 2 === 0)
-    throw refused(describeEvenVoters(name, channel, voters, connection.clusterDir));
+  if (voters % 2 === 0) throw refused(describeEvenVoters(context, channel, voters));
   if (voters === 1) {
     throw refused(
       `${name} is the only voter of ${channel}. Add two more voters with "cairn member add ORDERER,ORDERER -c ${channel}", run this command again, and then remove them.`,
@@ -284,12 +273,8 @@ async function requireVoters(
   );
 }
 
-function describeEvenVoters(
-  name: string,
-  channel: string,
-  voters: number,
-  clusterDir: ClusterDirectory,
-): string {
+function describeEvenVoters(context: RotationContext, channel: string, voters: number): string {
+  const { clusterDir } = context.connection;
   const halfDone = unfinishedRotations(clusterDir).find(({ names }) =>
     names.some((name) => existsSync(clusterDir.rotation(name))),
   );
@@ -298,13 +283,13 @@ function describeEvenVoters(
       ? `add a voter with "cairn member add ORDERER -c ${channel}", run this command again, and then remove that voter`
       : `finish the rotation of ${halfDone.names.join(', ')} with "${halfDone.command}"`;
   const keys = `${voters / 2} of the keys instead of ${voters / 2 + 1}`;
-  return `${channel} has ${voters} voters. Without ${name}, ${keys} would be enough to sign for the channel. First ${remedy}.`;
+  return `${channel} has ${voters} voters. Without ${context.name}, ${keys} would be enough to sign for the channel. First ${remedy}.`;
 }
 
 async function change(
   { connection, input, observer, name }: RotationContext,
   channelName: string,
-  next: (members: ChannelSettings['members']) => ChannelSettings['members'],
+  next: (members: readonly Member[]) => readonly Member[],
   dryRun = false,
 ): Promise<void> {
   const { client, clusterDir } = connection;
@@ -320,18 +305,15 @@ async function change(
   await waitForMembership(channel, observer, block, [name]);
 }
 
-const leave = (
+function leave(
   context: RotationContext,
   channel: string,
   key: string,
   dryRun = false,
-): Promise<void> =>
-  change(
-    context,
-    channel,
-    (members) => members.filter((each) => each.name !== context.name || each.key !== key),
-    dryRun,
-  );
+): Promise<void> {
+  const stays = (member: Member) => member.name !== context.name || member.key !== key;
+  return change(context, channel, (members) => members.filter(stays), dryRun);
+}
 
 async function join(
   context: RotationContext,

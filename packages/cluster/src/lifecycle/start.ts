@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelAnswers, canFormQuorum, channelStatus } from '@cairn/client';
-import { readInput } from '@cairn/platform';
+import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';
 import { findChannelCopies } from '../channels/stale-copies.ts';
@@ -51,11 +51,8 @@ function lastLogMessage(clusterDir: ClusterDirectory, name: string): string {
 async function startFailure(clusterDir: ClusterDirectory, name: string, { ended }: StartedProcess) {
   await refreshPids(clusterDir);
   const exitCode = (await Promise.race([ended ?? null, sleep(500, null)])) || 1;
-  return new CommandError(
-    'START_FAILED',
-    exitCode,
-    `${name} failed to start: ${lastLogMessage(clusterDir, name)}`,
-  );
+  const message = `${name} failed to start: ${lastLogMessage(clusterDir, name)}`;
+  return new CommandError('START_FAILED', exitCode, message);
 }
 
 interface PollResult<Result> {
@@ -90,10 +87,8 @@ export async function waitFor<Result>(
     most = Math.max(most, held);
     if (performance.now() > deadlineMs) {
       const why = problem ? ` It is waiting for: ${problem}` : '';
-      throw unavailable(
-        'START_FAILED',
-        `${name} is running but not ready after ${Math.round(timeoutMs / 1000)} s. See ${clusterDir.log(name)}.${why}`,
-      );
+      const message = `${name} is running but not ready after ${Math.round(timeoutMs / 1000)} s. See ${clusterDir.log(name)}.${why}`;
+      throw unavailable('START_FAILED', message);
     }
     await sleep(POLL_MS);
   }
@@ -140,16 +135,18 @@ export async function startNatsServer(
   await launchAndWait(clusterDir, server, NATS_READY_TIMEOUT_MS, () => natsAnswers(clusterDir));
 }
 
+const cairnProcess = (name: string, words: readonly string[], variables: Environment): Launch => ({
+  name,
+  command: process.execPath,
+  parameters: [cairnExecutable, ...words],
+  environment: { ...environmentWithoutSettings(process.env), ...variables },
+});
+
 /** Starts the gateway with the web console, whose buttons control this cluster. */
 export async function startConsole(clusterDir: ClusterDirectory, url: string): Promise<void> {
   const options = ['--controls', '--dir', clusterDir.directory, '--port', new URL(url).port];
   const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
-  const gateway = {
-    name: consoleName,
-    command: process.execPath,
-    parameters: [cairnExecutable, 'gateway', ...options],
-    environment: { ...environmentWithoutSettings(process.env), CAIRN_PREFIX: prefix },
-  };
+  const gateway = cairnProcess(consoleName, ['gateway', ...options], { CAIRN_PREFIX: prefix });
   const isReady = () => fetch(url).then(({ ok }) => ok);
   await launchAndWait(clusterDir, gateway, CONSOLE_READY_TIMEOUT_MS, isReady);
 }
@@ -168,12 +165,8 @@ export async function launchOrderer(
   clusterDir: ClusterDirectory,
   name: string,
 ): Promise<StartedProcess> {
-  const orderer = {
-    name,
-    command: process.execPath,
-    parameters: [cairnExecutable, 'orderer', '--config', clusterDir.ordererFile(name)],
-    environment: { ...environmentWithoutSettings(process.env), ...ordererVariables(clusterDir) },
-  };
+  const words = ['orderer', '--config', clusterDir.ordererFile(name)];
+  const orderer = cairnProcess(name, words, ordererVariables(clusterDir));
   const started = await withFileLock(
     clusterDir,
     (): StartedProcess => runningProcess(clusterDir, name) ?? launch(clusterDir, orderer),
@@ -202,10 +195,8 @@ export async function startOrderer(
       reportAtMs = performance.now() + CHECK_REPORT_MS;
     }
     // The timeout restarts whenever the data file check has advanced.
-    return {
-      problem: readiness && firstProblem(readiness),
-      held: readiness?.check?.doneBytes ?? 0,
-    };
+    const held = readiness?.check?.doneBytes ?? 0;
+    return { problem: readiness && firstProblem(readiness), held };
   };
   return await waitFor(clusterDir, { name, started, timeoutMs: ORDERER_READY_TIMEOUT_MS, look });
 }

@@ -31,7 +31,7 @@ import {
 } from '../directory/processes.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import { createChannels } from './create-channels.ts';
-import { type ClusterSpec, channelsDirectory, prepareCluster } from './init.ts';
+import { type ClusterSpec, prepareCluster } from './init.ts';
 import { ensureNatsServer } from './nats-server.ts';
 import {
   ELECTION_MS,
@@ -168,16 +168,11 @@ async function assessJoinedChannels(
       return joined.every(canFormQuorum) ? true : null;
     }),
   );
-  const problems = joined
-    .map(channelStatus)
-    .flatMap(({ channel, members }) =>
-      members
-        .filter(({ name }) => empty.includes(name))
-        .map(
-          ({ name }) =>
-            `${name} has no data for ${channel}. To fetch it, run "cairn channel join -f ${clusterDir.genesis(channel)}".`,
-        ),
-    );
+  const problems = joined.map(channelStatus).flatMap(({ channel, members }) => {
+    const remedy = `To fetch it, run "cairn channel join -f ${clusterDir.genesis(channel)}".`;
+    const lacking = members.filter(({ name }) => empty.includes(name));
+    return lacking.map(({ name }) => `${name} has no data for ${channel}. ${remedy}`);
+  });
   return { able: joined.filter(canFormQuorum).map(({ channel }) => channel), problems };
 }
 
@@ -201,13 +196,7 @@ async function startAll(
   if (failures.length > 0 && (isNew || failures.length === names.length)) throw failures[0];
   const created =
     organizationOf(clusterDir) === null
-      ? await createChannels(
-          clusterDir,
-          cluster,
-          channelsDirectory(clusterDir, spec),
-          empty,
-          progress,
-        )
+      ? await createChannels(clusterDir, cluster, spec, empty, progress)
       : await assessJoinedChannels(clusterDir, cluster, empty);
   if (created.able.length > 0) progress(`waiting for leaders of ${created.able.join(', ')}`);
   const { leaders, ...led } = await waitForLeaders(clusterDir, created.able);
@@ -259,11 +248,8 @@ export const bringUp = (
     // A cluster started by another command must outlive this process.
     const releaseGuard = foreground && running === null ? guardCluster(clusterDir) : null;
     try {
-      const started = await unlessInterrupted(
-        signal,
-        startAll(clusterDir, cluster, spec, progress),
-      );
-      return { ...started, channelsEdited, releaseGuard };
+      const starting = startAll(clusterDir, cluster, spec, progress);
+      return { ...(await unlessInterrupted(signal, starting)), channelsEdited, releaseGuard };
     } catch (error) {
       if (running === null) {
         progress('stopping the started processes');

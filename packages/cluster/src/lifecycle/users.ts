@@ -3,6 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
+import type { HttpToken } from '@cairn/gateway/settings';
 import { isName } from '@cairn/ledger';
 import { FileError, movePath, removeFile, syncPath } from '@cairn/platform/files';
 import { readSeedFile } from '@cairn/settings';
@@ -66,7 +67,7 @@ export interface UserSpec {
 /** Adds a NATS user. Updates the NATS configuration only if the directory contains a cluster. */
 export function addUser(clusterDir: ClusterDirectory, spec: UserSpec) {
   const { name, access } = spec;
-  requireUserName(name);
+  requireValidName('user', name);
   return withFileLock(clusterDir, () => {
     const cluster = readClusterFile(clusterDir);
     requireOwnPrefix(clusterDir, name);
@@ -81,17 +82,9 @@ export function addUser(clusterDir: ClusterDirectory, spec: UserSpec) {
     const users = isNew ? [...before.filter((other) => other.name !== name), user] : before;
     if (isNew) writeUsers(clusterDir, users);
     if (cluster !== null) writeNatsConfiguration(clusterDir, cluster, prefix, users);
-    const signingKey = publicKeyOf(signingSeedFile);
-    return {
-      ...user,
-      prefix,
-      seedFile,
-      signingSeedFile,
-      usersFile: clusterDir.natsUsers,
-      signingKey,
-      isNew,
-      warnings: isKnown ? generated.map(replacedKeyWarning) : [],
-    };
+    const files = { seedFile, signingSeedFile, usersFile: clusterDir.natsUsers };
+    const warnings = isKnown ? generated.map(replacedKeyWarning) : [];
+    return { ...user, prefix, ...files, signingKey: publicKeyOf(signingSeedFile), isNew, warnings };
   });
 }
 
@@ -103,7 +96,7 @@ const TOKEN_BYTES = 32;
  */
 export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, 'prefix'>) {
   const { name, access, lifetimeMs } = spec;
-  requireUserName(name);
+  requireValidName('user', name);
   return withFileLock(clusterDir, () => {
     requireUser(clusterDir, readClusterFile(clusterDir), { name, kind: 'http', access });
     // Before the first user was added, callers needed no token.
@@ -130,10 +123,7 @@ export function addHttpUser(clusterDir: ClusterDirectory, spec: Omit<UserSpec, '
 }
 
 /** Repeating a command keeps its token, but only if the token cannot outlive the request. */
-function satisfiesLifetime(
-  token: { readonly expiresAt?: string | undefined },
-  lifetimeMs?: number,
-) {
+function satisfiesLifetime(token: Pick<HttpToken, 'expiresAt'>, lifetimeMs?: number): boolean {
   if (token.expiresAt === undefined || !lifetimeMs) return !token.expiresAt && !lifetimeMs;
   return !hasExpired(token) && Date.parse(token.expiresAt) <= Date.now() + lifetimeMs;
 }
@@ -220,19 +210,13 @@ export async function removeUser(clusterDir: ClusterDirectory, name: string) {
     // The damaged file may hold another token of this user, which its repair would bring back.
     if (damage.length > 0) failures.push(damage[0]);
     const isLast = !tokens.some(isOther) && access?.issuers.length === 0;
-    return {
-      kind: 'http' as const,
-      isLast,
-      seed: undefined,
-      nats: undefined,
-      signingKey: undefined,
-    };
+    return { kind: 'http' as const, isLast, seed: undefined, signingKey: undefined };
   };
   const finishWrite = (path: string) => tolerate(failures, () => finishInPlaceWrite(path));
-  const { seed, nats, ...removed } = await withFileLock(clusterDir, remove, finishWrite);
+  const { seed, ...removed } = await withFileLock(clusterDir, remove, finishWrite);
   const warnings = damage.map((error) => describeFailure(error).message);
   const isCutOff = removed.kind === 'http' || natsServerOf(clusterDir) !== null;
-  const canLogIn = isCutOff && seed !== undefined && nats !== undefined;
+  const canLogIn = isCutOff && seed !== undefined;
   if (canLogIn && (failures.length === 0 || !hasNatsEntry(clusterDir, name))) {
     await waitForReload(clusterDir, { name, seed, isWanted: false });
   }
@@ -275,13 +259,8 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, fa
   const isListed = others.length < users.length;
   const cluster = tolerate(damage, () => readClusterFile(clusterDir));
   const regenerate = (): boolean => {
-    writeNatsConfiguration(
-      clusterDir,
-      cluster!,
-      prefixInEffect(clusterDir, cluster!),
-      others,
-      save,
-    );
+    const prefix = prefixInEffect(clusterDir, cluster!);
+    writeNatsConfiguration(clusterDir, cluster!, prefix, others, save);
     return failures.length === 0;
   };
   const isBuiltIn =
@@ -313,7 +292,8 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, { damage, fa
   if (existsSync(signingSeed)) tolerate(failures, () => movePath(signingSeed, kept));
   tolerate(failures, () => removeFile(seedFile));
   if (isListed) writeUsers(clusterDir, others, save);
-  return { kind: 'nats' as const, isLast: false, seed, nats: cluster?.nats, signingKey };
+  // The seed is used to test the login, which needs the server's address from the cluster file.
+  return { kind: 'nats' as const, isLast: false, seed: cluster ? seed : undefined, signingKey };
 }
 
 const noSuchUser = ({ directory }: ClusterDirectory, name: string) =>
@@ -325,21 +305,19 @@ export function describeAccess({ maySubmit, channels, readChannels }: UserAccess
   return `${verb} ${channels === null ? 'all channels' : channels.join(', ')}${further}`;
 }
 
-export function describeExpiry(token: { readonly expiresAt?: string | undefined }): string {
+export function describeExpiry(token: Pick<HttpToken, 'expiresAt'>): string {
   if (token.expiresAt === undefined) return 'never expires';
   return `${hasExpired(token) ? 'expired' : 'expires'} at ${token.expiresAt}`;
 }
-
-export const nameRule = 'use a-z, 0-9 and -, begin with a letter, and avoid reserved words';
 
 /** Matches the names that `cairn init` gives to orderers in a cluster of any size. */
 const ORDERER_NAME = /^orderer[0-9]+$/;
 
 /** Call this before locking, so that an invalid name does not leave a new directory behind. */
-function requireUserName(name: string): void {
-  if (!isName(name)) {
-    throw usageError(`${JSON.stringify(name)} is not a valid user name: ${nameRule}.`);
-  }
+export function requireValidName(kind: 'user' | 'orderer', name: string): void {
+  if (isName(name)) return;
+  const rule = 'use a-z, 0-9 and -, begin with a letter, and avoid reserved words';
+  throw usageError(`${JSON.stringify(name)} is not a valid ${kind} name: ${rule}.`);
 }
 
 /**
