@@ -95,18 +95,16 @@ function findCommand({ commands }: CommandLine, words: readonly string[]): Comma
   const places = [...words.keys()].filter(
     (at) => !words[at]?.startsWith('-') && !isValue(words[at - 1]),
   );
-  const isName = (word: string) =>
-    commands.some(({ name, formerly }) => name === word || formerly === word);
-  const first = places.find((at) => isName(words[at] ?? ''));
+  const commandAt = (at: number) =>
+    commands.find(({ name, formerly = name }) => name === words[at] || formerly === words[at]);
+  const first = places.find(commandAt);
   if (first === undefined || (first !== 0 && !words[0]?.startsWith('-'))) return null;
   const second = places.find((at) => at > first);
   const long = commands.find(({ name }) => name === `${words[first]} ${words[second ?? -1]}`);
   if (long !== undefined) {
     return { command: long, rest: words.filter((_, at) => at !== first && at !== second) };
   }
-  const { [first]: word } = words;
-  const command = commands.find(({ name, formerly }) => name === word || formerly === word)!;
-  return { command, rest: words.toSpliced(first, 1) };
+  return { command: commandAt(first)!, rest: words.toSpliced(first, 1) };
 }
 
 function rejectUnknownCommand({ commands }: CommandLine, [first = '-']: readonly string[]): void {

@@ -98,13 +98,9 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   const subjects = subjectsOf(prefix, await permittedUser(bus, prefix, user));
   // Servers such as the Fabric adapter verify every block, which is worth loading libsodium for.
   const sodium = isLongRunning ? await import('@cairn/platform/sodium') : null;
-  return createConnection(
-    bus,
-    clusterDirectoryAt(input.dir),
-    { ...target, subjects, signWith: input.signWith },
-    input.timeoutMs,
-    sodium?.fastestCrypto(),
-  );
+  const [clusterDir, crypto] = [clusterDirectoryAt(input.dir), sodium?.fastestCrypto()];
+  const resolved = { ...target, subjects, signWith: input.signWith };
+  return createConnection(bus, clusterDir, resolved, input.timeoutMs, crypto);
 }
 
 /** Runs `work` with a connection, and closes the connection even if `work` fails. */

@@ -27,7 +27,7 @@ import { tick } from '@cairn/command/present';
 import { withProgress } from '@cairn/command/progress';
 import { withTypedCommands } from '@cairn/command/typed-commands';
 import { realRandom } from '@cairn/platform';
-import { drawDirectory, LOST_RECORDS, type Restored, restoreData, StoreError } from '@cairn/store';
+import { drawDirectory, LOST_RECORDS, restoreData, StoreError } from '@cairn/store';
 import { refused, usageError } from '@cairn/toolkit';
 import type { BackupReply } from '@cairn/transport';
 import { z } from 'zod';
@@ -56,9 +56,9 @@ export const backupCommand = defineCommand({
     ),
     ...connectionOptions,
   }),
-  run: async (input, session) => {
-    const { orderer, to } = input;
-    return await withAdministration(input, session, async (connection) => {
+  run: (input, session) =>
+    withAdministration(input, session, async (connection) => {
+      const { orderer, to } = input;
       session.terminal.note(
         `Backing up ${orderer}. This can take hours, and ordering continues in the meantime. The orderer logs its progress.`,
       );
@@ -72,13 +72,9 @@ export const backupCommand = defineCommand({
       const path = to === undefined ? written : await moveDirectory(written, to);
       const where = to === undefined ? 'Move it to another machine. ' : '';
       const next = `  ${where}To verify it, run "cairn verify --data ${shellWord(path)}".`;
-      const text = [
-        `${tick} ${orderer} has written ${path}`,
-        withTypedCommands(session.terminal, next),
-      ];
-      return { json: { orderer, path }, text };
-    });
-  },
+      const done = `${tick} ${orderer} has written ${path}`;
+      return { json: { orderer, path }, text: [done, withTypedCommands(session.terminal, next)] };
+    }),
 });
 
 const restoreSchema = z.object({
@@ -131,18 +127,14 @@ export const restoreCommand = defineCommand({
     const { backup: from, orderer, force } = input;
     const to = targetOf(input, clusterDir);
     const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
-    let restored: Restored;
-    try {
-      const number = drawDirectory(realRandom.bytes(8));
-      restored = await withProgress(terminal, 'restoring (percent)', 100, (progress) => {
-        const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
-        return restoreData({ from, to, number, replacedName, isLossAccepted: force, onProgress });
-      });
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      throw refused(`${error.message}${adviceFor(error)}`);
-    }
-    const { damagedIndexes, damage } = restored;
+    const number = drawDirectory(realRandom.bytes(8));
+    const restoring = withProgress(terminal, 'restoring (percent)', 100, (progress) => {
+      const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
+      return restoreData({ from, to, number, replacedName, isLossAccepted: force, onProgress });
+    });
+    const { damagedIndexes, damage } = await restoring.catch((error: unknown) => {
+      throw error instanceof StoreError ? refused(`${error.message}${adviceFor(error)}`) : error;
+    });
     const start =
       orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
     const next = `  ${start}. It fetches newer blocks from the other members and then regains its vote.`;

@@ -63,24 +63,17 @@ function connectionValues(input: Input, session: CommandSession): Value[] {
   const isUsualDirectory = input.dir === localClusterDirectory({});
   const { addressFrom, loginFrom } = target;
   const isInAddress = credentials.kind === 'none' && servers.some(hasLogin);
-  const value = (key: string, value: unknown, from: string | null): Value => ({
-    key,
-    value,
-    from: from ?? 'default',
-  });
-  return [
-    value('dir', session.clusterDir.directory, isUsualDirectory ? null : originOf('dir')),
-    value('server', servers.map(withoutSecrets), addressFrom),
-    value(
-      'login',
-      isInAddress ? 'password' : credentials.kind,
-      isInAddress ? addressFrom : loginFrom,
-    ),
-    value('user', subjects.user ?? undefined, originOf('user', loginFrom ?? undefined)),
-    value('inboxPrefix', inboxPrefix, originOf('inboxPrefix')),
-    value('prefix', input.prefix, originOf('prefix')),
-    value('timeoutMs', input.timeoutMs, originOf('timeoutMs')),
+  const login = isInAddress ? 'password' : credentials.kind;
+  const rows: [key: string, value: unknown, from: string | null][] = [
+    ['dir', session.clusterDir.directory, isUsualDirectory ? null : originOf('dir')],
+    ['server', servers.map(withoutSecrets), addressFrom],
+    ['login', login, isInAddress ? addressFrom : loginFrom],
+    ['user', subjects.user ?? undefined, originOf('user', loginFrom ?? undefined)],
+    ['inboxPrefix', inboxPrefix, originOf('inboxPrefix')],
+    ['prefix', input.prefix, originOf('prefix')],
+    ['timeoutMs', input.timeoutMs, originOf('timeoutMs')],
   ];
+  return rows.map(([key, value, from]) => ({ key, value, from: from ?? 'default' }));
 }
 
 function valuesOf(input: Input, session: CommandSession): Value[] {

@@ -45,25 +45,20 @@ function pathsOf({ orderer }: Input, clusterDir: ClusterDirectory): string[] {
   return requireClusterFile(clusterDir).orderers.map(({ log }) => log);
 }
 
-async function printInput(print: (line: string) => Promise<void>): Promise<void> {
-  for await (const { bytes } of linesOf(process.stdin)) {
-    if (bytes.length > 0) await print(bytes.toString('utf8'));
+/** Yields the lines to print. With --follow, it never ends. */
+async function* readLines(input: Input, { clusterDir, signal, terminal }: CommandSession) {
+  if (input.orderer === '-') {
+    for await (const { bytes } of linesOf(process.stdin)) if (bytes.length > 0) yield `${bytes}`;
+    return;
   }
-}
-
-async function printFiles(
-  input: Input,
-  { clusterDir, signal, terminal }: CommandSession,
-  print: (line: string) => Promise<void>,
-): Promise<void> {
   const logs = pathsOf(input, clusterDir).map((path) => new LogFile(path));
   const old = merged(logs.map((log) => log.last(input.lines)));
-  for (const line of input.lines === 0 ? [] : old.slice(-input.lines)) await print(line);
+  if (input.lines > 0) yield* old.slice(-input.lines);
   if (!input.follow) return;
   terminal.endWithReader(exitCodes.done);
   for (;;) {
     await sleep(POLL_INTERVAL_MS, undefined, { signal });
-    for (const line of merged(logs.map((log) => log.next()))) await print(line);
+    yield* merged(logs.map((log) => log.next()));
   }
 }
 
@@ -83,12 +78,10 @@ export const logsCommand = defineCommand({
   run: async (input, session) => {
     const { terminal, signal } = session;
     const isPretty = input.pretty ?? terminal.liveOutput;
-    const print = (line: string): Promise<void> => {
+    for await (const line of readLines(input, session)) {
       terminal.print(isPretty ? prettyLine(line) : line);
-      return terminal.drain(signal);
-    };
-    if (input.orderer !== '-') await printFiles(input, session, print);
-    else await printInput(print);
+      await terminal.drain(signal);
+    }
     return {};
   },
 });

@@ -133,8 +133,7 @@ function nextMembers(
   const missing = leaving.find((name) => !isMember(name));
   if (missing !== undefined) {
     const known = members.map(({ name }) => name).join(', ');
-    const message = `${missing} is not a member of ${channel}; its members are ${known}.`;
-    throw notFound(message);
+    throw notFound(`${missing} is not a member of ${channel}; its members are ${known}.`);
   }
   const kept = members.filter(({ name }) => ![...leaving, ...joining].includes(name));
   if (kept.length + added.length === 0)
@@ -209,9 +208,7 @@ async function deleteOn(name: string, channel: string, connection: Connection): 
     leaveChannel(name, channel, connection.patient),
   );
   if (answer === null) throw noAnswerError(name);
-  if (answer.left.length > 0) return;
-  const message = `${name} has no blocks of channel ${channel}.`;
-  throw notFound(message);
+  if (answer.left.length === 0) throw notFound(`${name} has no blocks of channel ${channel}.`);
 }
 
 /**
@@ -245,14 +242,6 @@ async function leave(
     json: { channel, dryRun, left: dryRun ? [] : leaving },
     text: leaving.map((name) => `${tick} ${name} ${what} ${channel}.`),
   };
-}
-
-async function transfer(
-  { channel: name, leaving }: MemberChange,
-  connection: Connection,
-): Promise<Result> {
-  const leader = await transferLeadership(name, leaving[0] ?? null, connection);
-  return { json: { channel: name, leader }, text: `${tick} ${leader} leads ${name}.` };
 }
 
 /** Applies the change to every channel. A failure in one channel does not stop the others. */
@@ -311,7 +300,10 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
   const act = (): Promise<Result> =>
     withAdministration(input, session, async (connection) => {
       if (action === 'leave') return await leave(input, request, connection);
-      if (action === 'transfer-leader') return await transfer(request, connection);
+      if (action === 'transfer-leader') {
+        const leader = await transferLeadership(channel, request.leaving[0] ?? null, connection);
+        return { json: { channel, leader }, text: `${tick} ${leader} leads ${channel}.` };
+      }
       const result = all
         ? await changeAll(input, connection, session)
         : await change(input, request, connection, session);

@@ -63,11 +63,10 @@ export const proveCommand = defineCommand({
   run: async (input, session) => {
     const state = stateIn(input.state);
     const { id, channel, out } = input;
-    const proof = await withConnection(input, session, ({ client }) =>
-      withWaitNotice(client.channel(channel), input, session.terminal, () =>
-        prove(client.channel(channel), input, state),
-      ),
-    ).catch((error: unknown) => {
+    const proof = await withConnection(input, session, ({ client }) => {
+      const cancelNotice = scheduleWaitNotice(client.channel(channel), input, session.terminal);
+      return prove(client.channel(channel), input, state).finally(cancelNotice);
+    }).catch((error: unknown) => {
       throw withStateFileName(error, input.state);
     });
     const json = { status: 200, channel, id, proof };
@@ -85,12 +84,8 @@ async function prove(
   const proveOnce = () => reader.prove(id, { state });
   if (witness === undefined) return await proveOnce();
   const fetch = (request: string) => reader.readTree(request);
-  const proof = await proveWithWitness({
-    url: witness,
-    prove: proveOnce,
-    fetch,
-    timeoutMs: timeoutMs + WITNESS_INTERVAL_MS,
-  });
+  const options = { url: witness, timeoutMs: timeoutMs + WITNESS_INTERVAL_MS };
+  const proof = await proveWithWitness({ ...options, prove: proveOnce, fetch });
   if (state === undefined) return proof;
   // The witness's checkpoint is newer than the trusted state, so add the proofs of the voter
   // changes (handovers) between that state and the checkpoint.
@@ -101,12 +96,12 @@ async function prove(
 /** A block is normally certified about 50 ms after its receipt, unless too few voters are up. */
 const WAIT_NOTICE_MS = 2_000;
 
-async function withWaitNotice<T>(
+/** Explains a long wait for the proof. Returns a function that cancels the notice. */
+function scheduleWaitNotice(
   reader: ChannelClient,
   { id, witness }: Input,
   terminal: Terminal,
-  work: () => Promise<T>,
-): Promise<T> {
+): () => void {
   let isDone = false;
   const explainWait = async (): Promise<void> => {
     const { block } = await reader.transaction(id);
@@ -115,12 +110,10 @@ async function withWaitNotice<T>(
     terminal.note(`${id} is in block ${block}. Waiting until ${signer} has signed the block.`);
   };
   const timer = setTimeout(() => void explainWait().catch(() => {}), WAIT_NOTICE_MS);
-  try {
-    return await work();
-  } finally {
+  return (): void => {
     isDone = true;
     clearTimeout(timer);
-  }
+  };
 }
 
 function howToVerify(

@@ -30,7 +30,7 @@ export const tourCommand = defineCommand({
     const running = await runningCluster(clusterDir);
     if (running?.missing.length === 0) {
       heading(session, `The cluster in ${clusterDir.directory} is already up and will stay up`);
-      await walk(clusterDir, session);
+      await walk(session);
       return exitCodes.done;
     }
     heading(session, `Starting NATS and orderers in ${clusterDir.directory}`);
@@ -44,7 +44,7 @@ export const tourCommand = defineCommand({
       await up.releaseGuard();
     };
     try {
-      await unlessInterrupted(signal, walk(clusterDir, session));
+      await unlessInterrupted(signal, walk(session));
     } catch (error) {
       await stopAll();
       throw error;
@@ -54,7 +54,7 @@ export const tourCommand = defineCommand({
       await stopAll();
     } else if (up.releaseGuard !== null) {
       terminal.print(`\n${paint('bold', 'Up and running. Ctrl-C stops everything.')}`);
-      await runUntilInterrupted(clusterDir, up, session);
+      await runUntilInterrupted(up, session);
     }
     return exitCodes.done;
   },

@@ -12,7 +12,7 @@ import {
   runningNames,
   stopCluster,
 } from '@cairn/cluster';
-import { defineCommand, type Session } from '@cairn/command';
+import { type CommandSession, defineCommand, show } from '@cairn/command';
 import { clusterOptions, natsDownloadOptions, setting } from '@cairn/command/options';
 import { paint, warningLine } from '@cairn/command/terminal';
 import { clusterMismatch, untilInterrupted } from '@cairn/toolkit';
@@ -23,34 +23,27 @@ import { editNotes } from './init.ts';
 export const fact = (name: string, value: string): string =>
   `${paint('dim', name.padEnd(11))} ${value}`;
 
-export const addressLines = (
-  clusterDir: ClusterDirectory,
-  { console, nats, orderers }: ClusterFile,
-): string[] => [
-  ...(console === null
-    ? []
-    : [fact('console', paint('bold', consoleAddress(clusterDir, console)))]),
-  fact('NATS', nats),
-  ...orderers.map(({ name, http, operations }) =>
+export function addressLines(clusterDir: ClusterDirectory, cluster: ClusterFile): string[] {
+  const url = cluster.console === null ? null : consoleAddress(clusterDir, cluster.console);
+  const orderers = cluster.orderers.map(({ name, http, operations }) =>
     fact(name, `${http}   metrics ${operations}/metrics`),
-  ),
-];
+  );
+  const lines = [fact('NATS', cluster.nats), ...orderers];
+  return url === null ? lines : [fact('console', paint('bold', url)), ...lines];
+}
 
 export const problemNotes = (up: RunningCluster): string[] => [
   ...editNotes(up.channelsEdited),
-  ...[
-    ...up.problems,
-    ...up.leaderless.map((channel) => `${channel} has no leader; see "cairn status".`),
-  ].map(warningLine),
+  ...up.problems.map(warningLine),
+  ...up.leaderless.map((channel) => warningLine(`${channel} has no leader; see "cairn status".`)),
 ];
 
 const POLL_INTERVAL_MS = 1_000;
 
 /** Waits for Ctrl-C or SIGTERM and then stops the cluster. Also returns after `cairn down`. */
 export async function runUntilInterrupted(
-  clusterDir: ClusterDirectory,
   { releaseGuard }: RunningCluster,
-  { terminal, signal }: Session,
+  { clusterDir, terminal, signal }: CommandSession,
 ): Promise<void> {
   const gone = new AbortController();
   const pollTimer = setInterval(() => {
@@ -69,7 +62,7 @@ export async function runUntilInterrupted(
  * Warns before a new cluster is created if a parent directory already has one. Until now, commands
  * run in the working directory have used the parent's cluster.
  */
-function noteClusterAbove({ terminal }: Session, clusterDir: ClusterDirectory): void {
+function noteClusterAbove({ clusterDir, terminal }: CommandSession): void {
   const above = resolve(localClusterDirectory({}));
   const isChosen = clusterDir.directory !== resolve('.cairn');
   if (isChosen || above === clusterDir.directory || existsSync(clusterDir.clusterFile)) return;
@@ -120,22 +113,20 @@ export const upCommand = defineCommand({
       );
       return { json: running.cluster, text: addressLines(clusterDir, running.cluster) };
     }
-    noteClusterAbove(session, clusterDir);
+    noteClusterAbove(session);
     const progress = (step: string): void => terminal.note(`  ${step}`);
     const up = await bringUp(clusterDir, input, { foreground: !input.detach, signal, progress });
-    const lines = [
-      ...addressLines(clusterDir, up.cluster),
-      ...[...up.leaders].map(([channel, leader]) =>
-        fact(channel, `led by ${paint('bold', leader)}`),
-      ),
-    ];
-    terminal.print(input.json ? JSON.stringify(up.cluster) : lines.join('\n'));
+    const leaders = [...up.leaders].map(([channel, leader]) =>
+      fact(channel, `led by ${paint('bold', leader)}`),
+    );
+    const text = [...addressLines(clusterDir, up.cluster), ...leaders];
+    show(terminal, { json: up.cluster, text }, input.json);
     for (const note of problemNotes(up)) terminal.note(note);
     if (up.releaseGuard === null) {
       return up.leaderless.length === 0 ? exitCodes.done : exitCodes.unavailable;
     }
     terminal.note('Ready. Ctrl-C stops everything.');
-    await runUntilInterrupted(clusterDir, up, session);
+    await runUntilInterrupted(up, session);
     return exitCodes.done;
   },
 });

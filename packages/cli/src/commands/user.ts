@@ -88,15 +88,9 @@ async function addNatsUser(
   const user = await addUser(clusterDir, spec);
   const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
   const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
-  const text = [
-    added(name, user.isNew),
-    ...factLines({
-      may: describeAccess(access),
-      login: user.seedFile,
-      signs: user.signingSeedFile,
-      key: user.signingKey,
-    }),
-  ];
+  const { seedFile: login, signingSeedFile: signs, signingKey: key } = user;
+  const facts = factLines({ may: describeAccess(access), login, signs, key });
+  const text = [added(name, user.isNew), ...facts];
   if (place === 'elsewhere') {
     text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
     text.push(userBlock(natsUserOf(user.prefix, user)));
@@ -134,10 +128,8 @@ async function addTokenUser(
   const address = cluster?.orderers[0]?.http ?? 'http://HOST';
   const path = access.channels === null ? '' : `/${access.channels[0]}`;
   const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
-  const text = [
-    added(name, user.isNew),
-    ...factLines({ may: describeAccess(access), token: user.tokenFile, try: request }),
-  ];
+  const facts = factLines({ may: describeAccess(access), token: user.tokenFile, try: request });
+  const text = [added(name, user.isNew), ...facts];
   if (user.expiresAt !== undefined) text.push(`  The token ${describeExpiry(user)}.`);
   if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
   if (cluster === null) {

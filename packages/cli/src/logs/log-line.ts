@@ -29,14 +29,7 @@ export function prettyLine(line: string): string {
   const record = line.startsWith('{') ? parseJson(line) : undefined;
   const timeMs = timeOf(line);
   if (record === undefined || timeMs === null) return line;
-  const {
-    level,
-    time: _,
-    node,
-    channel,
-    msg,
-    ...others
-  } = Object(record) as Record<string, unknown>;
+  const { level, time: _, node, channel, msg, ...others } = record as Record<string, unknown>;
   const [name, style] = levels.get(level) ?? [String(level), 'dim'];
   const fields = Object.entries(others).map(([key, value]) => `${key}=${textOf(value)}`);
   const parts = [

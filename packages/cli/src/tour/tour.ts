@@ -7,14 +7,13 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BlockName, type ChannelClient, isReceipt } from '@cairn/client';
 import {
-  type ClusterDirectory,
   type ClusterFile,
   type Connection,
   clientName,
   requireClusterFile,
   withClusterUser,
 } from '@cairn/cluster';
-import { type Session, shellWord } from '@cairn/command';
+import { type CommandSession, type Session, shellWord } from '@cairn/command';
 import { blockView } from '@cairn/command/present';
 import { progressBar } from '@cairn/command/progress';
 import { paint } from '@cairn/command/terminal';
@@ -77,16 +76,9 @@ async function orderInput(session: Session, channel: ChannelClient): Promise<Blo
   return blocks.size === 0 ? 'newest' : Math.max(...blocks);
 }
 
-function showNext(
-  clusterDir: ClusterDirectory,
-  { terminal }: Session,
-  channel: string,
-  leader: string,
-): void {
-  const dir =
-    clusterDir.directory === `${process.cwd()}/.cairn`
-      ? ''
-      : ` --dir ${shellWord(clusterDir.directory)}`;
+function showNext({ clusterDir, terminal }: CommandSession, channel: string, leader: string): void {
+  const { directory } = clusterDir;
+  const dir = directory === `${process.cwd()}/.cairn` ? '' : ` --dir ${shellWord(directory)}`;
   const reader = { environment: { ...terminal.environment } };
   const bin = join('node_modules', '.bin');
   const show = (command: string, meaning: string): void => {
@@ -113,10 +105,10 @@ function showNext(
 }
 
 /** Runs the whole tour on a running cluster. */
-export const walk = (clusterDir: ClusterDirectory, session: Session): Promise<void> =>
-  withClusterUser(clusterDir, clientName, (connection) => walkOn(connection, session));
+export const walk = (session: CommandSession): Promise<void> =>
+  withClusterUser(session.clusterDir, clientName, (connection) => walkOn(connection, session));
 
-async function walkOn(connection: Connection, session: Session): Promise<void> {
+async function walkOn(connection: Connection, session: CommandSession): Promise<void> {
   const { clusterDir, client } = connection;
   const cluster = requireClusterFile(clusterDir);
   const { terminal } = session;
@@ -138,5 +130,5 @@ async function walkOn(connection: Connection, session: Session): Promise<void> {
   terminal.print(indented(addresses.join('\n')));
   heading(session, 'Try next, in another terminal');
   const leader = status.channels.find((each) => each.channel === channel)?.leader;
-  showNext(clusterDir, session, channel, leader ?? 'orderer1');
+  showNext(session, channel, leader ?? 'orderer1');
 }
