@@ -12,6 +12,7 @@ import { framesBench } from './frames.ts';
 import { freeSpaceBench } from './free-space.ts';
 import { keysBench } from './keys.ts';
 import { lightBench } from './light/light.ts';
+import { merchantBench } from './merchant/merchant.ts';
 import { describeFlags, UsageError } from './options.ts';
 import { peersBench } from './peers/peers.ts';
 import { postgresBench } from './postgres.ts';
@@ -45,6 +46,7 @@ const benches: readonly Bench[] = [
   certifiedBench,
   keysBench,
   transfersBench,
+  merchantBench,
 ];
 
 function list(shown: readonly Bench[]): void {

@@ -76,7 +76,7 @@ function* history({ versions, between }: Options): Generator<Submission> {
   }
 }
 
-/** Transfers as the tutorial does: two concurrent reads, and then one atomic batch. */
+/** A transfer is two concurrent reads, and then one atomic batch. */
 async function cairnWallet(channel: ChannelClient, options: Options): Promise<Wallet> {
   for await (const { outcome } of channel.submitMany(history(options), { untilCommitted: true })) {
     if (!isReceipt(outcome)) throw new Error(outcome.error.message);

@@ -17,7 +17,7 @@ import {
 import { join } from 'node:path';
 import { makeGuardedDirectory } from './guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
-import { findFreePorts } from './ports.ts';
+import { findFreePorts, freePorts } from './ports.ts';
 import { until } from './until.ts';
 
 const isRoot = process.getuid?.() === 0;
@@ -54,6 +54,7 @@ export class PostgresServer {
   readonly #remove: () => Promise<void>;
   #server: GuardedProcess | null = null;
   #bouncer: GuardedProcess | null = null;
+  #replica: GuardedProcess | null = null;
 
   constructor(place: {
     directory: string;
@@ -118,6 +119,22 @@ export class PostgresServer {
     }
   }
 
+  /** Starts a streaming replica. From then on, a commit waits until the replica has synced it. */
+  async startSynchronousReplica(): Promise<void> {
+    this.copyToReplica();
+    const [port] = await freePorts(1);
+    const [command, ...parameters] = [
+      ...[...asNobody, join(this.programs, 'postgres'), '-D', join(this.directory, 'replica')],
+      ...['-p', `${port}`],
+      ...['-c', `primary_conninfo=host=127.0.0.1 port=${this.port} user=cairn`],
+    ];
+    const outputFile = join(this.directory, 'replica.log');
+    this.#replica = await startGuarded({ command: command!, parameters, outputFile });
+    this.sql(`ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()`);
+    const state = () => this.sql('SELECT state, sync_state FROM pg_stat_replication');
+    await until('the replica is synchronous', () => state() === 'streaming|sync');
+  }
+
   /** Kills the server and starts the replica in its place. It is read-only until `pg_promote()`. */
   async failOver(): Promise<void> {
     await this.kill();
@@ -169,6 +186,7 @@ export class PostgresServer {
 
   async close(): Promise<void> {
     await this.killBouncer();
+    await this.#replica?.kill();
     await this.kill();
     await this.#remove();
   }
