@@ -29,6 +29,8 @@
  *   npm run chaos -- --transfers --seconds 300 --from CLONE
  *                                       run eight processes that transfer between ten accounts while
  *                                       leaders fail (--from adds a rolling upgrade from CLONE)
+ *   npm run chaos -- --updates --seconds 300 --from CLONE
+ *                                       likewise, but four processes call `update` on a busy account
  *   npm run chaos -- --hostile --seconds 300
  *                                       run a well-behaved client next to a hostile one
  *
@@ -44,7 +46,7 @@ import { runHostile } from './hostile.ts';
 import { runKills } from './kills.ts';
 import { runMembershipChanges } from './membership-changes.ts';
 import { catchUpTable, failoverTable, hostileTable, killTable } from './report.ts';
-import { runTransfers } from './transfers.ts';
+import { runTransfers, runUpdates } from './transfers.ts';
 import { runWallets } from './wallets.ts';
 
 const { values } = parseArgs({
@@ -63,6 +65,7 @@ const { values } = parseArgs({
     rate: { type: 'string', default: '500' },
     wallet: { type: 'boolean', default: false },
     transfers: { type: 'boolean', default: false },
+    updates: { type: 'boolean', default: false },
     hostile: { type: 'boolean', default: false },
     'hostile-rate': { type: 'string', default: '200' },
   },
@@ -75,7 +78,8 @@ if (plan === undefined) {
   process.exit(2);
 }
 
-if (!values.wallet && !values.transfers && (plan === 'upgrade') !== (values.from !== undefined)) {
+const hasPayments = values.wallet || values.transfers || values.updates;
+if (!hasPayments && (plan === 'upgrade') !== (values.from !== undefined)) {
   process.stderr.write('--faults upgrade and --from CLONE belong together.\n');
   process.exit(2);
 }
@@ -192,6 +196,7 @@ async function runPayments(workload: typeof runWallets | typeof runTransfers): P
 function run(): Promise<number> {
   if (values.wallet) return runPayments(runWallets);
   if (values.transfers) return runPayments(runTransfers);
+  if (values.updates) return runPayments(runUpdates);
   if (values.hostile) return runHostileClients();
   if (values.exchanges !== undefined) return runExchanging(Number(values.exchanges));
   if (values.newcomer !== undefined) return runJoining(Number(values.newcomer));

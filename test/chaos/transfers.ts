@@ -1,7 +1,8 @@
 /**
  * Eight processes transfer between ten accounts with atomic batches, and repeat each other's
  * payments, while leaders are killed and paused. With `program`, the orderers start with another
- * release and are upgraded one at a time, so that old and new leaders alternate.
+ * release and are upgraded one at a time, so that old and new leaders alternate. In the `update`
+ * design, four processes have eight callers each, and one account takes part in most payments.
  */
 import type { ChannelClient } from '@cairn/client';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
@@ -16,10 +17,20 @@ import { failLeaders, runWorkers, tally } from './workers.ts';
 const CHANNEL = 'mychannel';
 const OPENING_BALANCE = 100;
 const accounts = Array.from({ length: 10 }, (_, at) => `account-${at}`);
-/** Two transfers leave room for part of a third, which tempts the leader to split a batch. */
-const channels = { [CHANNEL]: `channel: ${CHANNEL}\nbatch: { maxTransactions: 7 }\n` };
+/** Each block limit leaves room for part of a transfer, which tempts the leader to split a batch. */
+const designs = {
+  atomic: { worker: 'chaos/transfer-client.js', workers: 8, maxTransactions: 7 },
+  update: { worker: 'chaos/update-client.js', workers: 4, maxTransactions: 19 },
+};
 
-export async function runTransfers(options: WalletOptions, say: (line: string) => void) {
+export async function runTransfers(
+  options: WalletOptions,
+  say: (line: string) => void,
+  design: keyof typeof designs = 'atomic',
+) {
+  const { worker, workers, maxTransactions } = designs[design];
+  const batch = `batch: { maxTransactions: ${maxTransactions} }`;
+  const channels = { [CHANNEL]: `channel: ${CHANNEL}\n${batch}\n` };
   const cluster = await startCluster({ ...options, channels });
   try {
     const channel = (await cluster.sdk()).channel(CHANNEL);
@@ -28,7 +39,7 @@ export async function runTransfers(options: WalletOptions, say: (line: string) =
     const upgrade = new RollingUpgrade(cluster, options, say);
     const [, reported] = await Promise.all([
       failLeaders(cluster, endMs, options.everySeconds, say, (leader) => upgrade.step(leader)),
-      runWorkers<Observation>(cluster, 'chaos/transfer-client.js', [String(endMs), ...accounts]),
+      runWorkers<Observation>(cluster, worker, [String(endMs), ...accounts], workers),
     ]);
     say('all workers have exited; reading the chain from every orderer and every directory');
     const { chain, faults } = await verifiedChain(cluster, channel);
@@ -47,6 +58,9 @@ export async function runTransfers(options: WalletOptions, say: (line: string) =
     await cluster.close();
   }
 }
+
+export const runUpdates = (options: WalletOptions, say: (line: string) => void) =>
+  runTransfers(options, say, 'update');
 
 async function open(channel: ChannelClient, account: string): Promise<Submission> {
   const id = `${account}@1`;

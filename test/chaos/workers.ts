@@ -6,7 +6,6 @@ import type { TestCluster } from '../support/cluster.ts';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 
-const WORKERS = 8;
 const PAUSE_MS = 3_000;
 const builtTests = join(dirname(cairnProgram), '../../../test/dist');
 
@@ -18,6 +17,7 @@ export async function runWorkers<Line>(
   { directory }: TestCluster,
   program: string,
   parameters: readonly string[],
+  workers = 8,
 ): Promise<Line[]> {
   const run = async (name: string) => {
     const outputFile = join(directory, `${name}.log`);
@@ -33,7 +33,7 @@ export async function runWorkers<Line>(
     const lines = output.split('\n').filter((line) => line !== '');
     return lines.map((line) => JSON.parse(line) as Line);
   };
-  return (await Promise.all(Array.from({ length: WORKERS }, (_, at) => run(`client${at}`)))).flat();
+  return (await Promise.all(Array.from({ length: workers }, (_, at) => run(`client${at}`)))).flat();
 }
 
 /** Alternately kills and pauses the leader. Returns a description of each fault. */

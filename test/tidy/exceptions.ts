@@ -57,6 +57,7 @@ export const startedByName: Exceptions = {
   'deploy/release/release.js': 'npm run release',
   'test/run.js': 'npm test',
   'test/chaos/transfer-client.ts': 'started by test/chaos/transfers.ts',
+  'test/chaos/update-client.ts': 'started by test/chaos/transfers.ts',
   'test/runner/setup.ts': 'named in vitest.config.ts',
   'test/runner/stuck.js': 'named on the command line of vitest',
   'test/releases/write-data.js': 'writes what a release stores, for test/releases',

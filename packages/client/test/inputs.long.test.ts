@@ -76,6 +76,10 @@ const calls: Readonly<Record<string, Invoke>> = {
   submitAtomic: (channel, options) =>
     channel.submitAtomic([{ id: newId(), payload: 'a' }], options),
   'An item': (channel, fields) => channel.submitAtomic([{ id: newId(), payload: 'a', ...fields }]),
+  update: (channel, options) =>
+    channel.update({ id: newId(), keys: [], ...options }, (newest) => ({
+      payload: `${newest.length}`,
+    })),
   append: (channel, options) => channel.key(newId()).append(event('a'), { after: 0, ...options }),
   history: (channel, options) => firstOf(channel.key('seat').history(options)),
   newest: (channel, options) => channel.key('seat').newest(options),
@@ -111,7 +115,8 @@ const calls: Readonly<Record<string, Invoke>> = {
   light: async (channel, options) => (await channel.light(options)).update(),
   LightClient: (channel, options) =>
     new LightClient({ ...lightOptions(channel), ...options }).update(),
-  update: (channel, options) => new LightClient(lightOptions(channel)).update(options),
+  'LightClient update': (channel, options) =>
+    new LightClient(lightOptions(channel)).update(options),
   verifyProof: (_, options) => verifyProof(proof, { genesis: ledger.genesis, ...options }),
 };
 
@@ -130,7 +135,7 @@ const withoutOptions = [
 const listed: Readonly<Record<string, readonly string[]>> = {
   light: ['state', 'checkpoint', 'signatures'],
   LightClient: LIGHT_OPTIONS,
-  update: UPDATE_OPTIONS,
+  'LightClient update': UPDATE_OPTIONS,
   verifyProof: PROOF_OPTIONS,
 };
 
@@ -230,6 +235,7 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'An item key': probe('seat', /either \{ id, payload \}/),
   'An item after': probe(0, /either \{ id, payload \}/),
   'An item payload': probe('different', /different/),
+  'update keys': probe(['seat'], /key seat /),
   'append after': probe(7, /has no version 7/),
   'history after': probe(1, /items 2;/),
   'history before': probe(2, /items 1;/),
@@ -250,7 +256,7 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'configure force': probe(true, /"force":true/),
   'LightClient fetch': probe(fails, /the probe was called/),
   'LightClient now': probe(() => Number(FAR_FUTURE), /^failed STALE/),
-  'update maxAgeMs': probe(-1e9, /^failed STALE/),
+  'LightClient update maxAgeMs': probe(-1e9, /^failed STALE/),
   'verifyProof witnesses': probe(['no-such-witness'], /^failed/),
   'verifyProof policy': probe('quorum nobody', /^failed VERIFICATION_FAILED/),
   'verifyProof transaction': probe(
