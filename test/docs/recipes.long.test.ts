@@ -144,6 +144,7 @@ test("every program in the client library's README runs as printed", async () =>
     expect.stringMatching(/^height \d+\n$/),
     expect.stringMatching(/^block \d+, Unix time \d+ ms\ncommitted\n$/),
     expect.stringMatching(/^account-7@2 \d{4}-\S+Z\n$/),
+    'sale-1 seat 1\nsale-2 seat 2\nsale-3 sold out\n',
     expect.stringMatching(/^transfer-1 is in block (\d+)\ntreasury@1 .* \1\nsavings@1 .* \1\n$/),
     expect.stringMatching(/^invoice-a-17 is in block \d+\ninvoice-a-18 is in block \d+\n$/),
     expect.stringMatching(/^\S+Z payment-19 pay 5 to alice$/m),

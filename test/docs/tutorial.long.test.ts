@@ -43,9 +43,9 @@ test('the unit tests pass', () => {
   expect(output).toMatch(/ pass 4\n. fail 0\n/);
 });
 
-test('the wallet has at most 80 lines', () => {
+test('the wallet has at most 50 lines', () => {
   expect(readFileSync(join(project, 'wallet.js'), 'utf8').split('\n').length).toBeLessThanOrEqual(
-    80,
+    50,
   );
 });
 
@@ -67,19 +67,21 @@ test('a payment is found by its id, and proved offline', () => {
   );
 });
 
-test('a later statement opens with the balance, and an outage ends at the deadline', async () => {
+test('a later statement opens with the balance, and concurrent payments share a block', async () => {
   const code = `import { startTestLedger } from '@cairn/testing';
 import { EXTERNAL, pay, statement } from './wallet.js';
 const ledger = await startTestLedger();
 const deposit = { id: 'deposit-1', from: EXTERNAL, to: 'account-7', amount: 100 };
 await pay(ledger.channel, deposit);
 console.log(await statement(ledger.channel, 'account-7', '2999-12'));
-for (let lost = 0; lost < 1000; lost++) ledger.injectUnknownOutcome({ committed: false });
-await pay(ledger.channel, { ...deposit, id: 'deposit-2' }, 200).catch((error) => console.log(error.message));
+const height = await ledger.channel.height();
+const payments = ['a', 'b', 'c'].map((id) => ({ id, from: 'account-7', to: 'shop', amount: 40 }));
+const results = await Promise.all(payments.map((payment) => pay(ledger.channel, payment)));
+console.log(\`\${results} in \${(await ledger.channel.height()) - height} block\`);
 await ledger.close();`;
   writeFileSync(join(project, 'later.js'), code);
   expect(await shell('node later.js')).toMatch(
-    /^account-7, 2999-12, opening balance 100\nthe outcome of deposit-2 is unknown/,
+    /^account-7, 2999-12, opening balance 100\npaid,paid,declined in 1 block\n$/,
   );
 });
 
