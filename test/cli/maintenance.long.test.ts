@@ -278,6 +278,14 @@ test('a change waits in a file until enough administrators have signed it', asyn
     required: 1,
   });
   await done('channel', 'unfreeze', '-c', 'mychannel');
+  // The file still says "frozen", so its old receipt must not pass for a new freeze.
+  expect(await here(...apply)).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('have changed again since'),
+  });
+  expect((await here('channel', 'unfreeze', '-c', 'mychannel', '--out', file)).stderr).toContain(
+    'was not written',
+  );
 }, 300_000);
 
 test('a cluster with its own subject prefix starts, and keeps ordering when users change', async () => {

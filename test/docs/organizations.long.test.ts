@@ -185,6 +185,12 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     const { channels } = JSON.parse(await as('acme').done('channel', 'list', '--json'));
     expect(channels).toEqual([]);
     await untilConnected(...founders);
+    await expect
+      .poll(async () => (await as('acme').here('status')).stdout)
+      .toContain('1 of 1 orderers up');
+    expect((await as('acme').here('doctor')).stdout).toContain(
+      'globex: Its orderers are reachable',
+    );
   });
 
   test('a channel starts only when every organization has joined, with at most eight commands each', async () => {
@@ -200,8 +206,10 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     const genesis = join(root.path, 'acme', 'trade.genesis');
     const unconfirmed = await as('globex').here('channel', 'join', '-f', genesis);
     expect(unconfirmed.stderr).toMatch(/voter initech-1 +U\w+ \(initech\)[\s\S]*Add --yes/);
-    expect(await play([consent!], 'initech')).toContain('owners of acme-1, globex-1 have joined');
-    expect(await play([consent!], 'acme')).toContain('owners of globex-1 have joined');
+    expect(await play([consent!], 'initech')).toContain(
+      'acme-1 has not joined, globex-1 has not joined',
+    );
+    expect(await play([consent!], 'acme')).toContain('has not started: globex-1 has not joined.');
     const again = await as('acme').done('channel', 'join', '-f', genesis, '--yes', '--json');
     expect(JSON.parse(again)).toMatchObject({ state: 'prepared', waitingFor: ['globex-1'] });
     expect(await play([consent!], 'globex')).toContain('globex-1 joined trade');
@@ -223,8 +231,17 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
       as(party).done('channel', 'remove', '-c', 'draft', '--yes');
     await joinAs('acme');
     await joinAs('globex');
+    expect((await as('acme').here('status')).stdout).toContain(
+      'started: initech-1 has not joined.',
+    );
+    const { orderers }: ClusterJson = JSON.parse(
+      readFileSync(join(dirOf('acme'), 'cluster.json'), 'utf8'),
+    );
+    await expect
+      .poll(async () => (await fetch(`${orderers[0]!.operations}/readyz`)).status)
+      .toBe(200);
     expect(await withdrawAs('acme')).toContain('withdrawn from acme-1.');
-    expect(await joinAs('initech')).toContain('owners of acme-1 have joined');
+    expect(await joinAs('initech')).toContain('has not started: acme-1 has not joined.');
     for (const party of ['globex', 'initech']) await withdrawAs(party);
     await as('globex').done('status');
   });
@@ -241,6 +258,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await expect(play(rest.slice(-1))).rejects.toThrow(/signature/);
     await play(rest);
     expect((await infoAt('initech')).batch.timeoutMs).toBe(50);
+    expect(await play(rest.slice(-1))).toContain('already took effect');
   });
 
   test("an orderer's key is replaced", async () => {
@@ -256,13 +274,25 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     const copy = join(root.path, 'copy');
     cpSync(dirOf('acme'), copy, { recursive: true, filter: (path) => !/\/(data|run)$/.test(path) });
     const scripts = scriptsIn('Replace an administrator key');
-    await play(scripts.map((it) => ({ ...it, script: it.script.replace('$OLD_KEY', old) })));
+    const steps = scripts.map((it) => ({ ...it, script: it.script.replace('$OLD_KEY', old) }));
+    await play(steps.slice(0, -1));
+    expect((await as('globex').here('doctor')).stdout).toContain(`${old} is an administrator`);
+    await play(steps.slice(-1));
     const { keys, required } = (await infoAt('globex')).policies.admins;
     expect([keys.length, required, keys.includes(old)]).toEqual([3, 2, false]);
     const drained = await commandsIn(copy).here('orderer', 'drain', 'acme-2', '--json');
     expect(drained.stdout + drained.stderr).toContain('NOT_AN_OPERATOR');
     rmSync(copy, { recursive: true });
     await as('acme').done('orderer', 'undrain', 'acme-2');
+    await untilOrdering();
+  });
+
+  test('a route certificate is renewed', async () => {
+    const certificate = () => readFileSync(join(dirOf('initech'), 'tls', 'nats.pem'), 'utf8');
+    const before = certificate();
+    await play(scriptsIn('Renew a certificate'));
+    expect(certificate()).not.toBe(before);
+    await untilConnected('initech');
     await untilOrdering();
   });
 
@@ -298,6 +328,9 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     ]);
     expect([read.exitCode, write.exitCode]).not.toContain(0);
     expect((await as('acme').here('fetch', '--id', 'intruder', '-c', 'trade')).exitCode).toBe(3);
+    expect((await as('initech').here('status')).stdout).toContain(
+      'No orderer of acme is reachable',
+    );
     const rejected = () => readFileSync(join(dirOf('acme'), 'logs', 'nats-server.log'), 'utf8');
     await expect.poll(rejected).toMatch(/TLS route handshake error/);
     const output = await play(scripts.slice(-1));
@@ -317,7 +350,12 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     }
     isLoading = true;
     load = runLoad();
-    await play(scriptsIn('Recover from the loss of a majority'));
+    const [start, ...rest] = scriptsIn('Recover from the loss of a majority');
+    for (const party of start!.parties) {
+      await expect(play([start!], party)).rejects.toThrow('trade has no leader');
+    }
+    await untilConnected('globex', 'umbrella');
+    await play(rest);
     await untilVoters('acme-2', 'globex-1', 'umbrella-1');
     await untilOrdering();
   });

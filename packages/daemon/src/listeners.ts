@@ -92,8 +92,10 @@ function factsOf(
   const left = store.left().map(({ name }) => name);
   const pinned = config.channels.map(({ name }) => name).filter((name) => !left.includes(name));
   const held = store.channels().map(({ name }) => name);
+  // Among organizations, a channel stays prepared for as long as a partner takes to join it.
+  const prepared = config.operators === undefined ? bootstrap.preparedNames : [];
   return {
-    wanted: [...new Set([...held, ...bootstrap.preparedNames, ...pinned])],
+    wanted: [...new Set([...held, ...prepared, ...pinned])],
     open: orderer.isOpen,
     connected: orderer.connected,
     whyDisconnected: nats.sentence,

@@ -44,6 +44,7 @@ const schema = z.object({
     list.pipe(z.array(routeSchema)).optional(),
     'For export: comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
   ),
+  fingerprint: text('For add: reject the file unless it has this fingerprint'),
   out: text('For export: the file to write'),
   yes: toggle('For add, remove and replace-key: skip the confirmation prompt', { alias: 'y' }),
   ...connectionOptions,
@@ -108,15 +109,25 @@ async function replaceKey({ yes }: Input, session: CommandSession): Promise<Resu
   };
 }
 
-async function add(path: string, { yes }: Input, session: CommandSession): Promise<Result> {
-  const { file, ...change } = await addOrganization(session.clusterDir, path, (word, loss) =>
-    confirm(session, { loss, word, yes }),
+async function add(
+  path: string,
+  { yes, fingerprint }: Input,
+  session: CommandSession,
+): Promise<Result> {
+  const { file, ...change } = await addOrganization(
+    session.clusterDir,
+    path,
+    fingerprint,
+    (word, loss) => confirm(session, { loss, word, yes }),
   );
   const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
   return {
     json: { ...file, fingerprint: fingerprintOf(file), ...change },
     text: [`${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`, describe(file)],
-    notes: [...(change.isNew ? [check] : []), ...natsNotes(change, session)],
+    notes: [
+      ...(change.isNew && fingerprint === undefined ? [check] : []),
+      ...natsNotes(change, session),
+    ],
   };
 }
 
@@ -186,7 +197,7 @@ export const organizationCommand = defineCommand({
   schema,
   modes: {
     export: ['route', 'out'],
-    add: ['target', 'yes'],
+    add: ['target', 'fingerprint', 'yes'],
     list: [],
     remove: ['target', 'yes', ...connects],
     'replace-key': ['yes'],

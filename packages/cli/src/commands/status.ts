@@ -36,6 +36,7 @@ import { CatchingUp, isCatchingUp } from '../catching-up.ts';
 import { unreportedArchiveFindings } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
+import { examineOrganizationFiles, examinePartners } from '../doctor/organization.ts';
 
 const schema = z.object({
   channel: setting(nameSchema.optional(), 'Show only this channel', { alias: 'c' }),
@@ -166,7 +167,10 @@ async function localNotes(connection: Connection, status: ClusterStatus): Promis
     ({ names, command }) =>
       `New signing keys are not in effect yet (${names.join(', ')}). If the rotation was interrupted, repeat "${command}".`,
   );
-  const notes = [...rotations, ...(await archiveNotes(connection, status))];
+  const shared = [...examineOrganizationFiles(clusterDir), ...(await examinePartners(connection))]
+    .filter(({ state }) => state !== 'ok')
+    .map(({ subject, message, remedy }) => `${subject}: ${message} ${remedy}`);
+  const notes = [...rotations, ...shared, ...(await archiveNotes(connection, status))];
   const silent = await silentOrdererNotes(connection, status);
   return [...silent, ...notes.map(warningLine)];
 }

@@ -35,6 +35,7 @@ import {
   examineTokens,
   genesisIn,
 } from './orderer.ts';
+import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
 import { ordererEnvironment } from './systemd-unit.ts';
 
@@ -71,6 +72,7 @@ export async function* examine(
   const isUsable = files.length === 0 || configs.length > 0;
   const servers = isUsable ? await examineServers(input, configs, isLocal) : [];
   yield servers;
+  if (isLocal) yield examineOrganizationFiles(clusterDir);
   for (const { findings } of orderers) yield findings;
   if (!isUsable) return;
   const greetings = servers.filter(({ check }) => check === 'nats');
@@ -214,7 +216,8 @@ async function* examineLogins(
   try {
     yield await withConnection(asked, session, async (connection) => {
       const channels = known.length > 0 ? known : await discoverChannels(connection);
-      return await examineCluster(connection, { channels, orderers }, archives);
+      const partners = input.config === undefined ? await examinePartners(connection) : [];
+      return [...partners, ...(await examineCluster(connection, { channels, orderers }, archives))];
     });
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;

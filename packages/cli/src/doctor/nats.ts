@@ -141,6 +141,7 @@ interface Expiring extends Ending {
 export function checkExpiry(
   { subject, what, expiresMs, remedy }: Expiring,
   nowMs: number,
+  effect = 'no orderer or client can connect',
 ): Finding[] {
   if (expiresMs === Number.POSITIVE_INFINITY) return [];
   const days = Math.floor((expiresMs - nowMs) / DAY_MS);
@@ -150,18 +151,8 @@ export function checkExpiry(
     firstMatch(
       'expiry',
       subject,
-      [
-        days < 0,
-        'problem',
-        `${what} expired on ${day}: no orderer or client can connect with it.`,
-        remedy,
-      ],
-      [
-        days < EXPIRY_DAYS_WANTED,
-        'warning',
-        `${text}. After that, no orderer or client can connect with it.`,
-        remedy,
-      ],
+      [days < 0, 'problem', `${what} expired on ${day}: ${effect} with it.`, remedy],
+      [days < EXPIRY_DAYS_WANTED, 'warning', `${text}. After that, ${effect} with it.`, remedy],
       [true, 'ok', `${text}.`],
     ),
   ];

@@ -3,6 +3,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from 'node:path';
 import {
   clusterDirectoryAt,
+  fingerprintOf,
   governanceWarnings,
   knownOrganizations,
   loadSigners,
@@ -17,7 +18,8 @@ import { initialSettings, type Member, type Policies, parseChannelName } from '@
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { recordingTerminal, run } from '@cairn/test/support/session';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { examineOrganizationFiles } from '../../src/doctor/organization.ts';
 import { savedAgain } from '../support/saved-again.ts';
 
 const root = temporaryFolder(afterAll);
@@ -91,6 +93,7 @@ test.each([
   ['orderer add globex-2', /must start with "acme-"/],
   ['orderer add acme-client', /belongs to a user/],
   ['organization add @acme.yaml', /your own organization/],
+  ['organization add @initech.yaml --fingerprint 0000', /does not have that fingerprint/],
   ['organization remove acme', /your own organization/],
   ['organization remove nobody', /no organization "nobody"/],
   ['organization remove globex', /Cannot check the channels.*--yes/s],
@@ -214,11 +217,31 @@ test.each(['kept', 'lost'])('an administrator key that is %s can be replaced', a
   expect(fileOf('globex').administrator).not.toBe(before.administrator);
   expect([operatorsOf(), fileOf('globex').administrator]).toEqual([[report.key], report.key]);
   await expectRejected('acme', 'organization add @globex.yaml', /confirms the new fingerprint/);
-  await done('acme', 'organization add @globex.yaml --yes');
+  const proof = `--fingerprint ${fingerprintOf(fileOf('globex')).replaceAll(' ', '')}`;
+  await done('acme', `organization add @globex.yaml ${state === 'lost' ? proof : '--yes'}`);
   expect(await done('acme', 'organization list')).toContain(report.key);
   // The holder of the old key can no longer send updates.
   writeFileSync(at('bad.yaml'), organizationText(before));
   await expectRejected('acme', 'organization add @bad.yaml', /confirms the new fingerprint/);
+});
+
+test('doctor reports an expired route certificate, and an orderer that obeys another key', () => {
+  const problems = () =>
+    examineOrganizationFiles(clusterDirectoryAt(at('initech')))
+      .filter(({ state }) => state === 'problem')
+      .map(({ message }) => message);
+  expect(problems()).toEqual([]);
+  const settings = textOf('initech', 'orderers', 'initech-1.yaml');
+  writeFileSync(
+    at('initech', 'orderers', 'initech-1.yaml'),
+    settings.replace(fileOf('initech').administrator, fileOf('acme').administrator),
+  );
+  vi.spyOn(Date, 'now').mockReturnValueOnce(Date.parse('2200-01-01'));
+  expect(problems()).toEqual([
+    expect.stringMatching(/route certificate .* expired .* no route can be opened/),
+    expect.stringContaining('does not list your administrator key'),
+  ]);
+  vi.restoreAllMocks();
 });
 
 test('a directory that lost organization.json does not become a cluster with one owner', async () => {

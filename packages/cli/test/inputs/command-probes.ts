@@ -308,6 +308,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'channel join --json': [true, /"state":"active"/, '--yes'],
   'organization --route': ['localhost:1', /no PEM certificate/],
   'admin --replaces': organizationsGuide,
+  'organization --fingerprint': organizations,
   'organization --out': organizations,
   'organization --yes': organizations,
   'organization add <target>': '{scratch}/other.yaml',

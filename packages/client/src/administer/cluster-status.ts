@@ -280,7 +280,7 @@ const unanswered = (channel: string, without: readonly string[]): Problem[] =>
   found({
     NOT_FOUNDED:
       without.length > 0 &&
-      `${channel} does not exist yet: ${without.join(', ')} have no data for it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`,
+      `${channel} does not exist yet: it has not started on ${without.join(', ')}. Create it with "cairn channel create", or among organizations with "cairn channel join"; if it existed before, mount or restore the data directories.`,
     NO_ANSWER:
       without.length === 0 &&
       `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`,

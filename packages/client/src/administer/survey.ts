@@ -83,7 +83,11 @@ export async function surveyCluster(
   // A login that is limited to some channels cannot tell whether other orderers are running.
   const expected = found.length === 0 && (await isDiscoveryDenied(ports)) ? [] : known.orderers;
   const orderers = new Set([...expected, ...places.map(({ orderer }) => orderer)]);
-  return clusterStatus(servers, [...orderers], permitted);
+  const status = clusterStatus(servers, [...orderers], permitted);
+  if (permitted.length > 0) return status;
+  // Without a channel to ask about, only discovery shows which orderers are running.
+  const isUp = (name: string) => found.some(({ orderer }) => orderer === name);
+  return { ...status, orderers: status.orderers.map((it) => ({ ...it, up: isUp(it.name) })) };
 }
 
 /**

@@ -57,6 +57,8 @@ export interface SentChange {
   readonly isUnchanged: boolean;
   /** True for a dry run that passed every check up to the signatures, which it omitted. */
   readonly isUnsigned?: boolean;
+  /** The file that was requested but not written, because there is nothing to change. */
+  readonly unwritten?: string;
   /** The file that the change was written to, and the approvals in it. */
   readonly saved?: { readonly file: string; readonly approvals: readonly Approval[] };
 }
@@ -164,12 +166,16 @@ export async function sendChange(
         before,
         settings,
         ...(await configureIfChanged(channel, settings, options, clusterDir)),
+        ...(typeof out === 'string' && { unwritten: out }),
       };
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
-        const other = ', or use --out change.yaml to write the change to a file for others to sign';
-        const message = `${error.message} ${howToSign}${out === null ? '' : other}.`;
+        const other = '--out change.yaml to write the change to a file for others to sign';
+        const alone = out === null ? howToSign : `${howToSign}, or use ${other}`;
+        // Organizations do not share their seeds.
+        const isShared = out !== null && organizationOf(clusterDir) !== null;
+        const message = `${error.message} ${isShared ? `Use ${other}` : alone}.`;
         throw cairnError('NOT_APPROVED', { channel: channel.name, message });
       }
       if (error.code !== 'CONFIG_STALE' || attempt === ATTEMPTS_MAX) throw error;

@@ -98,6 +98,11 @@ function oldBlocksSettings(
   );
 }
 
+export function operatorsOf(clusterDir: ClusterDirectory, name: string): unknown[] {
+  const path = clusterDir.ordererFile(name);
+  return existsSync(path) ? [readDocument(path).toJS().operators ?? []].flat() : [];
+}
+
 /** Keeps the other operators. The orderer obeys the old key until it restarts. */
 export function replaceOperator(
   clusterDir: ClusterDirectory,
@@ -107,8 +112,7 @@ export function replaceOperator(
 ): void {
   const path = clusterDir.ordererFile(name);
   const document = readDocument(path);
-  const present: unknown[] = [document.toJS().operators ?? []].flat();
-  const others = present.filter((each) => each !== oldKey && each !== key);
+  const others = operatorsOf(clusterDir, name).filter((each) => each !== oldKey && each !== key);
   setValue(document, ['operators'], [key, ...others]);
   writeIfDifferent(path, document.toString());
 }

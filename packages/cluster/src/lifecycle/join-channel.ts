@@ -25,9 +25,10 @@ import { writeFile } from '@cairn/platform/files';
 import { readFileOrFail, refused, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
 import { noAnswerError, requestFrom } from '../channels/administration.ts';
+import { isForeignOrderer } from '../channels/members.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, setChannelListed } from '../directory/cluster-file.ts';
-import { invalidDefinition } from '../directory/genesis.ts';
+import { invalidDefinition, readGenesisConfig } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { knownOrganizations, ownerOf } from '../directory/organizations.ts';
 
@@ -36,7 +37,11 @@ type Answers = ReadonlyMap<string, JoinReply | null>;
 const namesOf = (items: readonly { readonly name: string }[]): string[] =>
   items.map(({ name }) => name);
 
-async function askAll(names: readonly string[], channel: string, { patient }: Connection) {
+async function askAll(
+  names: readonly string[],
+  channel: string,
+  { patient }: Pick<Connection, 'patient'>,
+) {
   const ask = async (name: string) => [name, await askOrderer(name, channel, patient)] as const;
   return new Map(await Promise.all([...new Set(names)].map(ask)));
 }
@@ -98,6 +103,27 @@ export async function proposeChannel(spec: ChannelWish, connection: Connection):
   }
 }
 
+/** Explains why a channel that is prepared has not started, from its members' replies. */
+function describeWait(answers: Answers, channel: string, channelId: string): string {
+  const reasons = [...answers].flatMap(([name, answer]) => {
+    if (answer === null) return `${name} did not respond`;
+    if (answer.channelId === null) return `${name} has not joined`;
+    return answer.channelId === channelId ? [] : `${name} has joined another genesis block`;
+  });
+  return `${channel} has not started${reasons.length === 0 ? ', although all have joined' : `: ${reasons.join(', ')}`}.`;
+}
+
+/** Returns null unless this directory has joined the channel, and no member has started it. */
+export async function describePendingChannel(channel: string, connection: Connection) {
+  const { members } = readGenesisConfig(connection.clusterDir.genesis(channel));
+  const answers = await askAll(namesOf(members), channel, { patient: connection });
+  const own = [...answers.values()].find(
+    (it) => it?.state === 'prepared' && !isForeignOrderer(connection.clusterDir, it.orderer),
+  );
+  const isStarted = [...answers.values()].some((answer) => answer?.state === 'active');
+  return own == null || isStarted ? null : describeWait(answers, channel, own.channelId!);
+}
+
 export interface JoinReport {
   readonly channel: string;
   readonly channelId: string;
@@ -106,6 +132,8 @@ export interface JoinReport {
   readonly state: 'prepared' | 'invited' | 'active';
   /** The members that are not prepared yet. */
   readonly waitingFor: readonly string[];
+  /** Why the channel has not started, in the state `prepared`. */
+  readonly reason?: string;
 }
 
 /** Joins this directory's orderers to a channel. `consent` sees the settings before any change. */
@@ -169,7 +197,10 @@ export async function joinChannel(
   // Asking after preparing ensures that one of two concurrent joins sees both.
   const after = await askAll(isRunning ? [] : namesOf(members), channel, connection);
   const waitingFor = [...after.keys()].filter((name) => after.get(name)?.channelId !== channelId);
-  if (waitingFor.length > 0) return { ...report, state: 'prepared', waitingFor };
+  if (waitingFor.length > 0) {
+    const reason = describeWait(after, channel, channelId);
+    return { ...report, state: 'prepared', waitingFor, reason };
+  }
   for (const name of orderers) await send(name, { step: 'begin', channel, channelId });
   const isActive = await until(patient.timeoutMs, async () => {
     const answers = [...(await askAll(orderers, channel, connection)).values()];

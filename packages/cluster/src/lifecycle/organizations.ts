@@ -1,5 +1,6 @@
 /** Exports, adds and removes organizations. Every check comes before the first write. */
 import { existsSync } from 'node:fs';
+import { withoutSpaces } from '@cairn/platform';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { notFound, readFileOrFail, refused, usageError } from '@cairn/toolkit';
 import { loadSigners } from '../channels/change.ts';
@@ -125,15 +126,23 @@ export function exportOrganization(
   });
 }
 
-/** Adds or updates an organization. Nothing vouches for a new key, so that needs `consent`. */
+/**
+ * Adds or updates an organization. Nothing vouches for a changed key, so that needs `consent`, or
+ * the expected `fingerprint`.
+ */
 export function addOrganization(
   clusterDir: ClusterDirectory,
   path: string,
+  fingerprint: string | undefined,
   consent: (name: string, warning: string) => Promise<void>,
 ) {
   const own = requireOrganization(clusterDir);
   const file = readOrganizationFile(path, 'Ask its organization to send the exported file again.');
   const { name } = file;
+  const digitsOf = (text: string) => withoutSpaces(text).toLowerCase();
+  if (fingerprint !== undefined && digitsOf(fingerprint) !== digitsOf(fingerprintOf(file))) {
+    throw refused(`${path} does not have that fingerprint. Check it with ${name} again.`);
+  }
   if (name === own) throw refused(`${path} is for ${own}, which is your own organization's name.`);
   return withProcessLock(clusterDir, async () => {
     const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
@@ -145,10 +154,11 @@ export function addOrganization(
     const before = storedFile(clusterDir, name);
     if (before !== undefined && before.administrator !== file.administrator) {
       // The holder of a stolen key could have dated the stored file in the future.
-      await consent(
-        name,
-        `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has had ${fingerprintOf(before)}. Continue only if ${name} confirms the new fingerprint by phone or in person.`,
-      );
+      if (fingerprint === undefined)
+        await consent(
+          name,
+          `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has had ${fingerprintOf(before)}. Continue only if ${name} confirms the new fingerprint by phone or in person.`,
+        );
     } else if (before !== undefined && before.exportedAt > file.exportedAt) {
       throw refused(
         `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,

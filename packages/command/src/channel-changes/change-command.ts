@@ -61,8 +61,9 @@ export function savedFileResult({ terminal }: Session, file: string, review: Rev
 export function savedChangeResult(
   session: Session,
   clusterDir: ClusterDirectory,
-  { before, settings, saved }: SentChange,
+  { before, settings, saved, unwritten }: SentChange,
 ): Result | null {
+  if (unwritten !== undefined) session.terminal.note(warningLine(`${unwritten} was not written.`));
   if (saved === undefined) return null;
   const review = reviewChange(clusterDir, before.config, settings, saved.approvals);
   return savedFileResult(session, saved.file, review);

@@ -49,7 +49,12 @@ export function reviewSignatures(
     return [{ missing, line }];
   });
   return {
-    notes: [...keyLines, ...counts.map(({ line }) => line), ...warnings.map(warningLine)],
+    notes: [
+      `Signatures for ${after.channel}:`,
+      ...keyLines,
+      ...counts.map(({ line }) => line),
+      ...warnings.map(warningLine),
+    ],
     json: { signedBy, missing: Math.max(0, ...counts.map(({ missing }) => missing)), warnings },
   };
 }

@@ -39,7 +39,13 @@ import { showConfiguration } from '@cairn/command/current-configuration';
 import { differencesOf } from '@cairn/command/differences';
 import { tick } from '@cairn/command/present';
 import { indented, type Review, reviewChange } from '@cairn/command/review';
-import { type Approval, approversOf, type ChannelSettings, type Signer } from '@cairn/ledger';
+import {
+  type Approval,
+  approversOf,
+  type ChannelSettings,
+  type Signer,
+  sameSettings,
+} from '@cairn/ledger';
 import { writeFile, writeOutput } from '@cairn/platform/files';
 import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
@@ -105,7 +111,10 @@ function changeResult(
   const { receipt, isUnchanged, isUnsigned } = sent;
   const differences = isUnchanged ? [] : differencesOf(before, after);
   const verdict = isUnsigned ? 'is valid' : 'would be accepted';
-  const done = receipt === null ? verdict : `took effect in block ${receipt.block}`;
+  const done =
+    receipt === null
+      ? verdict
+      : `${receipt.duplicate ? 'already ' : ''}took effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
     : [...indented(differences), `${tick} The change to ${after.channel} ${done}.`];
@@ -189,6 +198,15 @@ async function apply(
   const approvals = await approvalsToSend(change, before, input, session);
   const options = { settledBy, approvals, dryRun, force };
   const sent = await configureIfChanged(channel, settings, options, clusterDir);
+  // The leader repeats the receipt of a change, even after later changes have undone it.
+  if (
+    sent.receipt?.duplicate &&
+    sent.receipt.block <= before.block &&
+    !sameSettings(before.config, settings)
+  ) {
+    const message = `This change took effect in block ${sent.receipt.block}, but the settings of ${channel.name} have changed again since. Nothing was changed now. Write a new change.`;
+    throw cairnError('CONFIG_STALE', { channel: channel.name, message });
+  }
   const result = changeResult(input, before.config, settings, sent);
   if (sent.receipt === null) return result;
   // Another organization may have written the file, or the orderer may have restarted since.
@@ -227,7 +245,9 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
     } catch (error) {
       if (!isNotApproved(error)) throw error;
       const sign = `"cairn channel config sign -f ${input.file}"`;
-      const message = `${error.message} ${howToSign}, or have each administrator run ${sign} first.`;
+      // Organizations do not share their seeds.
+      const how = organizationOf(session.clusterDir) === null ? `${howToSign}, or have` : 'Have';
+      const message = `${error.message} ${how} each administrator run ${sign} first.`;
       throw cairnError('NOT_APPROVED', { channel: channel.name, message });
     }
   });

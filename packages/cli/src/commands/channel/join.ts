@@ -24,7 +24,7 @@ export async function join(
       return confirm(session, { loss, word: 'yes', yes: input.yes });
     }),
   );
-  const [names, others] = [report.orderers.join(', '), report.waitingFor.join(', ')];
+  const names = report.orderers.join(', ');
   if (report.state === 'invited') {
     const message = `The leader of ${channel} has not invited ${names} yet. Check "cairn status", and run this command again.`;
     return { json: report, failure: cairnError('NO_ANSWER', { channel, message }) };
@@ -32,6 +32,6 @@ export async function join(
   const text =
     report.state === 'active'
       ? `${tick} ${names} joined ${channel}.`
-      : `${tick} Prepared ${names}. ${channel} starts when the owners of ${others} have joined too. If the last one to join runs no voter, then repeat this command.`;
+      : `${tick} Prepared ${names}. ${report.reason} If it does not start once all have joined, repeat this command.`;
   return { json: report, text };
 }

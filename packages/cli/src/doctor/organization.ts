@@ -1,0 +1,83 @@
+/** Checks what only an organization has: route certificates, partners, and shared channels. */
+import { askOrderer } from '@cairn/client';
+import {
+  administratorName,
+  builtInLogin,
+  type ClusterDirectory,
+  type Connection,
+  describePendingChannel,
+  existingLoginSeed,
+  knownChannels,
+  knownOrganizations,
+  operatorsOf,
+  organizationOf,
+  ownerOf,
+  readOrganizationFiles,
+  withClusterUser,
+} from '@cairn/cluster';
+import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
+import { type Finding, finding } from './finding.ts';
+import { checkExpiry } from './nats.ts';
+
+/** Established routes outlive a certificate, so its expiry would show only at the next restart. */
+export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[] {
+  const files = readOrganizationFiles(clusterDir);
+  const [own] = knownOrganizations(clusterDir, files);
+  if (own === undefined) return [];
+  const remedy = 'See "Renew a certificate" in docs/guides/organizations.md.';
+  const { natsCertificate: path } = clusterDir;
+  const expiries = [
+    [own.name, `The route certificate ${path}`, certificateFileExpiresMs(path)] as const,
+    ...files.map(({ name, ca }) => [name, `The CA of ${name}`, certificatesExpireMs(ca)] as const),
+  ].flatMap(([subject, what, expiresMs]) =>
+    checkExpiry({ subject, what, expiresMs, remedy }, Date.now(), 'no route can be opened'),
+  );
+  const disobedient = Object.keys(own.orderers).filter(
+    (name) => !operatorsOf(clusterDir, name).includes(own.administrator),
+  );
+  const text = 'Its "operators" setting does not list your administrator key.';
+  const fix = `Set it to [${own.administrator}], and restart the orderer.`;
+  return [...expiries, ...disobedient.map((name) => finding('keys', name, 'problem', text, fix))];
+}
+
+/** Needs the administrator's login, because clients may not ask orderers what they have joined. */
+export async function examinePartners({ clusterDir, cluster }: Connection): Promise<Finding[]> {
+  if (cluster === null || organizationOf(clusterDir) === null) return [];
+  if (existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName)) === null)
+    return [];
+  return await withClusterUser(clusterDir, administratorName, askPartners);
+}
+
+async function askPartners(connection: Connection): Promise<Finding[]> {
+  const organizations = knownOrganizations(connection.clusterDir);
+  const partners = organizations.slice(1).map(async ({ name, orderers }) => {
+    // An orderer replies about any channel name, whether or not it has that channel.
+    const asked = Object.keys(orderers).map((orderer) => askOrderer(orderer, name, connection));
+    if ((await Promise.all(asked)).some((answer) => answer !== null)) {
+      return [finding('routes', name, 'ok', 'Its orderers are reachable.')];
+    }
+    const remedy = `Ask ${name} whether its servers are running, and whether it has added your current file. "cairn logs nats-server" shows failed routes.`;
+    return [finding('routes', name, 'warning', `No orderer of ${name} is reachable.`, remedy)];
+  });
+  const channels = knownChannels(connection.clusterDir).map(async (channel) => {
+    const pending = await describePendingChannel(channel, connection);
+    if (pending !== null) {
+      const remedy = `Once all have joined, repeat "cairn channel join" if it does not start. To withdraw, run "cairn channel remove -c ${channel}".`;
+      return [finding('channel', channel, 'warning', pending, remedy)];
+    }
+    // A channel that does not respond is reported with the other problems of channels.
+    const current = await connection.client
+      .channel(channel)
+      .configuration({ timeoutMs: connection.timeoutMs })
+      .catch(() => null);
+    const keys = current?.config.policies.admins?.keys ?? [];
+    return keys
+      .filter((key) => ownerOf(organizations, key) === null)
+      .map((key) => {
+        const text = `${key} is an administrator of ${channel}, but no organization file lists it.`;
+        const remedy = `Add its owner's current file, or replace the key with "cairn admin add ORGANIZATION --replaces ${key}".`;
+        return finding('keys', channel, 'warning', text, remedy);
+      });
+  });
+  return (await Promise.all([...partners, ...channels])).flat();
+}
