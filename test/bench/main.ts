@@ -13,6 +13,7 @@ import { freeSpaceBench } from './free-space.ts';
 import { keysBench } from './keys.ts';
 import { lightBench } from './light/light.ts';
 import { merchantBench } from './merchant/merchant.ts';
+import { mixedBench } from './mixed.ts';
 import { describeFlags, UsageError } from './options.ts';
 import { peersBench } from './peers/peers.ts';
 import { postgresBench } from './postgres.ts';
@@ -34,6 +35,7 @@ const benches: readonly Bench[] = [
   startBench,
   sizingBench,
   scaleBench,
+  mixedBench,
   consoleBench,
   fabricBench,
   fabricPeerBench,

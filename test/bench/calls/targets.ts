@@ -94,7 +94,7 @@ export function provideCairn(folder: string, options: CallsOptions, isOther: boo
 }
 
 /** A cluster from `cairn up` also has a users file when it requires no token. */
-function writeUsersFile(path: string, token: string | null): void {
+export function writeUsersFile(path: string, token: string | null): void {
   const users = (token === null ? [] : [token]).map((text) => ({
     name: 'bench',
     tokenSha256: createHash('sha256').update(text).digest('hex'),
@@ -125,7 +125,7 @@ async function createChannels(
   await waitUntilQuiet(cluster.orderers);
 }
 
-async function startGateway(cluster: ScaleCluster, usersFile: string) {
+export async function startGateway(cluster: ScaleCluster, usersFile: string) {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
   const settings = ['--server', cluster.broker.url, '--users-file', usersFile];
