@@ -13,10 +13,10 @@
  *   requested with `certified: true`    signed, and in the tree (waits for it)  true
  *   read with `verify: false`           transactions match the header           false
  *
- * In a stream, the proposer's signature on a certified data block is checked lazily. The tree
- * authenticates everything in the block except those 64 bytes, so the check runs when the
- * application first reads a field that contains them (see `verified-block.ts`). An excerpt never
- * exposes the signature, so it is checked only if the block is not certified.
+ * In a stream or a fetch by number, the proposer's signature on a certified data block is checked
+ * lazily. The tree authenticates everything in the block except those 64 bytes, so the check runs
+ * when the application first reads a field that contains them (see `verified-block.ts`). An excerpt
+ * never exposes the signature, so it is checked only if the block is not certified.
  */
 import {
   type Block,
@@ -48,7 +48,7 @@ export interface Verification {
   readonly after: ChainState | null;
   readonly certified: boolean;
   /** Set if the proposer's signature has not been checked yet. Throws if it is invalid. */
-  readonly checkSignature?: () => void;
+  readonly checkSignature?: (() => void) | undefined;
 }
 
 export interface VerifiedExcerpt extends BlockExcerpt {
@@ -79,12 +79,15 @@ export class ChannelVerifier {
 
   /**
    * Waits for a block and verifies it. If the block's number is known in advance, its tile is
-   * fetched in the meantime. Rejects with `VERIFICATION_FAILED` if the block is invalid.
+   * fetched in the meantime. Rejects with `VERIFICATION_FAILED` if the block is invalid. The
+   * signature is never checked lazily with `certified: true`, or if the block is the copy of a named
+   * orderer, because audits use these.
    */
   async verify(
     fetching: Promise<Block>,
     number: number | null,
     options: BlockOptions,
+    isNamed = false,
   ): Promise<[Block, Verification]> {
     if (!this.#options.verify) {
       const block = await fetching;
@@ -93,8 +96,14 @@ export class ChannelVerifier {
     }
     const range = number === null ? undefined : this.certified.prefetchRange(number, options);
     const block = await fetching;
-    const after = await this.signatures.verify(block);
-    return [block, { after, certified: await this.#isCertified(block, options, range) }];
+    const { header, hash } = block;
+    const mayBeLazy = header.kind === 'data' && !isNamed && options.certified !== true;
+    const known = mayBeLazy ? await range?.catch(() => null) : null;
+    const isLazy = known != null && isInRange(this.#options.crypto, known, header.number, hash);
+    const after = await this.signatures.verify(block, isLazy);
+    const certified = await this.#isCertified(block, options, range);
+    const checkSignature = isLazy ? () => this.signatures.checkSignature(after, block) : undefined;
+    return [block, { after, certified, checkSignature }];
   }
 
   /**

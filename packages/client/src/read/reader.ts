@@ -516,7 +516,7 @@ export class ChannelReader {
   ): Promise<VerifiedBlock> {
     const fetching = this.#fetch(source, name, options, exists);
     const number = typeof name === 'number' ? name : null;
-    const verifying = this.#verifier.verify(fetching, number, options);
+    const verifying = this.#verifier.verify(fetching, number, options, source.isNamed);
     return this.#toVerifiedBlock(...(await waitWithin(this.#ports.clock, options, verifying)));
   }
 

@@ -19,8 +19,8 @@ import {
  * A block that has been verified. Hashes and the signature are lowercase hex, `timestampMs` is Unix
  * time, and `proposer` is null in the genesis block.
  *
- * For a certified block from `blocks` or `follow`, the proposer's signature may be checked when
- * `signature`, `bytes` or `toJSON` is first used. These throw `VERIFICATION_FAILED` if it is
+ * For a certified block from `block`, `blocks` or `follow`, the proposer's signature may be checked
+ * when `signature`, `bytes` or `toJSON` is first used. These throw `VERIFICATION_FAILED` if it is
  * invalid. All other fields are authenticated by a majority of the voters.
  */
 export interface VerifiedBlock extends HeaderJson {
@@ -43,6 +43,27 @@ export interface VerifiedBlock extends HeaderJson {
 export const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
   Buffer.from(buffer, byteOffset, length);
 
+type LazyField = 'signature' | 'bytes' | 'transactions';
+
+const READ = Symbol('read');
+const VISIBLE = { enumerable: true, configurable: true };
+const dataProperty = (value: unknown) => ({ value, writable: true, ...VISIBLE });
+const getterOf = (name: LazyField) => ({
+  ...VISIBLE,
+  get(this: { readonly [READ]: (name: LazyField) => unknown }) {
+    return this[READ](name);
+  },
+});
+/**
+ * All blocks share these getters. V8 allocates an object's own getters in the old generation, where
+ * they would keep every block alive until a full garbage collection.
+ */
+const GETTERS = {
+  signature: getterOf('signature'),
+  bytes: getterOf('bytes'),
+  transactions: getterOf('transactions'),
+};
+
 /** `checkSignature`, if given, must succeed before any field exposes the proposer's signature. */
 export function createVerifiedBlock(
   block: Block,
@@ -52,30 +73,31 @@ export function createVerifiedBlock(
 ): VerifiedBlock {
   const bytes = asBuffer(block.bytes);
   const header = jsonOfHeader(block, naming);
+  const { signature, ...fields } = header;
   let decoded: readonly Transaction[] | null = null;
   let pendingCheck = checkSignature;
-  const afterCheck = <T>(value: T): T => {
-    pendingCheck?.();
-    pendingCheck = undefined;
-    return value;
-  };
-  const verified: VerifiedBlock = {
-    ...header,
-    certified,
-    bytes,
-    get transactions() {
+  const read = (field: LazyField) => {
+    if (field === 'transactions') {
       decoded ??= decodeTransactions(block);
       return decoded;
-    },
-    toJSON: () =>
-      Object.assign({}, afterCheck(header), {
-        transactions: decodeTransactions(block).map((each) => jsonOfTransaction(each, toBase64)),
-      }),
+    }
+    pendingCheck?.();
+    pendingCheck = undefined;
+    return field === 'bytes' ? bytes : signature;
   };
-  if (checkSignature === undefined) return verified;
-  return Object.defineProperties(verified, {
-    signature: { get: () => afterCheck(header.signature) },
-    bytes: { get: () => afterCheck(bytes) },
+  const toJSON = () => {
+    read('signature');
+    const transactions = decodeTransactions(block).map((each) => jsonOfTransaction(each, toBase64));
+    return Object.assign({}, header, { transactions });
+  };
+  const isChecked = checkSignature === undefined;
+  return Object.defineProperties(fields as VerifiedBlock, {
+    signature: isChecked ? dataProperty(signature) : GETTERS.signature,
+    certified: dataProperty(certified),
+    bytes: isChecked ? dataProperty(bytes) : GETTERS.bytes,
+    transactions: GETTERS.transactions,
+    toJSON: dataProperty(toJSON),
+    [READ]: { value: read },
   });
 }
 

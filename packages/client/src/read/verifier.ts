@@ -97,9 +97,12 @@ export class BlockVerifier {
     return found.length === 0 ? null : Math.max(...found);
   }
 
-  /** Verifies a block on its own, and returns the chain state after it. */
-  verify(block: Block): Promise<ChainState> {
-    return this.#retryAfterRecovery(block, () => this.#verify(block));
+  /**
+   * Verifies a block on its own, and returns the chain state after it. With `isCertified`, a data
+   * block is verified as in `advanceCertified`.
+   */
+  verify(block: Block, isCertified = false): Promise<ChainState> {
+    return this.#retryAfterRecovery(block, () => this.#verify(block, isCertified));
   }
 
   /** Checks that the Merkle path leads from the transaction to the header. */
@@ -141,7 +144,7 @@ export class BlockVerifier {
     throw this.#failed(number, `its configuration, ${configNumber}, is not before it`);
   }
 
-  async #verify(block: Block): Promise<ChainState> {
+  async #verify(block: Block, isCertified: boolean): Promise<ChainState> {
     const { header } = block;
     if (header.number === 0) return this.#begin(block);
     if (header.kind === 'config') return this.#configuration(header.number, block);
@@ -149,7 +152,7 @@ export class BlockVerifier {
     // The previous block is not available, so take its hash from this block's header.
     const { number, previousHash: hash } = header;
     const before = { ...inForce, number: parseBlockNumber(number - 1), hash };
-    return this.#requireValid(advanceChain(this.#options.crypto, before, block));
+    return isCertified ? this.advanceCertified(before, block) : this.advance(before, block);
   }
 
   /** Verifies the block that follows `state`, hash chain included. */

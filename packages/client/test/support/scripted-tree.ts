@@ -43,6 +43,7 @@ export function serve({ ordererBus, time }: Stage, script: Script): void {
     const refuse = (code: ErrorCode) =>
       publishRefusal(ordererBus, message.reply!, refusal(code, { channel: CHANNEL, channelId }));
     if (script.lacksHashes && wanted.startsWith('tile/entries')) return refuse('BLOCK_NOT_FOUND');
+    if (/^\d+$/.test(wanted) && block === undefined) return refuse('BLOCK_NOT_FOUND');
     if (kind === 'proof' && (script.behind ?? 0) > 0) {
       script.behind!--;
       return refuse('BLOCK_NOT_FOUND');
@@ -61,6 +62,7 @@ export function serve({ ordererBus, time }: Stage, script: Script): void {
       headers: { [headerNames.contentType]: 'application/octet-stream' },
     });
   };
+  ordererBus.subscribe(subjectsOf().fetchFrom(CHANNEL, 'orderer1'), answer);
   ordererBus.subscribe(subjectsOf().fetch(CHANNEL), (message) => {
     const { delayMs = 0 } = script;
     if (delayMs === 0) answer(message);
