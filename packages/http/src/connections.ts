@@ -9,7 +9,14 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { CairnError, HardQuota, type Refusal } from '@cairn/transport';
-import { type Caller, type CallerLimits, callerName, PIPELINED_MAX, throttled } from './callers.ts';
+import {
+  type Caller,
+  type CallerLimits,
+  callerName,
+  limitsDefault,
+  PIPELINED_MAX,
+  throttled,
+} from './callers.ts';
 import { MemoryQuota } from './memory-quota.ts';
 
 /** The shutdown deadline for in-flight requests, needed for clients that never read. */
@@ -31,9 +38,10 @@ export interface EarlyRejection {
 
 export interface ConnectionOptions {
   readonly onRejected: (rejection: EarlyRejection) => void;
-  readonly callerLimits: CallerLimits;
+  readonly callerLimits?: CallerLimits;
   readonly idleTimeoutMs: number;
-  readonly isStopping: () => boolean;
+  /** While this returns true, responses tell clients to close the connection and go elsewhere. */
+  readonly isStopping?: () => boolean;
 }
 
 interface Connection {
@@ -52,21 +60,19 @@ export class Connections {
   readonly #connections: HardQuota;
   readonly #requests: HardQuota;
   readonly #memory: MemoryQuota;
-  readonly #isStopping: () => boolean;
+  readonly #options: ConnectionOptions;
   readonly #open = new Map<Socket, Connection>();
   /** Connections before the end of their TLS handshake, by their endpoints. */
   readonly #handshakes = new Map<string, Connection>();
-  readonly #onRejected: ConnectionOptions['onRejected'];
   #isClosing = false;
 
   constructor(server: Server, options: ConnectionOptions) {
-    const { callerLimits, idleTimeoutMs, isStopping, onRejected } = options;
-    this.#onRejected = onRejected;
+    const { callerLimits = limitsDefault, idleTimeoutMs } = options;
+    this.#options = options;
     this.#server = server;
     this.#connections = new HardQuota(callerLimits.connections);
     this.#requests = new HardQuota(callerLimits.requests);
     this.#memory = new MemoryQuota(callerLimits.memoryBytes);
-    this.#isStopping = isStopping;
     server.on('connection', (socket: Socket) => this.#connected(socket));
     server.prependListener('secureConnection', (socket: Socket) => this.#secured(socket));
     server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
@@ -126,10 +132,8 @@ export class Connections {
       socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
       // The application reports the requests that it has received. A reset is not a request.
       if (responses.length === 0 && (code in statusLines || code.startsWith('HPE_'))) {
-        this.#onRejected({
-          address: connection?.address ?? '',
-          status: Number.parseInt(status, 10),
-        });
+        const address = connection?.address ?? '';
+        this.#options.onRejected({ address, status: Number.parseInt(status, 10) });
       }
     }
     connection?.closed.abort('The client sent a malformed request.');
@@ -147,7 +151,7 @@ export class Connections {
       socket.destroy();
       return null;
     }
-    if (this.#isClosing || this.#isStopping()) endAfter(response);
+    if (this.#isClosing || this.#options.isStopping?.()) endAfter(response);
     if (!this.#requests.take(name)) return throttled();
     let reserved = 0;
     const end = (): void => {

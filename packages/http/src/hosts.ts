@@ -14,8 +14,6 @@ export const CACHED_HOSTS_MAX = 64;
  */
 const hostPattern = /^[A-Za-z0-9._:[\]-]{1,300}$/;
 
-const loopbackNames: readonly string[] = ['localhost'];
-
 /** The format of an entry in the `hosts` setting. A leading `*.` matches subdomains. */
 export const hostNamePattern =
   /^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$/;
@@ -39,7 +37,7 @@ export class AllowedHosts {
   readonly #suffixes: readonly string[];
 
   constructor(listed: readonly string[]) {
-    const names = [...loopbackNames, ...listed].map((name) => name.toLowerCase());
+    const names = ['localhost', ...listed].map((name) => name.toLowerCase());
     this.#names = new Set(names);
     this.#suffixes = names.filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
   }

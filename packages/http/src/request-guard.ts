@@ -14,12 +14,8 @@ import type { AllowedHosts } from './hosts.ts';
 export type RequestHead = Pick<IncomingMessage, 'method' | 'url' | 'headers' | 'headersDistinct'>;
 
 export function refusalOf(request: RequestHead, hosts: AllowedHosts): Refusal | null {
-  return (
-    hostRefusal(request, hosts) ??
-    originRefusal(request) ??
-    conditionRefusal(request) ??
-    (isReading(request) ? null : bodyRefusal(request))
-  );
+  const denial = hostRefusal(request, hosts) ?? originRefusal(request);
+  return denial ?? (isReading(request) ? null : writeRefusal(request));
 }
 
 function isReading({ method }: RequestHead): boolean {
@@ -95,36 +91,22 @@ const ignoredInWrites = [
  * Reads support If-Match and If-None-Match. Responses have no modification date, so reads can safely
  * ignore date preconditions.
  */
-function conditionRefusal(request: RequestHead): Refusal | null {
-  const ignored = isReading(request) ? [] : ignoredInWrites;
-  const found = ignored.find((name) => request.headers[name] !== undefined);
-  return found === undefined
-    ? null
-    : badHeader(`The ${found} header is not supported. Send the request without it.`);
-}
-
-function bodyRefusal({ headers }: RequestHead): Refusal | null {
+function writeRefusal({ headers }: RequestHead): Refusal | null {
+  const found = ignoredInWrites.find((name) => headers[name] !== undefined);
+  if (found) return badHeader(`The ${found} header is not supported. Send the request without it.`);
   const encoding = textOf(headers['content-encoding']);
-  if (encoding !== '' && encoding !== 'identity')
-    return unsupported(`Content-Encoding ${encoding}`);
+  if (encoding && encoding !== 'identity') return unsupported(`Content-Encoding ${encoding}`);
   const transfer = textOf(headers['transfer-encoding']);
-  if (transfer !== '' && transfer !== 'chunked')
-    return unsupported(`Transfer-Encoding ${transfer}`);
+  if (transfer && transfer !== 'chunked') return unsupported(`Transfer-Encoding ${transfer}`);
   const type = textOf(headers['content-type']);
   return type.startsWith('multipart/') ? unsupported('a multipart form') : null;
 }
 
-function textOf(value: string | string[] | undefined): string {
-  return String(value ?? '')
-    .trim()
-    .toLowerCase();
-}
+const textOf = (value = ''): string => value.trim().toLowerCase();
 
 function unsupported(form: string): Refusal {
   const message = `Unsupported body format: ${form.slice(0, 100)}. Send the raw bytes, for example with curl --data-binary.`;
   return refusal('UNSUPPORTED_MEDIA_TYPE', { message });
 }
 
-function badHeader(message: string): Refusal {
-  return refusal('BAD_HEADER', { message });
-}
+const badHeader = (message: string): Refusal => refusal('BAD_HEADER', { message });

@@ -19,9 +19,9 @@ import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { applyIfMatch } from './caching.ts';
-import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';
+import type { Caller } from './callers.ts';
 import type { Certificate } from './certificate.ts';
-import { Connections, type EarlyRejection } from './connections.ts';
+import { type ConnectionOptions, Connections, type EarlyRejection } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
 import { type AllowedHosts, CACHED_HOSTS_MAX } from './hosts.ts';
 import { refuseWith, retryFields } from './replies.ts';
@@ -50,21 +50,16 @@ const securityHeaders = new Map([
   ['Cross-Origin-Resource-Policy', 'same-origin'],
 ]);
 
-export interface ServerOptions {
+export interface ServerOptions extends Partial<ConnectionOptions> {
   readonly host: string;
   readonly port: number;
   /** The prefix of the `host` and `port` setting names, used in `ListenError` messages. */
   readonly setting: string;
   readonly hosts: AllowedHosts;
-  readonly callerLimits?: CallerLimits;
   readonly headersTimeoutMs?: number;
   readonly bodyTimeoutMs?: number;
-  readonly idleTimeoutMs?: number;
-  /** While this returns true, responses tell clients to close the connection and go elsewhere. */
-  readonly isStopping?: () => boolean;
   /** Makes the listener serve HTTPS instead of HTTP. */
   readonly certificate?: Certificate | undefined;
-  readonly onRejected?: (rejection: EarlyRejection) => void;
 }
 
 export interface RenewableServer extends RunningServer {
@@ -76,16 +71,8 @@ export async function startServer(
   app: ServedApp,
   options: ServerOptions,
 ): Promise<RenewableServer> {
-  const {
-    hosts,
-    callerLimits = limitsDefault,
-    headersTimeoutMs = HEADERS_TIMEOUT_MS,
-    bodyTimeoutMs = BODY_TIMEOUT_MS,
-    idleTimeoutMs = IDLE_TIMEOUT_MS,
-    isStopping = () => false,
-    certificate,
-    onRejected = () => {},
-  } = options;
+  const { hosts, certificate, onRejected = () => {}, idleTimeoutMs = IDLE_TIMEOUT_MS } = options;
+  const { headersTimeoutMs = HEADERS_TIMEOUT_MS, bodyTimeoutMs = BODY_TIMEOUT_MS } = options;
   const limits = {
     maxHeaderSize: HEADER_BYTES_MAX,
     headersTimeout: headersTimeoutMs,
@@ -96,12 +83,7 @@ export async function startServer(
   const server: Server = certificate
     ? createSecureServer({ ...limits, ...certificate.pair, handshakeTimeout: headersTimeoutMs })
     : createServer(limits);
-  const connections = new Connections(server, {
-    callerLimits,
-    idleTimeoutMs,
-    isStopping,
-    onRejected,
-  });
+  const connections = new Connections(server, { ...options, idleTimeoutMs, onRejected });
   // Each listener has its own queue, so that probes on the operations listener never wait behind
   // API requests.
   const turns = new RequestTurns(realClock);
@@ -145,10 +127,9 @@ function guarded(
   };
   const fetch: Parameters<typeof getRequestListener>[0] = (request, env) => {
     const incoming = env.incoming as AdmittedRequest;
-    const response = app.fetch(request, { caller: incoming.caller, incoming });
+    const response = Promise.resolve(app.fetch(request, { caller: incoming.caller, incoming }));
     const ifMatch = incoming.headers['if-match'];
-    if (ifMatch === undefined) return Promise.resolve(response);
-    return Promise.resolve(response).then((ready) => applyIfMatch(ifMatch, ready));
+    return ifMatch === undefined ? response : response.then((it) => applyIfMatch(ifMatch, it));
   };
   const handle = getRequestListener(fetch, {
     // The default host for HTTP/1.0 requests without a Host header.
@@ -170,10 +151,7 @@ function guarded(
       // arbitrary host names and need only the status code.
       request.method = 'HEAD';
       response.setHeader('Content-Length', 0);
-    } else if (refusal !== null) {
-      reject(request, response, refusal);
-      return;
-    }
+    } else if (refusal !== null) return reject(request, response, refusal);
     // The Hono adapter accepts IPv6 addresses only in their canonical form.
     request.headers.host = canonicalHost(request.headers.host);
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
