@@ -3,16 +3,11 @@
  * that an older gateway answers 404 instead of ordering the transactions independently.
  */
 import type { AtomicItem, ChannelClient } from '@cairn/client';
-import { json, refuse } from '@cairn/http';
-import {
-  authorshipOf,
-  CairnError,
-  contentTypes,
-  headerNames,
-  unknownBecauseOf,
-} from '@cairn/transport';
+import { versionId } from '@cairn/ledger';
+import { authorshipOf, contentTypes, headerNames } from '@cairn/transport';
 import { z } from 'zod';
 import {
+  batchSchemaOf,
   expected,
   parseBody,
   payloadFields,
@@ -20,14 +15,13 @@ import {
   readBody,
   withOnePayload,
 } from './batch-body.ts';
-import { badHeader, channelParameters, malformed, parseChannel } from './parameters.ts';
+import { badHeader, channelParameters, malformed } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { named, receiptSchema, reply } from './schemas.ts';
 import {
   idempotencyKeyOf,
-  isInconclusive,
-  logTraced,
   optionsOf,
+  relay,
   submissionHeaders,
   submissionStatuses,
 } from './submit-route.ts';
@@ -60,13 +54,7 @@ const itemSchema = named(
   ),
 );
 
-const atomicBatchSchema = named(
-  'AtomicBatch',
-  z.strictObject(
-    { transactions: z.array(itemSchema, expected('array')).min(1, 'is empty') },
-    expected('object'),
-  ),
-);
+const atomicBatchSchema = batchSchemaOf('AtomicBatch', itemSchema);
 
 const atomicReceiptSchema = named(
   'AtomicReceipt',
@@ -96,7 +84,7 @@ export function parseAtomicBatch(body: Uint8Array, source?: string): AtomicItem[
 
 async function submitAtomic(context: RouteContext, request: RouteRequest): Promise<Response> {
   const items = parseAtomicBatch(await readBody(request));
-  const ids = items.map(({ id, key, after = 0 }) => id ?? `${key}@${after + 1}`);
+  const ids = items.map(({ id, key, after = 0 }) => id ?? versionId(key!, after + 1));
   request.ids = ids;
   if (idempotencyKeyOf(request) !== undefined) {
     throw badHeader(
@@ -104,26 +92,8 @@ async function submitAtomic(context: RouteContext, request: RouteRequest): Promi
     );
   }
   const options = optionsOf(request);
-  const selector = parseChannel(request);
-  let hasStarted = false;
-  const run = (channel: ChannelClient) => {
-    hasStarted = true;
-    return channel.submitAtomic(items, options);
-  };
-  try {
-    const receipts = await context.channels.use(selector, run, options.timeoutMs);
-    logTraced(context, options, receipts[0]!, 'committed');
-    return json(200, { status: 200, receipts });
-  } catch (error) {
-    if (!(error instanceof CairnError)) throw error;
-    // An earlier request with the same batch may have been ordered.
-    const reported =
-      hasStarted || !isInconclusive(error, selector.name)
-        ? error.refusal
-        : unknownBecauseOf(error.refusal, selector.name, ids[0]!);
-    logTraced(context, options, reported, `rejected with ${reported.error.code}`);
-    return refuse(reported);
-  }
+  const send = (channel: ChannelClient) => channel.submitAtomic(items, options);
+  return await relay(context, request, options, ids[0], send);
 }
 
 /** Each item has its own signature. */

@@ -2,6 +2,7 @@
 import { type CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import type { RouteRequest } from './route.ts';
+import { named } from './schemas.ts';
 
 export const COUNT_MAX = 2_000;
 /**
@@ -59,6 +60,11 @@ export const withOnePayload = <Schema extends z.ZodType<PayloadFields>>(schema: 
     .refine(({ text, payload }) => text == null || payload == null, {
       error: 'has both "text" and "payload": omit one, or set it to null',
     });
+
+export const batchSchemaOf = <Item extends z.ZodType>(name: string, item: Item) => {
+  const transactions = z.array(item, expected('array')).min(1, 'is empty');
+  return named(name, z.strictObject({ transactions }, expected('object')));
+};
 
 export const payloadOf = ({ text, payload }: PayloadFields): string | Uint8Array =>
   text ?? Buffer.from(payload ?? '', 'base64');

@@ -2,17 +2,12 @@
  * The batch submission route, for applications that do not use the client library. Each transaction
  * has its own id and its own outcome, so the whole request is safe to retry.
  */
-import {
-  type ChannelClient,
-  isReceipt,
-  type Outcome,
-  type Submission,
-  type SubmitManyOptions,
-} from '@cairn/client';
+import { type ChannelClient, isReceipt, type Outcome, type Submitted } from '@cairn/client';
 import { json, withHttpAdvice } from '@cairn/http';
 import { CairnError, contentTypes, ONE_DEADLINE, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
 import {
+  batchSchemaOf,
   COUNT_MAX,
   expected,
   parseBody,
@@ -23,7 +18,7 @@ import {
 } from './batch-body.ts';
 import { channelParameters, parseChannel, parseTimeoutMs, timeoutParameter } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
-import { batchReplySchema, named } from './schemas.ts';
+import { batchReplySchema } from './schemas.ts';
 import { isInconclusive, traceHeaders, traceOf } from './submit-route.ts';
 
 const EXAMPLE = '{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}';
@@ -36,25 +31,14 @@ const transactionSchema = withOnePayload(
   z.strictObject({ id: idSchema, ...payloadFields }, expected('object')),
 );
 
-const batchSchema = named(
-  'Batch',
-  z.strictObject(
-    { transactions: z.array(transactionSchema, expected('array')).min(1, 'is empty') },
-    expected('object'),
-  ),
-);
+const batchSchema = batchSchemaOf('Batch', transactionSchema);
 
-async function submitAll(
-  channel: ChannelClient,
-  submissions: readonly Submission[],
-  options: SubmitManyOptions,
-): Promise<Outcome[]> {
-  const submitted = await channel.submitMany(submissions, options);
+/** Throws if the name now belongs to a different ledger, in which case nothing was ordered. */
+function outcomesOf(submitted: readonly Submitted[]): Outcome[] {
   const outcomes = submitted.map(({ outcome }) =>
     isReceipt(outcome) ? outcome : withHttpAdvice(outcome),
   );
   const [first] = outcomes;
-  // The name now belongs to a different ledger, so nothing was ordered.
   const isMismatch = (outcome: Outcome) =>
     !isReceipt(outcome) && (outcome.error.cause ?? outcome.error.code) === 'CHANNEL_MISMATCH';
   if (first !== undefined && !isReceipt(first) && outcomes.every(isMismatch)) {
@@ -70,13 +54,13 @@ async function submitBatch({ channels }: RouteContext, request: RouteRequest): P
   const selector = parseChannel(request);
   const timeoutMs = parseTimeoutMs(request);
   const options = { timeoutMs, trace: traceOf(request), ordered: true, [ONE_DEADLINE]: true };
-  const work = (channel: ChannelClient) => submitAll(channel, submissions, options);
+  const work = async (channel: ChannelClient) =>
+    outcomesOf(await channel.submitMany(submissions, options));
   try {
     return json(200, { status: 200, outcomes: await channels.use(selector, work, timeoutMs) });
   } catch (error) {
-    if (!(error instanceof CairnError)) throw error;
+    if (!(error instanceof CairnError) || !isInconclusive(error, selector.name)) throw error;
     const { refusal } = error;
-    if (!isInconclusive(error, selector.name)) throw error;
     // An earlier request with these ids may have been ordered.
     const outcomes = submissions.map(({ id }) => unknownBecauseOf(refusal, selector.name, id));
     return json(200, { status: 200, outcomes });

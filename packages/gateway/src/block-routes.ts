@@ -21,8 +21,9 @@ import {
   parseBlockNumber,
   parseChannel,
   parseLimit,
-  parseTimeMs,
+  parseTime,
   parseWaitMs,
+  timeParameters,
   waitParameter,
 } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
@@ -78,16 +79,7 @@ export const blockRoutes: readonly Route[] = [
         'The last block number. Defaults to the latest block.',
         blockNumber.optional(),
       ),
-      parameter(
-        'query',
-        'since',
-        'Return only blocks with a timestamp at or after this time: an RFC 3339 time with a zone, such as `2026-12-24T18:00:00Z`, or a Unix time in milliseconds.',
-      ),
-      parameter(
-        'query',
-        'until',
-        'Return only blocks with a timestamp before this time, in the same format as `since`.',
-      ),
+      ...timeParameters,
       limitParameter,
       waitParameter,
     ],
@@ -158,35 +150,25 @@ function parseBlockName(text: string): BlockName {
 function prefersBytes(accept: string | undefined): boolean {
   if (accept === undefined) return false;
   const accepted = parseAccept(accept).filter(({ q }) => q > 0);
-  const known = accepted.find(({ type }) => type !== '*/*' && types.has(type.toLowerCase()));
+  const known = accepted.find(({ type }) => types.has(type.toLowerCase()));
   return known?.type.toLowerCase() === contentTypes.bytes;
 }
 
 const types: ReadonlySet<string> = new Set(Object.values(contentTypes));
 
 async function getBlocks({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
-  const sentence = 'from and to must be non-negative integers.';
-  const from = parseBlockNumber(request.query('from') ?? '0', sentence);
-  const toText = request.query('to');
-  const to = toText === undefined ? null : parseBlockNumber(toText, sentence);
-  if (to !== null && to < from) {
-    throw malformed('to must not be less than from.');
-  }
-  const sinceMs = parseTimeMs(request, 'since');
-  const untilMs = parseTimeMs(request, 'until') ?? Number.POSITIVE_INFINITY;
-  if (sinceMs !== undefined && untilMs < sinceMs) {
-    throw malformed('until must not be earlier than since.');
-  }
-  const limit = parseLimit(request);
+  const range = parseRange(request);
   const selector = parseChannel(request);
   if (request.header(waitParameter.name) !== undefined) {
     // A long poll must not hold the memory that the caller's other reads need.
     const options = parseWaiting(request);
-    await channels.use(selector, (channel) => channel.block(from, options).catch(retryIfMissing));
+    await channels.use(selector, (channel) =>
+      channel.block(range.from, options).catch(retryIfMissing),
+    );
   }
   await request.caller.reserveInTurn(IN_FLIGHT_BYTES);
   const { texts, next, complete } = await channels.use(selector, (channel) =>
-    readPageSince(channel, request, sinceMs, { from, to, untilMs, limit }),
+    readPageSince(channel, request, range),
   );
   const blocks = texts.join(',');
   return jsonText(200, `{"status":200,"blocks":[${blocks}],"next":${next},"complete":${complete}}`);
@@ -200,29 +182,31 @@ interface Page {
   readonly complete: boolean;
 }
 
-interface PageRange {
-  readonly from: number;
-  /** Null for the latest block. */
-  readonly to: number | null;
-  readonly untilMs: number;
-  readonly limit: number;
+type PageRange = ReturnType<typeof parseRange>;
+
+/** `to` is infinite if the range ends at the latest block. */
+function parseRange(request: RouteRequest) {
+  const fault = 'from and to must be non-negative integers.';
+  const from = parseBlockNumber(request.query('from') ?? '0', fault);
+  const toText = request.query('to');
+  const to = toText === undefined ? Number.POSITIVE_INFINITY : parseBlockNumber(toText, fault);
+  if (to < from) throw malformed('to must not be less than from.');
+  const since = parseTime(request, 'since');
+  const untilMs = Number(parseTime(request, 'until') ?? Number.POSITIVE_INFINITY);
+  if (untilMs < Number(since)) throw malformed('until must not be earlier than since.');
+  return { from, to, since, untilMs, limit: parseLimit(request) };
 }
 
-/** Reads a page that starts at the first block of the range at or after `sinceMs`. */
-async function readPageSince(
-  channel: ChannelClient,
-  request: RouteRequest,
-  sinceMs: number | undefined,
-  range: PageRange,
-): Promise<Page> {
-  if (sinceMs === undefined) return readPage(channel, request, range);
-  const { from, to } = range;
+/** Reads a page that starts at the first block of the range at or after `since`. */
+async function readPageSince(channel: ChannelClient, request: RouteRequest, range: PageRange) {
+  const { from, to, since } = range;
+  if (since === undefined) return readPage(channel, request, range);
   const { height } = await channel.info(request.reading);
   // The search always includes the latest block, so that `readPage` can report an error if block
   // `from` does not exist.
-  const bounds = { from: Math.min(from, height - 1), to: to ?? undefined };
-  const first = await channel.firstBlockSince(new Date(sinceMs), { ...request.reading, ...bounds });
-  if (first === null) return { texts: [], next: null, complete: to !== null && to < height };
+  const bounds = { from: Math.min(from, height - 1), to: Number.isFinite(to) ? to : undefined };
+  const first = await channel.firstBlockSince(since, { ...request.reading, ...bounds });
+  if (first === null) return { texts: [], next: null, complete: to < height };
   return readPage(channel, request, { ...range, from: Math.max(from, first) });
 }
 
@@ -244,7 +228,7 @@ async function readPage(
   let bytes = texts[0]!.length;
   caller.reserve(bytes);
   const { height, leader } = await channel.info(reading);
-  const last = Math.min(to ?? height - 1, height - 1);
+  const last = Math.min(to, height - 1);
   const next = () => from + texts.length;
   if (next() <= last && limit > 1) {
     const range = { from: next(), to: Math.min(last, from + limit - 1) };
@@ -257,7 +241,7 @@ async function readPage(
       bytes += text.length;
     }
   }
-  const complete = to !== null && next() > to;
+  const complete = next() > to;
   // Without a leader, there may be blocks beyond the height that this orderer knows.
   const isLast = complete || (next() > last && leader !== null);
   return { texts, next: isLast ? null : next(), complete };

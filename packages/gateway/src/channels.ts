@@ -6,9 +6,9 @@
  * confirmed its id. A request without a channel id is served by the ledger that currently has the
  * name. A request with a channel id is served only by that ledger.
  */
-import type { ChannelClient, Client, ReadOptions } from '@cairn/client';
+import type { ChannelClient, Client } from '@cairn/client';
 import { isName } from '@cairn/ledger';
-import { CairnError, cairnError, channelMismatch, type InfoReply } from '@cairn/transport';
+import { CairnError, cairnError, channelMismatch } from '@cairn/transport';
 
 export const READ_TIMEOUT_MS = 5_000;
 
@@ -55,17 +55,17 @@ export class Channels {
    * `CHANNEL_NOT_FOUND` if no orderer serves the name.
    */
   async use<T>(
-    selector: ChannelSelector,
+    { name, channelId }: ChannelSelector,
     work: (channel: ChannelClient) => Promise<T>,
     timeoutMs: number = READ_TIMEOUT_MS,
   ): Promise<T> {
-    const { name, channelId } = selector;
     for (let attempt = 1; ; attempt++) {
       const channel = await this.#resolve(name, timeoutMs);
       try {
-        if (channelId !== null && channel.channelId !== channelId)
-          await this.#confirm(channel, selector);
-        return await work(channel);
+        if (channelId === null || channel.channelId === channelId) return await work(channel);
+        // If the cached id is stale, this request fails with the current id, which causes a retry.
+        await channel.info({ timeoutMs: READ_TIMEOUT_MS });
+        throw new CairnError(channelMismatch(name, channelId, channel.channelId!));
       } catch (error) {
         if (!(error instanceof CairnError) || error.code !== 'CHANNEL_MISMATCH') throw error;
         const present = error.refusal.channelId;
@@ -74,10 +74,6 @@ export class Channels {
         if (attempt === ATTEMPTS_MAX || (channelId !== null && channelId !== present)) throw error;
       }
     }
-  }
-
-  async info(selector: ChannelSelector, options: ReadOptions): Promise<InfoReply> {
-    return await this.use(selector, (channel) => channel.info(options));
   }
 
   async #resolve(name: string, timeoutMs: number): Promise<ChannelClient> {
@@ -93,16 +89,6 @@ export class Channels {
     if (known !== undefined) return known.channel;
     const { channelId } = await this.#client.info(name, { timeoutMs });
     return this.#cache(name, channelId);
-  }
-
-  /**
-   * Called when the requested channel id differs from the cached id. Always rejects with
-   * `CHANNEL_MISMATCH`. It queries an orderer first, so that `use` can detect a stale cached id and
-   * retry.
-   */
-  async #confirm(known: ChannelClient, { name, channelId }: ChannelSelector): Promise<never> {
-    await known.info({ timeoutMs: READ_TIMEOUT_MS });
-    throw new CairnError(channelMismatch(name, channelId!, known.channelId!));
   }
 
   #cache(name: string, channelId: string): ChannelClient {

@@ -156,13 +156,8 @@ export class Gateway {
 }
 
 function createSurveys({ bus, subjects, orderer, natsServers }: GatewayOptions) {
-  const ports = {
-    bus,
-    clock: realClock,
-    subjects,
-    timeoutMs: SURVEY_TIMEOUT_MS,
-    isOrderer: orderer !== null,
-  };
+  const isOrderer = orderer !== null;
+  const ports = { bus, clock: realClock, subjects, timeoutMs: SURVEY_TIMEOUT_MS, isOrderer };
   const known = () => orderer?.channelNames() ?? [];
   return {
     listChannels: coalesce(async () => {

@@ -1,14 +1,13 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
-import { type ChannelClient, jsonOfCommitted } from '@cairn/client';
+import { jsonOfCommitted } from '@cairn/client';
 import { json } from '@cairn/http';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
-import { cairnError, contentTypes, type InfoReply, readableChannels } from '@cairn/transport';
-import { z } from 'zod';
+import { cairnError, contentTypes, readableChannels } from '@cairn/transport';
 import { mayRead } from './identity.ts';
 import {
   channelParameters,
+  flagParameter,
   idParameter,
-  parameter,
   parseChannel,
   parseFlag,
   parseId,
@@ -22,11 +21,9 @@ const LEADER_TIMEOUT_MS = 1_000;
 /** A lookup holds one block, and the response with its payload. */
 const LOOKUP_BYTES = 2 * BLOCK_BYTES_MAX;
 
-const payloadParameter = parameter(
-  'query',
+const payloadParameter = flagParameter(
   'payload',
   'If true, the response for a committed transaction includes its payload, author and time, read from a verified block.',
-  z.boolean().optional(),
 );
 
 export const infoRoutes: readonly Route[] = [
@@ -82,66 +79,44 @@ function transactionRoute(path: string, operationId: string, place: 'path' | 'qu
   };
 }
 
-async function getChannels(
-  { listChannels }: RouteContext,
-  { identity }: RouteRequest,
-): Promise<Response> {
-  const infos = (await listChannels()).filter(({ channel }) => mayRead(identity.access, channel));
-  const channels = infos.map(({ channel, channelId, height, leader, term }) => ({
-    channel,
-    channelId,
-    height,
-    leader,
-    term,
-  }));
+async function getChannels(context: RouteContext, { identity }: RouteRequest): Promise<Response> {
+  const channels = (await context.listChannels())
+    .filter(({ channel }) => mayRead(identity.access, channel))
+    .map(({ channel, channelId, height, leader, term }) => ({
+      channel,
+      channelId,
+      height,
+      leader,
+      term,
+    }));
   return json(200, { status: 200, channels });
 }
 
-async function getChannel({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
-  const selector = parseChannel(request);
-  const info = await channels.info(selector, request.reading);
-  const members = await channels.use(selector, (channel) =>
-    membersOf(channel, info, request.signal),
-  );
-  return json(200, { ...info, members });
+function getChannel({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
+  return channels.use(parseChannel(request), async (channel) => {
+    const info = await channel.info(request.reading);
+    if (info.leader === null || info.state === 'leader') return json(200, info);
+    // Only the leader tracks the progress of the members.
+    const options = { timeoutMs: LEADER_TIMEOUT_MS, signal: request.signal };
+    const { members } = await channel.infoOf(info.leader, options).catch(() => info);
+    return json(200, { ...info, members });
+  });
 }
 
-/**
- * Returns the leader's view of the members, because followers do not track each other's progress.
- */
-async function membersOf(
-  channel: ChannelClient,
-  { leader, state, members }: InfoReply,
-  signal: AbortSignal,
-): Promise<InfoReply['members']> {
-  if (leader === null || state === 'leader') return members;
-  try {
-    return (await channel.infoOf(leader, { timeoutMs: LEADER_TIMEOUT_MS, signal })).members;
-  } catch {
-    return members;
-  }
-}
-
-async function getCluster(
-  { surveyCluster }: RouteContext,
-  { identity }: RouteRequest,
-): Promise<Response> {
-  if (readableChannels(identity.access) === null) return json(200, await surveyCluster());
+async function getCluster(context: RouteContext, { identity }: RouteRequest): Promise<Response> {
+  if (readableChannels(identity.access) === null) return json(200, await context.surveyCluster());
   throw cairnError('NOT_ALLOWED', {
     message: 'Cluster status requires a user with access to all channels.',
   });
 }
 
-async function getTransaction(
-  { channels }: RouteContext,
-  request: RouteRequest,
-): Promise<Response> {
+async function getTransaction(context: RouteContext, request: RouteRequest): Promise<Response> {
   const idOn = parseId(request);
   const { caller, reading } = request;
   // The payload is optional because its block may be large, or in an archive that is down.
   const withPayload = parseFlag(request, 'payload');
   if (withPayload) await caller.reserveInTurn(LOOKUP_BYTES);
-  const found = await channels.use(parseChannel(request), async (channel) => {
+  const found = await context.channels.use(parseChannel(request), async (channel) => {
     const reply = await channel.transaction(await idOn(channel), reading);
     const isWanted = withPayload && reply.state === 'committed';
     const committed = isWanted ? await channel.lookup(reply.id, reading) : null;

@@ -1,12 +1,13 @@
 /** Routes that append to a key and read its history. The client library implements keys. */
 import { type ChannelClient, jsonOfCommitted, KEY_PATTERN, type KeyEntry } from '@cairn/client';
-import { json, refuse } from '@cairn/http';
-import { BLOCK_BYTES_MAX, URL_TIME_RULE } from '@cairn/ledger';
-import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
+import { json } from '@cairn/http';
+import { BLOCK_BYTES_MAX, versionId } from '@cairn/ledger';
+import { contentTypes } from '@cairn/transport';
 import { z } from 'zod';
 import {
   badHeader,
   channelParameters,
+  flagParameter,
   limitParameter,
   malformed,
   PAGE_BYTES_MAX,
@@ -15,16 +16,16 @@ import {
   parseChannel,
   parseFlag,
   parseLimit,
-  parseTimeMs,
+  parseTime,
+  timeParameters,
 } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { committedSchema, identity, named, receiptSchema, reply } from './schemas.ts';
 import {
   idempotencyKeyOf,
-  isInconclusive,
-  logTraced,
   optionsOf,
   readPayload,
+  relay,
   submissionHeaders,
   submissionStatuses,
 } from './submit-route.ts';
@@ -109,19 +110,11 @@ const historyRoute: Route = {
       afterSchema.optional(),
     ),
     parameter('query', 'before', 'Return only versions below this version.', version.optional()),
-    parameter('query', 'since', `Return only versions from this time on: ${URL_TIME_RULE}.`),
-    parameter('query', 'until', `Return only versions before this time: ${URL_TIME_RULE}.`),
-    parameter(
-      'query',
-      'reverse',
-      'If true, list the newest version first.',
-      z.boolean().optional(),
-    ),
-    parameter(
-      'query',
+    ...timeParameters,
+    flagParameter('reverse', 'If true, list the newest version first.'),
+    flagParameter(
       'newest',
       'If true, return only the newest version that matches the other parameters. `limit` then has no effect.',
-      z.boolean().optional(),
     ),
     limitParameter,
   ],
@@ -147,14 +140,8 @@ function parseBefore(text: string | undefined): number | undefined {
   throw malformed('The query parameter before must be a version, which is a positive integer.');
 }
 
-/** Returns a `Date`, because the library takes a small number for a time in seconds. */
-function parseDate(request: RouteRequest, name: string): Date | undefined {
-  const timeMs = parseTimeMs(request, name);
-  return timeMs === undefined ? undefined : new Date(timeMs);
-}
-
 function appendedIdOf({ path, query }: RouteRequest): string {
-  return `${path('key')}@${parseAfter(query('after')) + 1}`;
+  return versionId(path('key'), parseAfter(query('after')) + 1);
 }
 
 async function append(context: RouteContext, request: RouteRequest): Promise<Response> {
@@ -165,25 +152,9 @@ async function append(context: RouteContext, request: RouteRequest): Promise<Res
     );
   }
   const options = { ...optionsOf(request), after: parseAfter(request.query('after')) };
-  const selector = parseChannel(request);
-  let hasStarted = false;
-  const run = (channel: ChannelClient) => {
-    hasStarted = true;
-    return channel.key(request.path('key')).append(payload, options);
-  };
-  try {
-    const receipt = await context.channels.use(selector, run, options.timeoutMs);
-    logTraced(context, options, receipt, 'committed');
-    return json(200, receipt);
-  } catch (error) {
-    if (!(error instanceof CairnError)) throw error;
-    const isAccurate = hasStarted || !isInconclusive(error, selector.name);
-    const reported = isAccurate
-      ? error.refusal
-      : unknownBecauseOf(error.refusal, selector.name, appendedIdOf(request));
-    logTraced(context, options, reported, `rejected with ${reported.error.code}`);
-    return refuse(reported);
-  }
+  const send = (channel: ChannelClient) =>
+    channel.key(request.path('key')).append(payload, options);
+  return await relay(context, request, options, appendedIdOf(request), send);
 }
 
 async function getHistory({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
@@ -193,8 +164,8 @@ async function getHistory({ channels }: RouteContext, request: RouteRequest): Pr
   const range = {
     after: parseAfter(request.query('after') ?? '0'),
     before: parseBefore(request.query('before')),
-    since: parseDate(request, 'since'),
-    until: parseDate(request, 'until'),
+    since: parseTime(request, 'since'),
+    until: parseTime(request, 'until'),
     reverse: parseFlag(request, 'reverse') || isNewest,
     // One more entry shows whether there is a next page.
     limit: isNewest ? 1 : limit + 1,

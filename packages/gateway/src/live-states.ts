@@ -74,7 +74,7 @@ interface Watched {
   recent: readonly StateReport[];
   /** The time at which a viewer last polled `recent`. */
   polledAtMs: number;
-  renewal: Cancellable;
+  renewal?: Cancellable;
 }
 
 export class LiveStates {
@@ -140,10 +140,10 @@ export class LiveStates {
    * time.
    */
   async recentEvents(channel: string): Promise<string> {
-    const known = this.#watched.get(channel);
-    const watched = known ?? this.#watch(channel);
+    const isNew = !this.#watched.has(channel);
+    const watched = this.#watched.get(channel) ?? this.#watch(channel);
     watched.polledAtMs = this.#clock.monotonicMs();
-    if (known === undefined) await this.#firstMessages(watched);
+    if (isNew) await new Promise<void>((done) => this.#clock.after(FIRST_WAIT_MS, done));
     const nowMs = this.#clock.monotonicMs();
     const recent = watched.recent.filter(({ heardAtMs }) => nowMs - heardAtMs < RETENTION_MS);
     const newest = new Map(recent.map((report) => [report.orderer, report]));
@@ -153,17 +153,6 @@ export class LiveStates {
         return eventsOf(report, Math.round(nowMs - report.heardAtMs));
       })
       .join('');
-  }
-
-  #firstMessages({ viewers }: Watched): Promise<void> {
-    return new Promise((resolve) => {
-      const viewer = (): void => {};
-      viewers.add(viewer);
-      this.#clock.after(FIRST_WAIT_MS, () => {
-        viewers.delete(viewer);
-        resolve();
-      });
-    });
   }
 
   close(): void {
@@ -184,7 +173,7 @@ export class LiveStates {
 
   #end(channel: string): void {
     const watched = this.#watched.get(channel);
-    watched?.renewal.cancel();
+    watched?.renewal?.cancel();
     watched?.subscription.close();
     this.#watched.delete(channel);
   }
@@ -199,14 +188,7 @@ export class LiveStates {
       const events = eventsOf(report);
       for (const viewer of viewers) viewer(events);
     });
-    const renewal = { cancel: () => {} };
-    const watched: Watched = {
-      viewers,
-      subscription,
-      recent: [],
-      polledAtMs: -RETENTION_MS,
-      renewal,
-    };
+    const watched: Watched = { viewers, subscription, recent: [], polledAtMs: -RETENTION_MS };
     const ask = (): void => {
       this.#bus.publish(this.#subjects.watch(channel), new Uint8Array(0));
       this.#bus.flush();

@@ -16,7 +16,7 @@ import {
   parseWaitMs,
   waitParameter,
 } from './parameters.ts';
-import type { Route, RouteContext, RouteRequest } from './route.ts';
+import type { Route, RouteContext, RouteParameter, RouteRequest } from './route.ts';
 
 const textType = 'text/plain';
 
@@ -24,87 +24,70 @@ const log = '/v1/channels/{channel}/log/{channelId}';
 
 const idText =
   'The hash of the genesis block. If the name belongs to a different ledger, the response is 404.';
+const tileText = 'A C2SP tlog-tiles path, such as 0/x001/234 or entries/000.p/17.';
 const logParameters = [channelParameter, parameter('path', 'channelId', idText, z.string())];
 
-/**
- * Creates a route for a text resource. `number` describes its trailing numeric parameter, if any.
- */
-function textRoute(
-  name: string,
-  described: Pick<Route, 'operationId' | 'summary' | 'answer'>,
-  number?: readonly [name: string, description: string],
-): Route {
-  const [variable = '', description = ''] = number ?? [];
-  const last = parameter('path', variable, description, z.int().min(0));
-  return {
-    method: 'GET',
-    path: number === undefined ? `${log}/${name}` : `${log}/${name}/{${variable}}`,
-    ...described,
-    parameters: number === undefined ? logParameters : [...logParameters, last],
-    content: { [textType]: null },
-    refusals: number === undefined ? [404, 503] : [400, 404, 503],
-    async handle(context, request) {
-      const asked = number === undefined ? name : `${name} ${request.path(variable)}`;
-      const bytes = await readLog(context, request, asked);
-      return respond(bytes, {
-        'Content-Type': `${textType}; charset=utf-8`,
-        'Cache-Control': `${isPersonal(request) ? 'private' : 'public'}, max-age=1`,
-      });
-    },
-  };
+interface TextResource extends Pick<Route, 'operationId' | 'summary' | 'answer'> {
+  readonly name: string;
+  /** The numeric parameter that ends the path. */
+  readonly last?: RouteParameter;
 }
 
+const numberParameter = (name: string, description: string): RouteParameter =>
+  parameter('path', name, description, z.int().min(0));
+
+const textRoute = ({ name, last, ...described }: TextResource): Route => ({
+  method: 'GET',
+  path: last ? `${log}/${name}/{${last.name}}` : `${log}/${name}`,
+  ...described,
+  parameters: last ? [...logParameters, last] : logParameters,
+  content: { [textType]: null },
+  refusals: [404, 503],
+  handle: async (context, request) =>
+    respond(await readLog(context, request, last ? `${name} ${request.path(last.name)}` : name), {
+      'Content-Type': `${textType}; charset=utf-8`,
+      'Cache-Control': `${isPersonal(request) ? 'private' : 'public'}, max-age=1`,
+    }),
+});
+
 export const logRoutes: readonly Route[] = [
-  textRoute('checkpoint', {
+  textRoute({
+    name: 'checkpoint',
     operationId: 'getCheckpoint',
     summary: 'Get the latest checkpoint signed by a majority of the voters.',
     answer: 'A checkpoint in C2SP tlog-checkpoint format.',
   }),
-  textRoute(
-    'update',
-    {
-      operationId: 'getUpdate',
-      summary: 'Get the latest checkpoint with a consistency proof from an older one.',
-      answer: 'The request body for add-checkpoint in C2SP tlog-witness.',
-    },
-    ['size', 'The number of blocks in the older checkpoint.'],
-  ),
-  textRoute(
-    'handover',
-    {
-      operationId: 'getHandover',
-      summary: 'Get the proof that the voters of a block handed over to their successors.',
-      answer: 'The proof of a config block, signed by a majority of the previous voters.',
-    },
-    [
+  textRoute({
+    name: 'update',
+    last: numberParameter('size', 'The number of blocks in the older checkpoint.'),
+    operationId: 'getUpdate',
+    summary: 'Get the latest checkpoint with a consistency proof from an older one.',
+    answer: 'The request body for add-checkpoint in C2SP tlog-witness.',
+  }),
+  textRoute({
+    name: 'handover',
+    last: numberParameter(
       'block',
       'A block number. The response covers the first membership change at or after this block.',
-    ],
-  ),
-  textRoute(
-    'proof',
-    {
-      operationId: 'getBlockProof',
-      summary: 'Get the proof that a checkpoint includes a block.',
-      answer:
-        'A .tlog-proof file that contains the block header, or the entire block for a config block.',
-    },
-    ['block', 'The block number.'],
-  ),
+    ),
+    operationId: 'getHandover',
+    summary: 'Get the proof that the voters of a block handed over to their successors.',
+    answer: 'The proof of a config block, signed by a majority of the previous voters.',
+  }),
+  textRoute({
+    name: 'proof',
+    last: numberParameter('block', 'The block number.'),
+    operationId: 'getBlockProof',
+    summary: 'Get the proof that a checkpoint includes a block.',
+    answer:
+      'A .tlog-proof file that contains the block header, or the entire block for a config block.',
+  }),
   {
     method: 'GET',
     path: `${log}/tile/{tile}`,
     operationId: 'getTile',
     summary: 'Get a tile of Merkle tree hashes or block hashes.',
-    parameters: [
-      ...logParameters,
-      parameter(
-        'path',
-        'tile',
-        'A C2SP tlog-tiles path, such as 0/x001/234 or entries/000.p/17.',
-        z.string(),
-      ),
-    ],
+    parameters: [...logParameters, parameter('path', 'tile', tileText, z.string())],
     answer: 'Up to 256 hashes.',
     content: { [contentTypes.bytes]: null },
     hasEtag: true,
@@ -118,12 +101,8 @@ export const logRoutes: readonly Route[] = [
   },
 ];
 
-function readLog(
-  { channels }: RouteContext,
-  request: RouteRequest,
-  name: string,
-): Promise<Uint8Array> {
-  return channels
+function readLog(context: RouteContext, request: RouteRequest, name: string): Promise<Uint8Array> {
+  return context.channels
     .use(parseChannel(request), (channel) => channel.readTree(name, request.reading))
     .catch(mismatchAsNotFound);
 }

@@ -64,6 +64,9 @@ export function soleValueOf(name: string, values: readonly string[] = []): strin
   throw malformed(`The query parameter ${name} has conflicting values. Pass it only once.`);
 }
 
+export const flagParameter = (name: string, description: string): RouteParameter =>
+  parameter('query', name, description, z.boolean().optional());
+
 /** Parses a boolean query parameter, for which `?name` is short for `?name=true`. */
 export function parseFlag({ query }: RouteRequest, name: string): boolean {
   const text = query(name) ?? 'false';
@@ -95,11 +98,18 @@ export function parseLimit({ query }: RouteRequest): number {
   throw malformed('The query parameter limit must be a positive integer.');
 }
 
-export function parseTimeMs({ query }: RouteRequest, name: string): number | undefined {
+const sinceText = `Return only items with a block time at or after this time: ${URL_TIME_RULE}.`;
+export const timeParameters = [
+  parameter('query', 'since', sinceText),
+  parameter('query', 'until', 'Like `since`, but return only items before this time.'),
+];
+
+/** Returns a `Date`, because the library takes a small number for a time in seconds. */
+export function parseTime({ query }: RouteRequest, name: string): Date | undefined {
   const text = query(name);
   if (text === undefined) return undefined;
   const timeMs = parseUrlTime(text);
-  if (timeMs !== null) return timeMs;
+  if (timeMs !== null) return new Date(timeMs);
   throw malformed(`${name} is ${JSON.stringify(text.slice(0, 64))}, but must be ${URL_TIME_RULE}.`);
 }
 
@@ -158,9 +168,9 @@ export function parseChannel(request: RouteRequest): ChannelSelector {
     throw malformed('The request has conflicting channel ids. Pass the channel id only once.');
   }
   if (channelId !== null && !channelIdPattern.test(channelId)) {
-    const message =
-      'A channel id must be the hash of the genesis block: 64 lowercase hexadecimal characters.';
-    throw cairnError('MALFORMED_REQUEST', { message });
+    throw malformed(
+      'A channel id must be the hash of the genesis block: 64 lowercase hexadecimal characters.',
+    );
   }
   return { name: request.path('channel'), channelId };
 }

@@ -111,67 +111,64 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
   const key = idempotencyKeyOf(request);
   // Only the outcome reveals a generated id, so the access log needs it even if the caller leaves.
   const isDetached = key === undefined && context.hasAccessLog;
-  const given = isDetached ? { ...optionsOf(request), signal: undefined } : optionsOf(request);
-  const { channels } = context;
-  const selector = parseChannel(request);
-  let isSubmitted = false;
-  try {
-    const { timeoutMs } = given;
-    const id =
-      key !== undefined && isQuoted(key)
-        ? await channels.use(
-            selector,
-            (found) => resolveQuotedId(key, found, request.reading),
-            timeoutMs,
-          )
-        : key;
-    if (id === null) return refuse(badHeader(MALFORMED_KEY).refusal);
-    const submitTo = submissionOf(payload, id, given);
-    const run = (channel: ChannelClient): Promise<Receipt> => {
-      isSubmitted = true;
-      return submitTo(channel);
-    };
-    const receipt = await channels.use(selector, run, timeoutMs);
-    logTraced(context, given, receipt, 'committed');
-    return json(200, receipt);
-  } catch (error) {
-    if (!(error instanceof CairnError)) throw error;
-    const isAccurate = isSubmitted || !key || !isInconclusive(error, selector.name);
-    const reported = isAccurate
-      ? error.refusal
-      : unknownBecauseOf(error.refusal, selector.name, key);
-    logTraced(context, given, reported, `rejected with ${reported.error.code}`);
-    return refuse(reported);
-  }
-}
-
-/** Returns a function that reuses the same id on every call, so that retries are idempotent. */
-function submissionOf(
-  payload: Uint8Array,
-  givenId: string | undefined,
-  options: SubmitOptions,
-): (channel: ChannelClient) => Promise<Receipt> {
-  let id = givenId;
-  return async (channel) => {
+  const options = isDetached ? { ...optionsOf(request), signal: undefined } : optionsOf(request);
+  let id = key;
+  const send = async (channel: ChannelClient): Promise<Receipt> => {
     try {
       return await channel.submit(payload, { id, ...options });
     } catch (error) {
+      // A retry on another ledger reuses a generated id, so that it is idempotent.
       if (error instanceof CairnError) id ??= error.refusal.id;
       throw error;
     }
   };
+  if (key === undefined || !isQuoted(key)) return await relay(context, request, options, key, send);
+  return await relay(context, request, options, key, send, async (channel) => {
+    id = (await resolveQuotedId(key, channel, request.reading)) ?? undefined;
+    if (id === undefined) throw badHeader(MALFORMED_KEY);
+  });
+}
+
+/**
+ * Runs `prepare` and then `send` on the request's channel, and responds with the outcome. If the
+ * caller chose the id and an outage prevents sending, the outcome is unknown, because an earlier
+ * request with that id may have been ordered.
+ */
+export async function relay(
+  context: RouteContext,
+  request: RouteRequest,
+  options: SubmitOptions,
+  chosenId: string | undefined,
+  send: (channel: ChannelClient) => Promise<Receipt | Receipt[]>,
+  prepare?: (channel: ChannelClient) => Promise<void>,
+): Promise<Response> {
+  const selector = parseChannel(request);
+  let isSent = false;
+  const run = (channel: ChannelClient) => {
+    isSent = true;
+    return send(channel);
+  };
+  try {
+    if (prepare !== undefined) await context.channels.use(selector, prepare, options.timeoutMs);
+    const result = await context.channels.use(selector, run, options.timeoutMs);
+    logTraced(context, options, Array.isArray(result) ? result[0]! : result, 'committed');
+    return json(200, Array.isArray(result) ? { status: 200, receipts: result } : result);
+  } catch (error) {
+    if (!(error instanceof CairnError)) throw error;
+    const { refusal } = error;
+    const isAccurate = isSent || !chosenId || !isInconclusive(error, selector.name);
+    const reported = isAccurate ? refusal : unknownBecauseOf(refusal, selector.name, chosenId);
+    logTraced(context, options, reported, `rejected with ${reported.error.code}`);
+    return refuse(reported);
+  }
 }
 
 export function optionsOf(request: RouteRequest): SubmitOptions {
   const timeoutMs = parseTimeoutMs(request);
   const authorship = authorshipOf(request);
   if (authorship !== null && 'code' in authorship) throw badHeader(authorship.message);
-  return {
-    timeoutMs,
-    signal: request.signal,
-    ...(authorship !== null && { authorship }),
-    trace: traceOf(request),
-  };
+  const { signal } = request;
+  return { timeoutMs, signal, ...(authorship !== null && { authorship }), trace: traceOf(request) };
 }
 
 export function traceOf(request: RouteRequest): SubmitOptions['trace'] {
@@ -185,7 +182,7 @@ export function traceOf(request: RouteRequest): SubmitOptions['trace'] {
 const MALFORMED_KEY =
   'Idempotency-Key begins with a quote but is not a valid quoted string: add the closing quote, and escape quotes and backslashes as \\" and \\\\.';
 
-export function logTraced(
+function logTraced(
   { log }: RouteContext,
   { trace }: SubmitOptions,
   { channel, id }: Receipt | Refusal,
