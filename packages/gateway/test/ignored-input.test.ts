@@ -29,8 +29,8 @@ test('only the routes of earlier releases accept unknown query parameters', () =
 
 describe.each(routes.map((route) => [route.operationId, route] as const))('%s', (_, route) => {
   test('rejects the condition and filter parameters that belong to other routes', () => {
-    // These two select the format of the response.
-    const own = [...queryNamesOf(route), 'payload', 'once'];
+    // Two select the format of the response. Released routes must keep accepting `keyPrefix`.
+    const own = [...queryNamesOf(route), 'payload', 'once', 'keyPrefix'];
     const others = routes.flatMap(queryNamesOf).filter((name) => !own.includes(name));
     for (const name of others) expect(() => check(route, `${name}=1`)).toThrow(`"${name}"`);
   });
@@ -52,7 +52,8 @@ describe.each(routes.map((route) => [route.operationId, route] as const))('%s', 
     const headers = [...added, 'If-Modified-Since', 'If-None-Match', 'Expect', 'Cairn-Channel-Id']
       .concat(own.map(({ name }) => name))
       .map((name) => [name, '1']);
-    const ignored = ['submitAtomicBatch', 'whoami'].includes(route.operationId) ? [] : names;
+    const strict = ['submitAtomicBatch', 'whoami', 'followTransactions'];
+    const ignored = strict.includes(route.operationId) ? [] : names;
     expect(check(route, ignored.join('&'), Object.fromEntries(headers))).toBe(ignored.join(', '));
   });
 });

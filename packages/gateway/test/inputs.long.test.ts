@@ -109,7 +109,7 @@ const probes: Readonly<Record<string, Probe>> = {
   to: ['0', /"number":1/, '2'],
   'Last-Event-ID': ['1', /"number":1,/, '0'],
   lastEventId: ['1', /"number":1,/, '0'],
-  'followTransactions from': ['2', /^id: 1:/m, '1'],
+  'followTransactions from': ['2', /^id: 0:/m, '1'],
   'followTransactions Last-Event-ID': [`1:${ZEROS}`, /^409 /, `1:${ONES}`],
   'followTransactions lastEventId': [`1:${ZEROS}`, /^409 /, `1:${ONES}`],
   keyPrefix: ['seat*', /^400 /, 'seat'],
