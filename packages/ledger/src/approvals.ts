@@ -42,9 +42,14 @@ const SETTINGS_DOMAIN = utf8('cairn-config-v1\0');
 const NODE_DOMAIN = utf8('cairn-lost-v1\0');
 const RECOVERY_DOMAIN = utf8('cairn-recover-v1\0');
 
+type WithPolicies = Pick<ChannelSettings, 'policies'>;
+
+/** The settings that a change is based on. */
+type SettingsBase = { readonly channelId: Hash; readonly settledBy: Hash };
+
 export function settingsSigningBytes(
   crypto: Crypto,
-  { channelId, settledBy }: { readonly channelId: Hash; readonly settledBy: Hash },
+  { channelId, settledBy }: SettingsBase,
   settings: ChannelSettings,
 ): Uint8Array {
   const hash = crypto.sha256(utf8(settingsText(settings)));
@@ -54,7 +59,7 @@ export function settingsSigningBytes(
 export function approveSettings(
   crypto: Crypto,
   signer: Signer,
-  at: { readonly channelId: Hash; readonly settledBy: Hash },
+  at: SettingsBase,
   settings: ChannelSettings,
 ): Approval {
   return approvalOf(signer, settingsSigningBytes(crypto, at, settings));
@@ -68,13 +73,12 @@ const approvalOf = (signer: Signer, message: Uint8Array): Approval => ({
 /** Returns false if the approval is for different settings, or is based on a different block. */
 export function isApprovalOf(
   crypto: Crypto,
-  at: { readonly channelId: Hash; readonly settledBy: Hash },
+  at: SettingsBase,
   settings: ChannelSettings,
   approval: Approval,
 ): boolean {
-  return (
-    verifyApprovals(crypto, [approval], () => settingsSigningBytes(crypto, at, settings)) === null
-  );
+  const message = settingsSigningBytes(crypto, at, settings);
+  return verifyApprovals(crypto, [approval], () => message) === null;
 }
 
 export function nodeSigningBytes(
@@ -90,8 +94,7 @@ export interface RecoveryPlace {
   readonly orderer: string;
 }
 
-function recoverySigningBytes(place: RecoveryPlace): Uint8Array {
-  const { channelId, previousHash, orderer } = place;
+function recoverySigningBytes({ channelId, previousHash, orderer }: RecoveryPlace): Uint8Array {
   return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
 }
 
@@ -100,7 +103,7 @@ export const approveRecovery = (signer: Signer, place: RecoveryPlace): Approval 
 
 export function checkRecoveryApprovals(
   crypto: Crypto,
-  settings: Pick<ChannelSettings, 'policies'>,
+  settings: WithPolicies,
   place: RecoveryPlace,
   approvals: readonly Approval[],
 ): LedgerError | null {
@@ -128,19 +131,15 @@ function checkSigned(
   approvals: readonly Approval[],
   message: Uint8Array,
 ): LedgerError | null {
-  const unauthorized = approvals.find(
-    ({ key }) => !policies.some(({ keys }) => keys.includes(key)),
-  );
-  if (unauthorized !== undefined) {
-    return invalidApproval(
-      `${unauthorized.key} signed the change but is not an administrator's key`,
-    );
+  const isAdministrator = (key: string) => policies.some(({ keys }) => keys.includes(key));
+  const unlisted = approvals.find(({ key }) => !isAdministrator(key));
+  if (unlisted !== undefined) {
+    return invalidApproval(`${unlisted.key} signed the change but is not an administrator's key`);
   }
   const lacking = policies.map((policy) => describeMissingApprovals(policy, approvals));
   const problem = lacking.find((sentence) => sentence !== null);
-  return problem === undefined
-    ? verifyApprovals(crypto, approvals, () => message)
-    : invalidApproval(problem);
+  if (problem !== undefined) return invalidApproval(problem);
+  return verifyApprovals(crypto, approvals, () => message);
 }
 
 export function checkApprovals(
@@ -173,8 +172,8 @@ interface RequiredPolicy extends AdminPolicy {
 
 /** Returns the current policy and the policy that the change introduces. */
 function policiesFor(
-  { policies: { admins: before } }: Pick<ChannelSettings, 'policies'>,
-  { policies: { admins: after } }: Pick<ChannelSettings, 'policies'>,
+  { policies: { admins: before } }: WithPolicies,
+  { policies: { admins: after } }: WithPolicies,
 ): RequiredPolicy[] {
   const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
   return [
@@ -183,10 +182,7 @@ function policiesFor(
   ];
 }
 
-export function approversOf(
-  before: Pick<ChannelSettings, 'policies'>,
-  after: Pick<ChannelSettings, 'policies'>,
-): string[] {
+export function approversOf(before: WithPolicies, after: WithPolicies): string[] {
   return [...new Set(policiesFor(before, after).flatMap(({ keys }) => keys))];
 }
 

@@ -94,12 +94,10 @@ export function decodeBlockHead(crypto: Crypto, bytes: Uint8Array): BlockHead | 
 export function decodeBlockBody(head: BlockHead, bytes: Uint8Array): Block | LedgerError {
   const { header, hash, signature } = head;
   const { bodyBytes, transactionCount } = header;
-  if (bodyBytes !== bytes.length - BODY_OFFSET) {
-    const found = bytes.length - BODY_OFFSET;
-    return new LedgerError(
-      'BLOCK_BODY_BYTES',
-      `the header specifies a body of ${bodyBytes} bytes, but the body has ${found}`,
-    );
+  const found = bytes.length - BODY_OFFSET;
+  if (bodyBytes !== found) {
+    const message = `the header specifies a body of ${bodyBytes} bytes, but the body has ${found}`;
+    return new LedgerError('BLOCK_BODY_BYTES', message);
   }
   const body = scanBody(bytes, BODY_OFFSET, bytes.length, transactionCount);
   if (body instanceof LedgerError) return body;
@@ -219,12 +217,7 @@ export function decodeHeader(bytes: Uint8Array): BlockHeader | LedgerError {
   if (bytes[OFFSET.kind]! > 1) {
     return new LedgerError('HEADER_KIND', 'the block kind must be 0 (data) or 1 (config)');
   }
-  const header = readFields(bytes);
-  return checkNumbers(header) ?? checkCount(header) ?? header;
-}
-
-function readFields(bytes: Uint8Array): BlockHeader {
-  return {
+  const header: BlockHeader = {
     kind: bytes[OFFSET.kind] === 1 ? 'config' : 'data',
     channelId: readHash(bytes, OFFSET.channelId),
     number: readU64(bytes, OFFSET.number) as BlockNumber,
@@ -237,6 +230,7 @@ function readFields(bytes: Uint8Array): BlockHeader {
     proposer: readU32(bytes, OFFSET.proposer),
     configNumber: readU64(bytes, OFFSET.configNumber) as BlockNumber,
   };
+  return checkNumbers(header) ?? checkCount(header) ?? header;
 }
 
 function checkNumbers(header: BlockHeader): LedgerError | null {

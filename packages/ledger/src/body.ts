@@ -23,8 +23,6 @@ const RESERVED_START = utf8(CONFIG_ID_PREFIX);
 
 /** Offsets into the scanned buffer. The leaf slice of transaction i is [starts[i] - 1, ends[i]). */
 export interface BodyIndex extends IdsInPlace {
-  readonly bytes: Uint8Array;
-  readonly count: number;
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   ids?: readonly TxId[] | undefined;
@@ -57,7 +55,11 @@ export function scanBody(
     const start = position + TRANSACTION_PREFIX_BYTES;
     if (start > end) return truncated();
     const transactionEnd = start + readU32(bytes, position);
-    const problem = checkAt(bytes, start, transactionEnd, end);
+    if (transactionEnd > end) return truncated();
+    if (bytes[start - 1] !== LEAF_PREFIX) {
+      return new LedgerError('TX_PREFIX', 'a transaction in a body must be preceded by 0x00');
+    }
+    const problem = checkTransaction(bytes, start, transactionEnd);
     if (problem !== null) return problem;
     body.starts[i] = start;
     body.ends[i] = transactionEnd;
@@ -67,19 +69,6 @@ export function scanBody(
   }
   if (position === end) return body;
   return new LedgerError('BODY_TRAILING_BYTES', 'unexpected bytes follow the last transaction');
-}
-
-function checkAt(
-  bytes: Uint8Array,
-  start: number,
-  transactionEnd: number,
-  end: number,
-): LedgerError | null {
-  if (transactionEnd > end) return truncated();
-  if (bytes[start - 1] !== LEAF_PREFIX) {
-    return new LedgerError('TX_PREFIX', 'a transaction in a body must be preceded by 0x00');
-  }
-  return checkTransaction(bytes, start, transactionEnd);
 }
 
 /** Checked before any allocation, because the count is untrusted input. */
@@ -126,15 +115,13 @@ export function transactionAt(body: BodyIndex, index: number): Transaction {
   return readTransaction(body.bytes, body.starts[index]!, body.ends[index]!);
 }
 
-export function hasReservedId(body: BodyIndex): boolean {
-  for (let i = 0; i < body.count; i++) if (isReservedAt(body, i)) return true;
-  return false;
-}
-
-function isReservedAt({ bytes, idStarts, idLengths }: BodyIndex, index: number): boolean {
+export function hasReservedId({ bytes, count, idStarts, idLengths }: BodyIndex): boolean {
   const { length } = RESERVED_START;
-  if (idLengths[index]! < length) return false;
-  return compareSlices(bytes, idStarts[index]!, length, RESERVED_START, 0, length) === 0;
+  for (let i = 0; i < count; i++) {
+    if (idLengths[i]! < length) continue;
+    if (compareSlices(bytes, idStarts[i]!, length, RESERVED_START, 0, length) === 0) return true;
+  }
+  return false;
 }
 
 export function duplicateId(body: BodyIndex): TxId | null {
@@ -181,13 +168,6 @@ function areIdsAscending(ids: IdsInPlace): boolean {
   return true;
 }
 
-function compareAt({ bytes, idStarts, idLengths }: IdsInPlace, one: number, other: number): number {
-  return compareSlices(
-    bytes,
-    idStarts[one]!,
-    idLengths[one]!,
-    bytes,
-    idStarts[other]!,
-    idLengths[other]!,
-  );
+function compareAt({ bytes, idStarts, idLengths }: IdsInPlace, i: number, j: number): number {
+  return compareSlices(bytes, idStarts[i]!, idLengths[i]!, bytes, idStarts[j]!, idLengths[j]!);
 }

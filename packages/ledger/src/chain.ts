@@ -24,15 +24,15 @@ import type { IsAuthentic } from './write-rules.ts';
 
 export type ChainFault = BlockFault | 'GENESIS' | 'MALFORMED';
 
-export type ChainVerdict =
-  | { readonly ok: true; readonly state: ChainState }
-  | {
-      readonly ok: false;
-      /** The position of the first invalid block in the chain. */
-      readonly number: BlockNumber;
-      readonly reason: ChainFault;
-      readonly message: string;
-    };
+export type ChainVerdict = { readonly ok: true; readonly state: ChainState } | Failure;
+
+interface Failure {
+  readonly ok: false;
+  /** The position of the first invalid block in the chain. */
+  readonly number: BlockNumber;
+  readonly reason: ChainFault;
+  readonly message: string;
+}
 
 export function startChain(crypto: Crypto, genesis: Block): ChainState | LedgerError {
   const config = checkGenesis(crypto, genesis);
@@ -74,13 +74,9 @@ export function advanceChain(crypto: Crypto, state: ChainState, block: Block): C
 
 /** Returns the chain state after a block that has already been verified. */
 export function stepOver(state: ChainState, block: Block): ChainState {
-  const { header, hash } = block;
-  if (header.kind === 'config') {
-    const config = configAfter(state.config, block, orThrow(configOf(block)));
-    return resumeChain(state.channelId, block, config);
-  }
-  const { number, timestampMs, term } = header;
-  return { channelId: state.channelId, number, hash, timestampMs, term, config: state.config };
+  if (block.header.kind === 'data') return resumeChain(state.channelId, block, state.config);
+  const config = configAfter(state.config, block, orThrow(configOf(block)));
+  return resumeChain(state.channelId, block, config);
 }
 
 /** Returns the active configuration after a verified or trusted config block. */
@@ -134,8 +130,6 @@ export interface ConfigWalkOptions {
   readonly known: (number: BlockNumber) => ChainState | undefined;
 }
 
-type Failure = Extract<ChainVerdict, { readonly ok: false }>;
-
 /** The result of a walk: the chain state after each config block visited, oldest first. */
 type WalkResult = { readonly ok: true; readonly states: readonly ChainState[] } | Failure;
 
@@ -166,11 +160,8 @@ export function* walkConfigs(
       return failure(at, 'CONFIG_NUMBER', 'it is not a config block');
     }
     if (kind === 'data' && configNumber >= at) {
-      return failure(
-        at,
-        'CONFIG_NUMBER',
-        `its configuration, ${configNumber}, does not precede it`,
-      );
+      const message = `its configuration, ${configNumber}, does not precede it`;
+      return failure(at, 'CONFIG_NUMBER', message);
     }
     if (at === GENESIS_NUMBER) state = begin(block as Block);
     else {

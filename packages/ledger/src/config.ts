@@ -171,22 +171,9 @@ export function encodeConfig(
 
 const canonical = (value: object): string => canonicalJson(value as unknown as JsonValue);
 
-/** The fields that administrators sign. */
-const settingNames: Readonly<Record<keyof ChannelSettings, true>> = {
-  version: true,
-  channel: true,
-  createdMs: true,
-  frozen: true,
-  removed: true,
-  members: true,
-  batch: true,
-  raft: true,
-  policies: true,
-};
-
 export function settingsOf(config: ChannelSettings): ChannelSettings {
   const isSetting = ([name, value]: [string, unknown]): boolean =>
-    Object.hasOwn(settingNames, name) && value !== undefined;
+    Object.hasOwn(settingReaders, name) && value !== undefined;
   return Object.fromEntries(Object.entries(config).filter(isSetting)) as ChannelSettings;
 }
 
@@ -270,10 +257,12 @@ const encodedKey: Read<string> = (value) => {
 
 const publicKey: Read<string> = (value, what) => {
   const key = encodedKey(value, what);
-  const error = checkPublicKey(orThrow(decodeKey(key)));
-  if (error !== null) throw error;
+  orThrow(checkPublicKey(orThrow(decodeKey(key))));
   return key;
 };
+
+const positive = integer(1, Number.MAX_SAFE_INTEGER);
+const adminsIn = object<AdminPolicy>({ keys: list(publicKey), required: positive });
 
 function checkAdmins({ keys, required }: AdminPolicy): void {
   checkKeys(keys, 'administrator');
@@ -296,25 +285,13 @@ const settingsFields = (isAllowed: NameRule) => ({
   frozen: oneOf(true, false),
   removed: optional(oneOf<true>(true)),
   members: list(
-    object<Member>({
-      name: name(isAllowed),
-      key: publicKey,
-      role: oneOf<MemberRole>('voter', 'learner'),
-    }),
+    object<Member>({ name: name(isAllowed), key: publicKey, role: oneOf('voter', 'learner') }),
     'member',
   ),
   batch: readBatch,
   raft: readRaft,
   policies: object<Policies>({
-    admins: optional(
-      checked(
-        object<AdminPolicy>({
-          keys: list(publicKey),
-          required: integer(1, Number.MAX_SAFE_INTEGER),
-        }),
-        checkAdmins,
-      ),
-    ),
+    admins: optional(checked(adminsIn, checkAdmins)),
     // Check only the encoding, because validating hundreds of curve points would block an orderer
     // for a second. An invalid key never verifies a signature; see `AuthorVerifier`.
     writers: optional(checked(object<WriterPolicy>({ keys: list(encodedKey) }), checkWriters)),
@@ -337,7 +314,10 @@ function checkSettings({ members, batch }: ChannelSettings): void {
   );
 }
 
-const settingsIn = checked(object<ChannelSettings>(settingsFields(isName)), checkSettings);
+/** The fields that administrators sign. */
+const settingReaders = settingsFields(isName) satisfies Record<keyof ChannelSettings, unknown>;
+
+const settingsIn = checked(object<ChannelSettings>(settingReaders), checkSettings);
 
 const nodeId = integer(1, U32_MAX);
 
@@ -350,7 +330,7 @@ const configWith = (isAllowed: NameRule): Read<ChannelConfig> =>
           id: nodeId,
           name: name(isAllowed),
           key: publicKey,
-          directory: integer(1, Number.MAX_SAFE_INTEGER),
+          directory: positive,
           votes: oneOf(true, false),
         }),
         'node',
@@ -440,10 +420,8 @@ function checkNodes({ members, nodes, outgoing, nextNodeId }: ChannelConfig): vo
   requireRule(areNodes, 'every outgoing voter must be listed in nodes');
   const hasVoter = nodes.some((node) => node.votes);
   requireRule(hasVoter, 'at least one node must be a voter');
-  requireRule(
-    isUnique(nodes.map((node) => node.directory)),
-    'each node must have its own directory',
-  );
+  const directories = nodes.map((node) => node.directory);
+  requireRule(isUnique(directories), 'each node must have its own directory');
   const keys = new Map<string, string>(members.map((member) => [member.name, member.key]));
   for (const node of nodes) {
     const key = keys.get(node.name) ?? node.key;
@@ -469,6 +447,4 @@ function findDuplicate<T>(values: readonly T[]): T | undefined {
   return values.find((value) => seen.size === seen.add(value).size);
 }
 
-function isUnique(values: readonly unknown[]): boolean {
-  return new Set(values).size === values.length;
-}
+const isUnique = (values: readonly unknown[]): boolean => new Set(values).size === values.length;

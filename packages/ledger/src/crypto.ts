@@ -15,7 +15,7 @@
 import { ed25519, x25519 } from '@noble/curves/ed25519.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { ownBytes, toHex } from './bytes.ts';
-import { LedgerError } from './errors.ts';
+import { errorsOf, LedgerError, orThrow } from './errors.ts';
 import { PUBLIC_KEY_BYTES, SEED_BYTES, SIGNATURE_BYTES } from './limits.ts';
 
 export interface Signer {
@@ -50,6 +50,8 @@ export interface Crypto {
   createVerifier(publicKey: Uint8Array): Verifier;
 }
 
+const badKey = errorsOf('BAD_KEY', 'this Ed25519 public key ');
+
 /** Caches valid keys in hex, so that the keys of a known configuration are checked only once. */
 const validKeys = new Set<string>();
 const VALID_KEYS_MAX = 10_000;
@@ -59,25 +61,18 @@ export function checkPublicKey(publicKey: Uint8Array): LedgerError | null {
   if (publicKey.length !== PUBLIC_KEY_BYTES) return badKey(`has ${publicKey.length} bytes, not 32`);
   const text = toHex(publicKey);
   if (validKeys.has(text)) return null;
-  const problem = checkPoint(publicKey);
-  if (problem !== null) return problem;
+  const point = decodePoint(publicKey);
+  if (point === null) return badKey('is not the canonical encoding of a point');
+  if (point.isSmallOrder()) return badKey('is of small order');
+  if (!point.isTorsionFree()) return badKey('has a torsion component');
   if (validKeys.size >= VALID_KEYS_MAX) validKeys.clear();
   validKeys.add(text);
   return null;
 }
 
-function checkPoint(publicKey: Uint8Array): LedgerError | null {
-  const point = decodePoint(publicKey);
-  if (point === null) return badKey('is not the canonical encoding of a point');
-  if (point.isSmallOrder()) return badKey('is of small order');
-  if (!point.isTorsionFree()) return badKey('has a torsion component');
-  return null;
-}
-
 /** Converts a key to X25519: u = (1 + y) / (1 - y). Throws `BAD_KEY` if the key is invalid. */
 export function agreementKeyOf(publicKey: Uint8Array): Uint8Array {
-  const error = checkPublicKey(publicKey);
-  if (error !== null) throw error;
+  orThrow(checkPublicKey(publicKey));
   return ed25519.utils.toMontgomery(publicKey);
 }
 
@@ -143,10 +138,6 @@ function decodePoint(bytes: Uint8Array) {
   }
 }
 
-function badKey(why: string): LedgerError {
-  return new LedgerError('BAD_KEY', `this Ed25519 public key ${why}`);
-}
-
 /**
  * The portable implementation, based on the noble libraries. It is slower than Node's: 14 to 16
  * times for Ed25519, and up to 10 times for SHA-256.
@@ -170,8 +161,7 @@ function createSigner(seed: Uint8Array): KeyPair {
 }
 
 function createVerifier(publicKey: Uint8Array): Verifier {
-  const error = checkPublicKey(publicKey);
-  if (error !== null) throw error;
+  orThrow(checkPublicKey(publicKey));
   const key = Uint8Array.from(publicKey);
   return {
     publicKey: key,

@@ -10,6 +10,7 @@
  * number to its data directory when it migrates its data. The next config block uses the current
  * format, and version 1 is rejected after that.
  */
+import { readU32 } from './bytes.ts';
 import { orThrow } from './errors.ts';
 import { list, object, type Read, wrongField } from './fields.ts';
 import { isName } from './names.ts';
@@ -75,8 +76,7 @@ export function withCurrentFields(document: Fields): Fields {
 /** Derives the directory number of a version 1 member from its key. Throws `BAD_KEY`. */
 export function directoryOfKey(key: string): number {
   const bytes = orThrow(decodeKey(key));
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  return (view.getUint32(0) % 2 ** 21) * 2 ** 32 + view.getUint32(4) || 1;
+  return (readU32(bytes, 0) % 2 ** 21) * 2 ** 32 + readU32(bytes, 4) || 1;
 }
 
 /** Version 1 placed few limits on Raft timing, so values are clamped to the current limits. */

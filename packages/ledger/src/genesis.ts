@@ -5,6 +5,7 @@
  * `createdMs`, and its channel id, previous hash and signature are all zeros. It is created once
  * and then copied, never regenerated.
  */
+
 import { type Block, buildBlock, decodeBlock, rootOf } from './block.ts';
 import { transactionAt } from './body.ts';
 import { equalBytes, isZero } from './bytes.ts';
@@ -21,6 +22,7 @@ import {
 } from './config.ts';
 import { type Crypto, nobleCrypto } from './crypto.ts';
 import { LedgerError, orThrow } from './errors.ts';
+import { wrongField } from './fields.ts';
 import {
   type BlockNumber,
   type ChannelName,
@@ -112,10 +114,8 @@ export function configBlockPart(
   approvals: readonly Approval[] = [],
   recovered?: true,
 ): Uint8Array {
-  return encodeBodyTransaction({
-    id: configTxId(number),
-    payload: encodeConfig(config, approvals, recovered),
-  });
+  const payload = encodeConfig(config, approvals, recovered);
+  return encodeBodyTransaction({ id: configTxId(number), payload });
 }
 
 /** Returns the channel id. The caller must ensure that `genesis` is block 0. */
@@ -130,16 +130,12 @@ export function configOf(block: Block): ChannelConfig | LedgerError {
 }
 
 export function documentOf(block: Block): ConfigDocument | LedgerError {
-  if (block.header.kind !== 'config') {
-    return new LedgerError('CONFIG_FIELD', 'a data block does not contain a configuration');
-  }
+  if (block.header.kind !== 'config')
+    return wrongField('a data block does not contain a configuration');
   const { id, author, payload } = transactionAt(block.body, 0);
   const expected = configTxId(block.header.number);
   if (id !== expected || author !== undefined) {
-    return new LedgerError(
-      'CONFIG_FIELD',
-      `its transaction must have id ${expected} and no author`,
-    );
+    return wrongField(`its transaction must have id ${expected} and no author`);
   }
   return parseConfig(payload);
 }
@@ -161,11 +157,9 @@ export function decodeGenesis(crypto: Crypto, bytes: Uint8Array): Genesis | Ledg
 export function checkGenesis(crypto: Crypto, block: Block): ChannelConfig | LedgerError {
   const document = documentOf(block);
   if (document instanceof LedgerError) return document;
-  const { config } = document;
   const broken = brokenGenesisRule(crypto, block, document);
-  return broken === null
-    ? config
-    : new LedgerError('BAD_GENESIS', `invalid genesis block: it must ${broken}`);
+  if (broken === null) return document.config;
+  return new LedgerError('BAD_GENESIS', `invalid genesis block: it must ${broken}`);
 }
 
 /** Returns the rule that the block violates, worded to follow "it must", or null. */
@@ -188,21 +182,15 @@ function brokenGenesisRule(
   if (config.outgoing.length > 0) return 'have no outgoing voters';
   if (config.removed) return 'not remove its channel';
   if (!hasFirstNodes(config)) return 'have one node for each member, numbered 1 to n';
-  return equalBytes(header.transactionsRoot, rootOf(crypto, block))
-    ? null
-    : 'have the root of its own transactions';
+  const hasOwnRoot = equalBytes(header.transactionsRoot, rootOf(crypto, block));
+  return hasOwnRoot ? null : 'have the root of its own transactions';
 }
 
 function hasFirstNodes({ members, nodes, nextNodeId }: ChannelConfig): boolean {
   const isNumbered = nodes.every(({ id }, at) => id === at + 1) && nextNodeId === nodes.length + 1;
-  return (
-    isNumbered &&
-    nodes.length === members.length &&
-    members.every(({ name, role }) => {
-      const node = nodes.find((each) => each.name === name);
-      return node?.votes === (role === 'voter');
-    })
-  );
+  const hasNode = ({ name, role }: Member): boolean =>
+    nodes.find((each) => each.name === name)?.votes === (role === 'voter');
+  return isNumbered && nodes.length === members.length && members.every(hasNode);
 }
 
 /** Returns true for a config block that `cairn recover` created. */

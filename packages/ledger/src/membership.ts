@@ -24,7 +24,7 @@ import {
   sameConfig,
   sameSettings,
 } from './config.ts';
-import { attempt, errorsOf, LedgerError } from './errors.ts';
+import { attempt, errorsOf, LedgerError, orThrow } from './errors.ts';
 import type { BlockNumber, Hash, OrdererName } from './names.ts';
 
 const invalidChange = errorsOf('CONFIG_CHANGE');
@@ -52,12 +52,8 @@ export const votersOf = ({ nodes }: ChannelConfig): Node[] => nodes.filter((node
  */
 export function leavingVoters(config: ChannelConfig): readonly Node[] {
   const before = config.nodes.filter(({ id }) => config.outgoing.includes(id));
-  const keysOf = (nodes: readonly Node[]): string =>
-    nodes
-      .map(({ key }) => key)
-      .toSorted()
-      .join();
-  return keysOf(before) === keysOf(votersOf(config)) ? [] : before;
+  const keysOf = (nodes: readonly Node[]): string[] => nodes.map(({ key }) => key).sort();
+  return keysOf(before).join() === keysOf(votersOf(config)).join() ? [] : before;
 }
 
 /** Returns the nodes that may sign a block under this configuration, sorted by id. */
@@ -79,9 +75,8 @@ export function nodeOf({ nodes }: ChannelConfig, name: string): Node | undefined
  * or if a newer node of the same member replaces it.
  */
 function isWanted(config: ChannelConfig, node: Node): boolean {
-  return (
-    nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name)
-  );
+  const isMember = config.members.some(({ name }) => name === node.name);
+  return isMember && nodeOf(config, node.name) === node;
 }
 
 /** Returns the Raft configuration, with sorted lists. It is joint while `outgoing` is not empty. */
@@ -159,13 +154,7 @@ export function recoveredConfig(
   if (before === undefined) throw invalidChange(`its newest configuration has no node of ${name}`);
   if (config.outgoing.length > 0)
     throw invalidChange('the membership change in progress must complete first');
-  const node: Node = {
-    id: config.nextNodeId,
-    name: before.name,
-    key: before.key,
-    directory,
-    votes: true,
-  };
+  const node: Node = { ...before, id: config.nextNodeId, directory, votes: true };
   return {
     ...config,
     nodes: [...config.nodes.map((each) => ({ ...each, votes: false })), node],
@@ -183,9 +172,8 @@ export function checkRecovery(previous: ChannelConfig, next: ChannelConfig): Led
   if (voter === undefined) return invalidChange('a recovery must leave one voter');
   const expected = attempt(() => recoveredConfig(previous, voter));
   if (expected instanceof LedgerError) return expected;
-  return sameConfig(expected, next)
-    ? null
-    : invalidChange('a recovery must change only the voters');
+  if (sameConfig(expected, next)) return null;
+  return invalidChange('a recovery must change only the voters');
 }
 
 /** Completes a membership change by clearing `outgoing` and dropping the nodes that have left. */
@@ -203,10 +191,8 @@ function nextVoters(config: ChannelConfig, isReady: (node: Node) => boolean): No
   const leaving = votersOf(config).filter((node) => !ready.some(({ name }) => name === node.name));
   // When departing nodes must keep their votes for now, prefer those that no newer node of the same
   // name is replacing. A node that is being replaced has lost its data directory.
-  const ordered = [
-    ...leaving.filter((node) => nodeOf(config, node.name) === node),
-    ...leaving.filter((node) => nodeOf(config, node.name) !== node),
-  ];
+  const isReplaced = (node: Node): boolean => nodeOf(config, node.name) !== node;
+  const ordered = [...leaving.filter((node) => !isReplaced(node)), ...leaving.filter(isReplaced)];
   return [...ready, ...ordered.slice(0, wanted.length - ready.length)];
 }
 
@@ -215,8 +201,7 @@ const voterNamesOf = ({ members }: ChannelSettings): OrdererName[] =>
 
 function checked(previous: ChannelConfig, next: ChannelConfig): ChannelConfig {
   encodeConfig(next);
-  const error = checkSuccession(previous, next);
-  if (error !== null) throw error;
+  orThrow(checkSuccession(previous, next));
   return next;
 }
 
@@ -274,10 +259,8 @@ function checkIds(previous: ChannelConfig, next: ChannelConfig): LedgerError | n
     }
   }
   const dropped = previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id));
-  const isDue = dropped.every((node) => !node.votes && !isWanted(next, node));
-  return isDue
-    ? null
-    : invalidChange('a node can be dropped only if it has neither a vote nor a member');
+  if (dropped.every((node) => !node.votes && !isWanted(next, node))) return null;
+  return invalidChange('a node can be dropped only if it has neither a vote nor a member');
 }
 
 /**
@@ -288,9 +271,8 @@ function checkIds(previous: ChannelConfig, next: ChannelConfig): LedgerError | n
 function checkVotes(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   const [before, after] = [idsOf(votersOf(previous)), idsOf(votersOf(next))];
   if (next.outgoing.length === 0) {
-    return sameIds(before, after)
-      ? null
-      : invalidChange('a change of voters must list the previous voters in `outgoing`');
+    if (sameIds(before, after)) return null;
+    return invalidChange('a change of voters must list the previous voters in `outgoing`');
   }
   if (!sameIds(before, next.outgoing))
     return invalidChange('`outgoing` must list exactly the previous voters');

@@ -106,10 +106,8 @@ function descendTo(index: number, size: number, isRest: (range: LeafRange) => bo
     const { start, end } = rest;
     const split = start + largestPowerOfTwoBelow(end - start);
     const isBefore = index >= split;
-    const [left, right] = [
-      { start, end: split },
-      { start: split, end },
-    ];
+    const left = { start, end: split };
+    const right = { start: split, end };
     siblingRanges.unshift({ ...(isBefore ? left : right), isBefore });
     rest = isBefore ? right : left;
   }
@@ -200,9 +198,8 @@ export interface ConsistencyClaim {
 /** Verifies a consistency proof. Returns false for an empty old tree, which proves nothing. */
 export function verifyConsistency(crypto: Crypto, claim: ConsistencyClaim): boolean {
   const roots = rootsIn(crypto, claim, claim.oldRoot);
-  return (
-    roots !== null && equalBytes(roots[0], claim.oldRoot) && equalBytes(roots[1], claim.newRoot)
-  );
+  if (roots === null) return false;
+  return equalBytes(roots[0], claim.oldRoot) && equalBytes(roots[1], claim.newRoot);
 }
 
 /**

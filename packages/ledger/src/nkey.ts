@@ -10,6 +10,8 @@ import { PUBLIC_KEY_BYTES, SEED_BYTES } from './limits.ts';
 const base32 = digitsOf('ABCDEFGHIJKLMNOPQRSTUVWXYZ234567', 5);
 const PREFIX_USER = 20 << 3;
 const PREFIX_SEED = 18 << 3;
+/** A seed has two 5-bit prefixes: one marks it as a seed, the other gives the public key's type. */
+const SEED_START = [PREFIX_SEED | (PREFIX_USER >>> 5), (PREFIX_USER & 31) << 3];
 
 export function encodeKey(publicKey: Uint8Array): string {
   if (publicKey.length !== PUBLIC_KEY_BYTES)
@@ -27,20 +29,15 @@ export function decodeKey(text: string): Uint8Array | LedgerError {
 /** Encodes a 32-byte seed as `SU...`. The result is secret. */
 export function encodeSeed(seed: Uint8Array): string {
   if (seed.length !== SEED_BYTES) throw new LedgerError('BAD_SEED', 'a seed must be 32 bytes');
-  return encodeChecked(seedPrefix(), seed);
+  return encodeChecked(SEED_START, seed);
 }
 
 /** Decodes an `SU...` seed, or returns `BAD_SEED`. The error message never includes the input. */
 export function decodeSeed(text: string): Uint8Array | LedgerError {
   const body = decodeChecked(text, 2 + SEED_BYTES);
-  const [first, second] = seedPrefix();
+  const [first, second] = SEED_START;
   if (body !== null && body[0] === first && body[1] === second) return body.subarray(2);
   return new LedgerError('BAD_SEED', 'not a user nkey seed: expected SU and 56 base32 characters');
-}
-
-/** A seed has two 5-bit prefixes: one marks it as a seed, the other gives the public key's type. */
-function seedPrefix(): [number, number] {
-  return [PREFIX_SEED | (PREFIX_USER >>> 5), (PREFIX_USER & 31) << 3];
 }
 
 function encodeChecked(prefix: readonly number[], key: Uint8Array): string {

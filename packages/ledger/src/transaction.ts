@@ -109,9 +109,7 @@ function checkEncodable(transaction: Transaction): void {
   const { id, author, signature, payload } = transaction;
   if (id.length < 1 || id.length > ID_BYTES_MAX) orThrow(faults.badId);
   if (payload.length === 0) orThrow(faults.emptyPayload);
-  if (encodedTransactionBytes(transaction) > TRANSACTION_BYTES_MAX) {
-    throw tooLarge();
-  }
+  if (encodedTransactionBytes(transaction) > TRANSACTION_BYTES_MAX) throw tooLarge();
   const authorOk = author === undefined || author.length === PUBLIC_KEY_BYTES;
   const signatureOk = signature === undefined || signature.length === SIGNATURE_BYTES;
   if (!authorOk || !signatureOk || (author === undefined) !== (signature === undefined)) {

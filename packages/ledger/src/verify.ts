@@ -158,26 +158,19 @@ export function brokenOrder(
 }
 
 /** A config block is subject only to the limits of the format, which decoding has checked. */
-function checkLimits(block: Block, config: ChannelConfig): BlockValidity | null {
-  const { batch } = config;
+function checkLimits(block: Block, { batch }: ChannelConfig): BlockValidity | null {
   const { kind, bodyBytes } = block.header;
   if (bodyBytes !== block.bytes.length - BODY_OFFSET) {
     return fault('BODY_BYTES', `bodyBytes ${bodyBytes} is not the size of the body`);
   }
   if (kind === 'config') return null;
-  if (block.body.count > batch.maxTransactions || block.body.count > TRANSACTIONS_MAX) {
-    return fault(
-      'LIMITS',
-      `${block.body.count} transactions exceed the limit of ${batch.maxTransactions}`,
-    );
+  const { count } = block.body;
+  if (count > batch.maxTransactions || count > TRANSACTIONS_MAX) {
+    return fault('LIMITS', `${count} transactions exceed the limit of ${batch.maxTransactions}`);
   }
-  if (bodyBytes > bodyBytesMax(batch)) {
-    return fault(
-      'LIMITS',
-      `a body of ${bodyBytes} bytes exceeds the limit of ${bodyBytesMax(batch)}`,
-    );
-  }
-  return null;
+  const bytesMax = bodyBytesMax(batch);
+  if (bodyBytes <= bytesMax) return null;
+  return fault('LIMITS', `a body of ${bodyBytes} bytes exceeds the limit of ${bytesMax}`);
 }
 
 function checkContent(block: Block, expected: BlockExpectations): BlockValidity | null {
@@ -191,9 +184,8 @@ function checkContent(block: Block, expected: BlockExpectations): BlockValidity 
 function checkIds({ body }: Block): BlockValidity | null {
   const twice = duplicateId(body);
   if (twice !== null) return fault('DUPLICATE_ID', `id ${twice} occurs in the block twice`);
-  return hasReservedId(body)
-    ? fault('RESERVED_ID', 'a data block contains a reserved config- id')
-    : null;
+  if (!hasReservedId(body)) return null;
+  return fault('RESERVED_ID', 'a data block contains a reserved config- id');
 }
 
 /**
@@ -233,9 +225,8 @@ function checkConfigBlock(block: Block, expected: BlockExpectations): BlockValid
   if (next.isFirstVersion && !inForce.isFirstVersion) {
     return fault('CONFIG_CHANGE', 'a version 1 configuration cannot follow a newer version');
   }
-  const error = next.isFirstVersion
-    ? checkFirstSuccession(inForce.config, next.config)
-    : checkSuccession(inForce.config, next.config);
+  const checkChange = next.isFirstVersion ? checkFirstSuccession : checkSuccession;
+  const error = checkChange(inForce.config, next.config);
   if (error !== null) return fault('CONFIG_CHANGE', error.message);
   if (next.isFirstVersion) return null;
   const unapproved = checkApprovals(crypto, channelId, inForce, next);

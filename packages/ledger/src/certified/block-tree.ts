@@ -51,7 +51,7 @@ export function blockLeaves(crypto: Crypto, hashes: readonly Uint8Array[]): Uint
  * Returns the root of the first `size` blocks. For size 0, that is the hash of the empty string.
  */
 export function treeRoot(crypto: Crypto, read: ReadHashes, size: number): Hash {
-  return combineRoots(crypto, rootsOfComplete(crypto, read, { start: 0, end: size }));
+  return rootOfRange(crypto, read, { start: 0, end: size });
 }
 
 /** Returns a block's inclusion proof, leaf first. Throws `BAD_PROOF_RANGE` unless number < size. */
@@ -192,18 +192,19 @@ export interface Tile {
 
 /** The number of levels in a tree of 2^53 blocks. */
 const LEVELS = 7;
+const TILE_RULE = 'a tile path must look like tile/0/x001/234 or tile/entries/000.p/17';
 const PATH_PATTERN = /^tile\/(entries|\d{1,2})\/((?:x\d{3}\/){0,5}\d{3})(?:\.p\/([1-9]\d{0,2}))?$/;
 
 /** Parses a tile path. Accepts only the canonical form. */
 export function parseTilePath(path: string): Tile | LedgerError {
   const [, level, index, width] = PATH_PATTERN.exec(path) ?? [];
-  if (level === undefined || index === undefined) return badTile();
+  if (level === undefined || index === undefined) return new LedgerError('BAD_TILE', TILE_RULE);
   const tile: Tile = {
     level: level === 'entries' ? level : Number(level),
     index: Number(index.replace(/[x/]/g, '')),
     width: width === undefined ? TILE_WIDTH : Number(width),
   };
-  return tilePath(tile) === path && isTile(tile) ? tile : badTile();
+  return tilePath(tile) === path && isTile(tile) ? tile : new LedgerError('BAD_TILE', TILE_RULE);
 }
 
 export function tilePath({ level, index, width }: Tile): string {
@@ -245,12 +246,5 @@ export function hashesInEntryTile(tile: Uint8Array, width: number): Uint8Array[]
   if (tile.length !== width * ENTRY_BYTES) return null;
   return Array.from({ length: width }, (_, at) =>
     tile.subarray(at * ENTRY_BYTES + 2, (at + 1) * ENTRY_BYTES),
-  );
-}
-
-function badTile(): LedgerError {
-  return new LedgerError(
-    'BAD_TILE',
-    'a tile path must look like tile/0/x001/234 or tile/entries/000.p/17',
   );
 }

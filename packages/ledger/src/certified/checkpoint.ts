@@ -38,10 +38,7 @@ export interface Checkpoint {
   readonly root: Hash;
 }
 
-export interface SignedCheckpoint extends Checkpoint {
-  readonly text: string;
-  readonly signatures: readonly NoteSignature[];
-}
+export interface SignedCheckpoint extends Checkpoint, SignedNote {}
 
 /** A voter's or a witness's statement that it has seen a checkpoint. */
 export interface Cosignature {
@@ -114,13 +111,9 @@ export function formatCheckpoint(
 
 /** Creates the log signature that third-party tools expect, with the origin as the key name. */
 export function signAsLog(crypto: Crypto, signer: Signer, checkpoint: Checkpoint): NoteSignature {
-  const { publicKey } = signer;
   const name = checkpoint.origin;
-  return {
-    name,
-    keyId: keyIdOf(crypto, { name, type: signatureTypes.log, publicKey }),
-    signature: signer.sign(utf8(checkpointText(checkpoint))),
-  };
+  const keyId = keyIdOf(crypto, { name, type: signatureTypes.log, publicKey: signer.publicKey });
+  return { name, keyId, signature: signer.sign(utf8(checkpointText(checkpoint))) };
 }
 
 function cosigningBytes(checkpoint: Checkpoint, timeS: number): Uint8Array {
@@ -171,23 +164,15 @@ export function cosignaturesOf(
       (each) => each.name === name && equalBytes(each.keyId, keyId),
     );
     if (line === undefined) continue;
-    const cosignature = readCosignature(line, publicKey);
-    if (cosignature === null || !verifyCosignature(verifier, checkpoint, cosignature)) {
+    const isComplete = line.signature.length === TIME_BYTES + SIGNATURE_BYTES;
+    const timeS = isComplete ? readU64(line.signature, 0) : Number.NaN;
+    const cosignature = { name, publicKey, timeS, signature: line.signature.subarray(TIME_BYTES) };
+    if (Number.isNaN(timeS) || !verifyCosignature(verifier, checkpoint, cosignature)) {
       return new LedgerError('BAD_COSIGNATURE', `the signature of ${name} does not verify`);
     }
     found.push(cosignature);
   }
   return found;
-}
-
-function readCosignature(
-  { name, signature }: NoteSignature,
-  publicKey: Uint8Array,
-): Cosignature | null {
-  if (signature.length !== TIME_BYTES + SIGNATURE_BYTES) return null;
-  const timeS = readU64(signature, 0);
-  if (Number.isNaN(timeS)) return null;
-  return { name, publicKey, timeS, signature: signature.subarray(TIME_BYTES) };
 }
 
 export interface Update {

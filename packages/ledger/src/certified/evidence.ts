@@ -54,7 +54,7 @@ const CHARACTERS_MAX = 1024 * 1024;
 const KEYS_MAX = 1_000;
 
 export interface Fork {
-  readonly cosigners: readonly Pick<Cosigner, 'name' | 'verifier'>[];
+  readonly cosigners: readonly Cosigner[];
   /** The checkpoint whose size is less than or equal to the other's. */
   readonly first: SignedNote;
   readonly second: SignedNote;
@@ -141,41 +141,34 @@ function findContradiction(crypto: Crypto, text: string, names: KeyNames | null)
   mustHold(keyLines.length <= KEYS_MAX, `it names over ${KEYS_MAX} keys`);
   const cosigners = keyLines
     .map((line) => orThrow(parseNoteKey(crypto, line.slice('key '.length))))
-    .map(({ name, publicKey }) => ({ name, publicKey, known: names?.get(encodeKey(publicKey)) }))
-    .filter(({ known }) => names === null || known !== undefined)
-    .map(({ name, publicKey, known = name }) => ({
-      name,
-      known,
-      verifier: crypto.createVerifier(publicKey),
-    }));
+    .filter(({ publicKey }) => names === null || names.has(encodeKey(publicKey)))
+    .map(({ name, publicKey }): ListedKey => {
+      const key = encodeKey(publicKey);
+      const signatory = { name: names?.get(key) ?? name, key };
+      return { name, verifier: crypto.createVerifier(publicKey), signatory };
+    });
   const hasKnownKey = keyLines.length === 0 || cosigners.length > 0;
   mustHold(hasKnownKey, 'none of its keys is a known key of the channel');
   const lines = rest.slice(keyLines.length);
   const isFork = kind === 'fork' && notes.length === 4;
   const isComplete = isFork || (kind === 'blocks' && notes.length === 0);
   mustHold(isComplete, 'it contains neither two checkpoints nor two blocks');
-  const signatoryOf = ({ publicKey }: Pick<Cosignature, 'publicKey'>): Signatory => {
-    const cosigner = cosigners.find(({ verifier }) => equalBytes(verifier.publicKey, publicKey))!;
-    return { name: cosigner.known, key: encodeKey(publicKey) };
-  };
-  const found = isFork
+  return isFork
     ? judgeFork(crypto, cosigners, lines, notes)
     : judgeBlocks(crypto, cosigners, lines);
-  return { ...found, liars: found.liars.map(signatoryOf), others: found.others.map(signatoryOf) };
 }
 
-/** A `Contradiction` whose signers are identified only by public key. */
-interface KeyedContradiction extends Omit<Contradiction, 'liars' | 'others'> {
-  readonly liars: readonly Pick<Cosignature, 'publicKey'>[];
-  readonly others: readonly Pick<Cosignature, 'publicKey'>[];
+/** A key that the evidence lists, with its name in the verdict. */
+interface ListedKey extends Cosigner {
+  readonly signatory: Signatory;
 }
 
 function judgeFork(
   crypto: Crypto,
-  cosigners: readonly Cosigner[],
+  cosigners: readonly ListedKey[],
   [rootLine = '', ...hashes]: readonly string[],
   parts: readonly string[],
-): KeyedContradiction {
+): Contradiction {
   const first = orThrow(parseCheckpoint(`${parts[0]}\n\n${parts[1]}\n`));
   const second = orThrow(parseCheckpoint(`${parts[2]}\n\n${parts[3]}`));
   const [oldRoot, ...proof] = hashesIn([rootLine.replace(/^root /, ''), ...hashes]) ?? [];
@@ -185,29 +178,22 @@ function judgeFork(
   const sizes = { oldSize: first.size, newSize: second.size };
   const leads = verifyConsistency(crypto, { ...sizes, proof, oldRoot, newRoot: second.root });
   mustHold(leads, 'the other root does not lead to the second checkpoint');
-  const before = orThrow(cosignaturesOf(crypto, first, cosigners));
-  const after = orThrow(cosignaturesOf(crypto, second, cosigners));
+  const signatoryOf = ({ publicKey }: Cosignature): Signatory =>
+    cosigners.find(({ verifier }) => equalBytes(verifier.publicKey, publicKey))!.signatory;
+  const before = orThrow(cosignaturesOf(crypto, first, cosigners)).map(signatoryOf);
+  const after = orThrow(cosignaturesOf(crypto, second, cosigners)).map(signatoryOf);
   const areSigned = before.length > 0 && after.length > 0;
   mustHold(areSigned, 'one of the checkpoints is not signed by any of the listed keys');
-  const isIn = (list: readonly Cosignature[], { publicKey }: Cosignature): boolean =>
-    list.some((each) => equalBytes(each.publicKey, publicKey));
-  return {
-    kind: 'fork',
-    of: first.origin,
-    height: first.size,
-    liars: before.filter((each) => isIn(after, each)),
-    others: [
-      ...before.filter((each) => !isIn(after, each)),
-      ...after.filter((each) => !isIn(before, each)),
-    ],
-  };
+  const liars = before.filter((each) => after.includes(each));
+  const others = [...before, ...after].filter((each) => !liars.includes(each));
+  return { kind: 'fork', of: first.origin, height: first.size, liars, others };
 }
 
 function judgeBlocks(
   crypto: Crypto,
-  [cosigner]: readonly Cosigner[],
+  [cosigner]: readonly ListedKey[],
   lines: readonly string[],
-): KeyedContradiction {
+): Contradiction {
   const heads = lines.map((line) => headIn(crypto, line));
   const [left, right] = heads;
   if (cosigner === undefined || heads.length !== 2 || !left || !right) {
@@ -221,13 +207,9 @@ function judgeBlocks(
   mustHold(!equalBytes(left.hash, right.hash), 'both blocks are the same');
   const areSigned = [left, right].every((head) => verifySignature(head, cosigner.verifier));
   mustHold(areSigned, 'the blocks are not both signed with the named key');
-  return {
-    kind: 'blocks',
-    of: toHex(left.header.channelId),
-    height: left.header.number + 1,
-    liars: [cosigner.verifier],
-    others: [],
-  };
+  const { channelId, number } = left.header;
+  const liars = [cosigner.signatory];
+  return { kind: 'blocks', of: toHex(channelId), height: number + 1, liars, others: [] };
 }
 
 function headIn(crypto: Crypto, line: string): BlockHead | null {

@@ -77,10 +77,7 @@ export function parseNote(note: string): SignedNote | LedgerError {
   if (lines.length > NOTE_SIGNATURES_MAX) {
     return badNote(`it has over ${NOTE_SIGNATURES_MAX} signatures`);
   }
-  return attempt(() => ({
-    text: note.slice(0, end + 1),
-    signatures: lines.map(parseSignature),
-  }));
+  return attempt(() => ({ text: note.slice(0, end + 1), signatures: lines.map(parseSignature) }));
 }
 
 function parseSignature(line: string): NoteSignature {
@@ -97,11 +94,7 @@ function parseSignature(line: string): NoteSignature {
   if (bytes === null || bytes.length <= KEY_ID_BYTES) {
     throw badNote(`the signature of ${name.slice(0, 100)} is not in base64`);
   }
-  return {
-    name,
-    keyId: bytes.subarray(0, KEY_ID_BYTES),
-    signature: bytes.subarray(KEY_ID_BYTES),
-  };
+  return { name, keyId: bytes.subarray(0, KEY_ID_BYTES), signature: bytes.subarray(KEY_ID_BYTES) };
 }
 
 export function base64In(text: string): Uint8Array | null {

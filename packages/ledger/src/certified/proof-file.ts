@@ -28,8 +28,8 @@ import {
   base64In,
   formatNote,
   hashesIn,
-  type NoteSignature,
   normalizeNoteText,
+  type SignedNote,
   signatureLine,
 } from './note.ts';
 
@@ -58,7 +58,7 @@ export interface ProofFile {
   readonly number: BlockNumber;
   /** Hashes from the block up to the root of the checkpoint. */
   readonly inclusion: readonly Hash[];
-  readonly checkpoint: Pick<SignedCheckpoint, 'text' | 'signatures'>;
+  readonly checkpoint: SignedNote;
   readonly content: ProofContent;
 }
 
@@ -69,7 +69,7 @@ export interface ParsedProof extends ProofFile {
 export function formatProof(crypto: Crypto, proof: ProofFile): string {
   const { number, inclusion, checkpoint, content } = proof;
   const data = encodeContent(content);
-  const check = checkOf(crypto, data, checkpoint.signatures);
+  const check = checkOf(crypto, data, checkpoint);
   const extra = concatBytes(Uint8Array.of(kinds[content.kind]), check, data);
   const hashes = inclusion.map((hash) => `${toBase64(hash)}\n`).join('');
   return `${FIRST_LINE}\nextra ${toBase64(extra)}\nindex ${number}\n${hashes}\n${formatNote(checkpoint)}`;
@@ -113,32 +113,20 @@ function readProof(crypto: Crypto, text: string): ParsedProof {
   }
   const checkpoint = parseCheckpoint(tidy.slice(end + 2));
   if (checkpoint instanceof LedgerError) throw alteredProof(checkpoint.code, checkpoint.message);
-  const data = base64In(extra.slice('extra '.length)) ?? new Uint8Array(0);
-  const content = readExtra(crypto, data, checkpoint);
-  return { number: number as BlockNumber, inclusion, checkpoint, content };
+  const { take, u8 } = partsOf(base64In(extra.slice('extra '.length)) ?? new Uint8Array(0));
+  const [kind, check, rest] = [u8(), take(CHECK_BYTES), take()];
+  if (!equalBytes(check, checkOf(crypto, rest, checkpoint))) {
+    throw badFile('its content and signatures do not match its checksum');
+  }
+  return { number: number as BlockNumber, inclusion, checkpoint, content: readContent(kind, rest) };
 }
 
 const kinds = { transaction: 0x01, config: 0x02, header: 0x03 } as const;
 
-function checkOf(
-  crypto: Crypto,
-  data: Uint8Array,
-  signatures: readonly NoteSignature[],
-): Uint8Array {
+function checkOf(crypto: Crypto, data: Uint8Array, { signatures }: SignedNote): Uint8Array {
   const own = signatures.filter(({ name }) => name.startsWith(OWN_NAMES));
   const lines = utf8(own.map(signatureLine).join(''));
   return crypto.sha256(concatBytes(data, lines)).subarray(0, CHECK_BYTES);
-}
-
-function readExtra(
-  crypto: Crypto,
-  bytes: Uint8Array,
-  { signatures }: SignedCheckpoint,
-): ProofContent {
-  const { take, u8 } = partsOf(bytes);
-  const [kind, check, data] = [u8(), take(CHECK_BYTES), take()];
-  if (equalBytes(check, checkOf(crypto, data, signatures))) return readContent(kind, data);
-  throw badFile('its content and signatures do not match its checksum');
 }
 
 /** Reads consecutive fields. Calling `take` without a length returns the remaining bytes. */

@@ -9,13 +9,12 @@ import { votersOf } from '../membership.ts';
 import { decodeKey } from '../nkey.ts';
 import type { Cosignature } from './checkpoint.ts';
 
+type Signers = readonly Pick<Cosignature, 'publicKey'>[];
+
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 /** The caller must already have verified the cosignatures. */
-export function isCertified(
-  config: ChannelConfig,
-  cosignatures: readonly Pick<Cosignature, 'publicKey'>[],
-): boolean {
+export function isCertified(config: ChannelConfig, cosignatures: Signers): boolean {
   return votingGroups(config).every((group) => hasMajority(group, cosignatures));
 }
 
@@ -25,16 +24,11 @@ export function votingGroups(config: ChannelConfig): readonly (readonly Node[])[
   return outgoing.length === 0 ? [votersOf(config)] : [votersOf(config), outgoing];
 }
 
-export const hasMajority = (
-  group: readonly Node[],
-  cosignatures: readonly Pick<Cosignature, 'publicKey'>[],
-): boolean => signersIn(group, cosignatures) >= majorityOf(group.length);
+export const hasMajority = (group: readonly Node[], cosignatures: Signers): boolean =>
+  signersIn(group, cosignatures) >= majorityOf(group.length);
 
 /** Counts how many of these nodes have signed. Two nodes with the same key count once. */
-export function signersIn(
-  nodes: readonly Node[],
-  cosignatures: readonly Pick<Cosignature, 'publicKey'>[],
-): number {
+export function signersIn(nodes: readonly Node[], cosignatures: Signers): number {
   const keys = [...new Set(nodes.map(({ key }) => key))].map((key) => orThrow(decodeKey(key)));
   return keys.filter((key) => cosignatures.some(({ publicKey }) => equalBytes(key, publicKey)))
     .length;

@@ -102,10 +102,8 @@ export class TileWriter {
   }
 
   copy(): TileWriter {
-    const copied = new TileWriter(
-      this.#size,
-      this.#levels.map((hashes) => [...hashes]),
-    );
+    const levels = this.#levels.map((hashes) => [...hashes]);
+    const copied = new TileWriter(this.#size, levels);
     copied.#blockHashes = [...this.#blockHashes];
     return copied;
   }

@@ -119,14 +119,10 @@ const badHandover = errorsOf('BAD_HANDOVER', 'a handover to new voters is invali
 
 /** Whether the proof's checkpoint includes this block hash at the proof's block number. */
 export function isInTree(crypto: Crypto, proof: ParsedProof, blockHash: Hash): boolean {
-  const { number, inclusion, checkpoint } = proof;
-  return verifyInclusion(crypto, {
-    leaf: blockLeaf(crypto, blockHash),
-    index: number,
-    treeSize: checkpoint.size,
-    proof: inclusion,
-    root: checkpoint.root,
-  });
+  const { number: index, inclusion, checkpoint } = proof;
+  const { size: treeSize, root } = checkpoint;
+  const leaf = blockLeaf(crypto, blockHash);
+  return verifyInclusion(crypto, { leaf, index, treeSize, proof: inclusion, root });
 }
 
 /** Like `successorsOf`, but takes the text of a proof file and parses it first. */
@@ -335,14 +331,8 @@ function contradictionOf(
   const { size, root: otherRoot } = second;
   if (first?.size !== size || equalBytes(first.root, otherRoot)) return null;
   if (isSignedState(crypto, trust, first) !== true) return unsignedStateConflict(trust, first);
-  const all = [...new Set([...trust.cosigners, ...later])];
-  return new TwoHistoriesError(crypto, {
-    cosigners: all,
-    first,
-    second,
-    otherRoot,
-    consistency: [],
-  });
+  const cosigners = [...new Set([...trust.cosigners, ...later])];
+  return new TwoHistoriesError(crypto, { cosigners, first, second, otherRoot, consistency: [] });
 }
 
 export function formatPolicy(crypto: Crypto, { origin, config, number }: Trust): string {

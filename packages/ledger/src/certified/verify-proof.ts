@@ -123,9 +123,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const policy = options.policy === undefined ? null : orThrow(parsePolicy(crypto, options.policy));
   const proof = orThrow(parseProof(crypto, text));
   const { content, checkpoint } = proof;
-  if (content.kind !== 'transaction') {
-    throw invalidProof('it proves a block, not a transaction');
-  }
+  if (content.kind !== 'transaction') throw invalidProof('it proves a block, not a transaction');
   const { bytes, transaction } = transactionIn(content, options.transaction);
   const place = placeOf(crypto, proof, content, bytes, first);
   const certified = certify(options, first, content.handovers, checkpoint, transaction);
@@ -193,7 +191,13 @@ function placeOf(
   }
   const hash = blockHash(crypto, bytes);
   const belongs = isZero(header.channelId) ? hash : header.channelId;
-  if (!equalBytes(belongs, trust.channelId)) throw wrongChannel(proof, belongs, trust);
+  if (!equalBytes(belongs, trust.channelId)) {
+    const origin = parseOrigin(proof.checkpoint.origin);
+    const channel = origin instanceof LedgerError ? 'another channel' : origin.channel;
+    throw invalidProof(
+      `it is for ${channel} with channel id ${toHex(belongs)}, but the genesis block provided is for ${trust.config.channel} with id ${toHex(trust.channelId)}. Use the genesis block of the proof's channel`,
+    );
+  }
   if (!isInTree(crypto, proof, hash)) {
     throw altered(`the checkpoint covers a different block ${header.number}`);
   }
@@ -297,15 +301,3 @@ const signatureOf = ({ name, timeS }: Cosignature): ProofSignature => ({
   name,
   timestampMs: timeS * 1000,
 });
-
-function wrongChannel(
-  proof: ParsedProof,
-  id: Uint8Array,
-  { channelId, config }: Trust,
-): LedgerError {
-  const origin = parseOrigin(proof.checkpoint.origin);
-  const channel = origin instanceof LedgerError ? 'another channel' : origin.channel;
-  return invalidProof(
-    `it is for ${channel} with channel id ${toHex(id)}, but the genesis block provided is for ${config.channel} with id ${toHex(channelId)}. Use the genesis block of the proof's channel`,
-  );
-}
