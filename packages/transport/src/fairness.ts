@@ -13,6 +13,7 @@
  * bytes together. `RequestSlices` serves the user that has consumed the least time, because
  * requests vary widely in cost.
  */
+import { getOrCreate } from '@cairn/platform';
 
 /** Represents all senders whose requests have no user token. No real user has this name. */
 export const UNNAMED_USER = '';
@@ -54,11 +55,7 @@ export class Lanes<Lane> {
 
   /** Returns the user's lane, creating one at the back of the order if necessary. */
   of(user: string): Lane {
-    const known = this.#byUser.get(user);
-    if (known !== undefined) return known;
-    const lane = this.#make();
-    this.#byUser.set(user, lane);
-    return lane;
+    return getOrCreate(this.#byUser, user, this.#make);
   }
 
   /** Ends the user's turn, and moves the user to the back if its lane is not empty. */

@@ -40,13 +40,9 @@ export const REQUEST_BYTES_MAX = 1024;
 /** The limit on the text in `Nats-Service-Error`. The payload carries the full text. */
 const ERROR_LENGTH_MAX = 512;
 
-interface Statistics {
-  num_requests: number;
-  num_errors: number;
-  last_error: string;
-  /** In nanoseconds. */
-  processing_time: number;
-}
+/** `processing_time` is in nanoseconds. */
+const NO_REQUESTS = { num_requests: 0, num_errors: 0, last_error: '', processing_time: 0 };
+type Statistics = typeof NO_REQUESTS;
 
 interface RunningEndpoint {
   readonly endpoint: ServiceEndpoint;
@@ -62,10 +58,7 @@ export function startService(
   { version, metadata, description, endpoints }: ServiceDefinition,
 ): Subscription {
   const started = new Date(core.nowMs()).toISOString();
-  const running = endpoints.map((endpoint) => ({
-    endpoint,
-    statistics: { num_requests: 0, num_errors: 0, last_error: '', processing_time: 0 },
-  }));
+  const running = endpoints.map((endpoint) => ({ endpoint, statistics: { ...NO_REQUESTS } }));
   const describe: Describe = (verb) => ({
     type: `io.nats.micro.v1.${verb.toLowerCase()}_response`,
     name: serviceName,
@@ -92,14 +85,8 @@ function infoOf({ endpoint: { name, subject, metadata } }: RunningEndpoint) {
 
 function statisticsOf({ endpoint: { name, subject }, statistics }: RunningEndpoint) {
   const { num_requests: requests, processing_time: time } = statistics;
-  const average = requests === 0 ? 0 : Math.round(time / requests);
-  return {
-    name,
-    subject,
-    queue_group: serviceQueue,
-    ...statistics,
-    average_processing_time: average,
-  };
+  const average_processing_time = requests === 0 ? 0 : Math.round(time / requests);
+  return { name, subject, queue_group: serviceQueue, ...statistics, average_processing_time };
 }
 
 function subscribeVerb(

@@ -82,30 +82,24 @@ export function connectError(
   failure: DialFailure,
   cause: unknown,
 ): CairnError {
-  const expired = whatHasExpired({ ...options, credentials: credentialsOf(options) }, Date.now());
+  const credentials = credentialsOf(options);
+  const expired = whatHasExpired({ ...options, credentials }, Date.now());
   const why = expired === null ? '' : ` ${expired}`;
   const where = options.servers.map(withoutSecrets).join(', ');
+  const refused = (what: string) =>
+    cairnError('NOT_AUTHENTICATED', { message: `NATS at ${where} ${what}` }, cause);
+  const certFile = options.tls?.certFile;
   switch (failure.kind) {
-    case 'notAuthenticated': {
-      const login =
-        credentialsOf(options).kind === 'none' ? 'a client without a login' : 'this login';
-      return cairnError(
-        'NOT_AUTHENTICATED',
-        { message: `NATS at ${where} refuses ${login}.${why}` },
-        cause,
+    case 'notAuthenticated':
+      if (credentials.kind === 'none') return refused(`refuses a client without a login.${why}`);
+      return refused(`refuses this login.${why}`);
+    case 'certificateRefused':
+      if (certFile === undefined) return refused('requires a client certificate.');
+      return refused(`refuses the client certificate ${certFile}: ${failure.detail}.${why}`);
+    case 'handshakeRefused':
+      return refused(
+        "refuses the TLS handshake. Either it requires a client certificate, or it supports none of this client's cipher suites.",
       );
-    }
-    case 'certificateRefused': {
-      const message =
-        options.tls?.certFile === undefined
-          ? `NATS at ${where} requires a client certificate.`
-          : `NATS at ${where} refuses the client certificate ${options.tls.certFile}: ${failure.detail}.${why}`;
-      return cairnError('NOT_AUTHENTICATED', { message }, cause);
-    }
-    case 'handshakeRefused': {
-      const message = `NATS at ${where} refuses the TLS handshake. Either it requires a client certificate, or it supports none of this client's cipher suites.`;
-      return cairnError('NOT_AUTHENTICATED', { message }, cause);
-    }
     case 'notTrusted': {
       const fault = `The TLS connection to NATS at ${where} cannot be verified: ${failure.detail}.`;
       const advice = failure.isAuthorityUnknown ? ` ${errorRow('NATS_NOT_TRUSTED').whatToDo}` : '';

@@ -22,12 +22,9 @@ const INFO_BYTES_MAX = 64 * 1024;
  * if the credentials have no JWT, in which case only the server knows when they expire.
  */
 export function credentialsExpireMs(credentials: NatsCredentials): number {
-  const token =
-    credentials.kind === 'jwt'
-      ? credentials.jwt
-      : credentials.kind === 'credsFile'
-        ? /-----BEGIN NATS USER JWT-----\s+([\w.=-]+)/.exec(credentials.credsFile)?.[1]
-        : undefined;
+  const file = credentials.kind === 'credsFile' ? credentials.credsFile : '';
+  const inFile = /-----BEGIN NATS USER JWT-----\s+([\w.=-]+)/.exec(file)?.[1];
+  const token = credentials.kind === 'jwt' ? credentials.jwt : inFile;
   const claims = Buffer.from(token?.split('.')[1] ?? '', 'base64url').toString('utf8');
   const seconds = Number(/"exp":\s*(\d+)/.exec(claims)?.[1] ?? 0);
   return seconds > 0 ? seconds * 1000 : NEVER;
@@ -156,15 +153,11 @@ async function firstLineOf(socket: Socket): Promise<string> {
 }
 
 async function secureSocket(socket: Socket, host: string, tls: NatsTls): Promise<TLSSocket> {
-  const files = { ca: tls.caFile, cert: tls.certFile, key: tls.keyFile };
-  const secure = startTls({
-    socket,
-    rejectUnauthorized: false,
-    servername: isIP(host) === 0 ? host : '',
-    ...Object.fromEntries(
-      Object.entries(files).flatMap(([key, path]) => (path ? [[key, readInput(path)]] : [])),
-    ),
-  });
+  const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((path) =>
+    path ? readInput(path) : undefined,
+  );
+  const servername = isIP(host) === 0 ? host : '';
+  const secure = startTls({ socket, rejectUnauthorized: false, servername, ca, cert, key });
   secure.on('error', () => {});
   await once(secure, 'secureConnect', { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
   return secure;

@@ -37,14 +37,25 @@ const largeBytes = 32 * 1024;
 const messageBytesMax = 64 * 1024 * 1024;
 const readingMsMax = 10;
 
-/** Bypasses the library's promises and copies between the socket and the protocol. */
-export function useSocketDirectly(protocol: NatsProtocol): void {
+/**
+ * Bypasses the library's promises and copies between the socket and the protocol. `dialFailed`
+ * learns why a reconnection attempt fails, which the library does not report.
+ */
+export function useSocketDirectly(
+  protocol: NatsProtocol,
+  dialFailed: (server: string, error: unknown) => void,
+): void {
   protocol.flushPending = () => writePending(protocol);
   if (protocol.connected) parseOnArrival(protocol);
   const dial = protocol.dial.bind(protocol);
   protocol.dial = async (server) => {
-    await dial(server);
-    parseOnArrival(protocol);
+    try {
+      await dial(server);
+      parseOnArrival(protocol);
+    } catch (error) {
+      dialFailed(String(server), error);
+      throw error;
+    }
   };
 }
 
@@ -54,22 +65,6 @@ export function followCluster({ options, info, servers, transport }: NatsProtoco
   const isEncrypted = transport.isEncrypted();
   servers.update(info!, isEncrypted);
   if (isEncrypted) servers.updateTLSName();
-}
-
-/** Reports why reconnection attempts fail, which the library does not do. */
-export function watchDials(
-  protocol: NatsProtocol,
-  failed: (server: string, error: unknown) => void,
-): void {
-  const dial = protocol.dial.bind(protocol);
-  protocol.dial = async (server) => {
-    try {
-      await dial(server);
-    } catch (error) {
-      failed(String(server), error);
-      throw error;
-    }
-  };
 }
 
 /** Call this after the handshake, when the library's read loop has parsed all earlier chunks. */
@@ -97,15 +92,11 @@ function writePending({ connected, infoReceived, outbound, transport }: NatsProt
   if (pieces.length > 1) socket.uncork();
 }
 
-function isLarge(buffer: Uint8Array): boolean {
-  return buffer.length >= largeBytes;
-}
-
 function packSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
   const pieces: Uint8Array[] = [];
   let small: Uint8Array[] = [];
   for (const buffer of buffers) {
-    if (!isLarge(buffer)) {
+    if (buffer.length < largeBytes) {
       small.push(buffer);
       continue;
     }

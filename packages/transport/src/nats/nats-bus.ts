@@ -70,7 +70,6 @@ import {
   patchNatsLibrary,
   protocolOf,
   useSocketDirectly,
-  watchDials,
 } from './internals.ts';
 import { trackServers } from './known-servers.ts';
 import { tlsOptionsOf } from './tls.ts';
@@ -274,7 +273,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     this.protocol = protocolOf(connection);
     this.knownServers = trackServers(this.protocol, options.servers.map(withoutSecrets));
     this.roaming = options.mayRoam === true ? this : undefined;
-    useSocketDirectly(this.protocol);
+    useSocketDirectly(this.protocol, (server, error) => this.acceptDialFailure(server, error));
     if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
     this.gate = new ArrivalGate({
       publish: (subject, payload, publishing) => this.publish(subject, payload, publishing),
@@ -285,7 +284,6 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
         ((error) => process.emitWarning(error instanceof Error ? error : String(error))),
     });
     this.mux = new RequestMux(this);
-    watchDials(this.protocol, (server, error) => this.acceptDialFailure(server, error));
     void this.watchStatus();
     void connection.closed().then(() => this.announce(false));
   }
@@ -416,20 +414,18 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
   }
 
   private async watchStatus(): Promise<void> {
-    for await (const status of this.connection.status()) this.acceptStatus(status);
+    for await (const status of this.connection.status()) {
+      if (status.type === Events.Disconnect) this.announce(false);
+      if (status.type === Events.Reconnect) this.announce(true);
+      if (status.type === Events.LDM) void moveToAnotherServer(this.protocol);
+      if (status.type === Events.Error) this.acceptError(status);
+    }
   }
 
-  private acceptStatus(status: Status): void {
-    if (status.type === Events.Disconnect) this.announce(false);
-    if (status.type === Events.Reconnect) this.announce(true);
-    if (status.type === Events.LDM) void moveToAnotherServer(this.protocol);
-    if (status.type === Events.Error) this.acceptError(status);
-  }
-
-  private acceptError(status: Status): void {
-    const context = status.permissionContext;
-    this.options.onError?.(errorTextOf(status));
-    if (context?.operation === 'publish') this.mux.notAllowed(context.subject);
+  private acceptError({ data, permissionContext: denied }: Status): void {
+    const violation = denied && `permissions violation: ${denied.operation} to ${denied.subject}`;
+    this.options.onError?.(violation ?? String(data));
+    if (denied?.operation === 'publish') this.mux.notAllowed(denied.subject);
   }
 
   private acceptDialFailure(server: string, error: unknown): void {
@@ -455,13 +451,6 @@ function receivedOf(native: MsgImpl): ReceivedMessage {
   const { subject, data: payload, reply, _msg, _rdata } = native;
   const headerBlock = _msg.hdr > 0 ? _rdata.subarray(0, _msg.hdr) : null;
   return new ReceivedMessage({ subject, payload, reply: reply || null }, headerBlock);
-}
-
-function errorTextOf(status: Status): string {
-  const context = status.permissionContext;
-  return context === undefined
-    ? String(status.data)
-    : `permissions violation: ${context.operation} to ${context.subject}`;
 }
 
 function drainQuietly(subscription: NatsSubscription): void {

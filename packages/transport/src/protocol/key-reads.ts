@@ -3,6 +3,7 @@
  *
  *   key account-7 after=11 since=1766599200000 limit=50 reverse
  */
+
 import {
   isUnixMs,
   KEY_PATTERN,
@@ -10,7 +11,8 @@ import {
   VERSION_MAX,
   type VersionRange,
 } from '@cairn/ledger';
-import { boolean, count, hash, list, object, oneOf, text } from './shape.ts';
+import { type ChannelReply, channelReplyFields } from './replies.ts';
+import { boolean, count, list, object, text } from './shape.ts';
 
 export const KEY_PAGE_ENTRIES_MAX = 100;
 
@@ -65,10 +67,7 @@ export interface KeyReplyEntry extends TransactionJson {
   readonly path: string;
 }
 
-export interface KeyReply {
-  readonly status: 200;
-  readonly channel: string;
-  readonly channelId: string;
+export interface KeyReply extends ChannelReply {
   readonly key: string;
   /** Consecutive versions, in the requested order. */
   readonly entries: readonly KeyReplyEntry[];
@@ -79,9 +78,7 @@ export interface KeyReply {
 }
 
 export const keyReplyShape = object<KeyReply>({
-  status: oneOf([200]),
-  channel: text,
-  channelId: hash,
+  ...channelReplyFields,
   key: text,
   entries: list(
     object<KeyReplyEntry>({

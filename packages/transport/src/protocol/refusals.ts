@@ -24,12 +24,8 @@ export interface RefusalDetails {
 /** Creates the rejection for an error code. `DEADLINE_PASSED` implies `proposed: false`. */
 export function refusal(code: ErrorCode, details: RefusalDetails = {}): Refusal {
   const { channel, channelId, id } = details;
-  const { status } = errorRow(code);
-  return {
-    status,
-    ...definedFields({ channel, channelId, id }),
-    error: refusalError(code, details),
-  };
+  const error = refusalError(code, details);
+  return { status: errorRow(code).status, ...definedFields({ channel, channelId, id }), error };
 }
 
 type Given<T> = { readonly [Name in keyof T]?: Exclude<T[Name], undefined> };
@@ -39,10 +35,7 @@ const definedFields = <T extends object>(fields: T): Given<T> =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Given<T>;
 
 /** Causes that retrying the same request cannot fix. */
-const permanentCauses: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
-  'CLIENT_CLOSED',
-  'CHANNEL_NOT_FOUND',
-]);
+const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNEL_NOT_FOUND']);
 
 function refusalError(code: ErrorCode, details: RefusalDetails): RefusalError {
   const row = errorRow(code);
@@ -50,13 +43,8 @@ function refusalError(code: ErrorCode, details: RefusalDetails): RefusalError {
   const retryable = row.retryable && !permanentCauses.has(cause);
   const retryAfterMs = retryable ? (details.retryAfterMs ?? row.retryAfterMs) : undefined;
   const proposed = details.proposed ?? (code === 'DEADLINE_PASSED' ? false : undefined);
-  const message = details.message ?? row.meaning;
-  return {
-    code,
-    message,
-    retryable,
-    ...definedFields({ retryAfterMs, leader, height, proposed, cause, item, conflicts }),
-  };
+  const more = definedFields({ retryAfterMs, leader, height, proposed, cause, item, conflicts });
+  return { code, message: details.message ?? row.meaning, retryable, ...more };
 }
 
 /** Converts a rejection to `OUTCOME_UNKNOWN` when an earlier submission may still be ordered. */

@@ -4,19 +4,21 @@
  * An interface documents a reply for TypeScript, and the shape below it describes the reply at run
  * time (`shape.ts`). The compiler checks that both have the same fields and types.
  */
-import type { BusMessage } from '../bus.ts';
 import { type ErrorCode, errorCodes } from './error-table.ts';
 import { boolean, count, hash, integer, list, object, oneOf, ordererName, text } from './shape.ts';
-import { headerNames } from './subjects.ts';
 
-const success = { status: oneOf([200]), channel: text, channelId: hash };
-
-/** The transaction is committed: a majority of the channel's voters has it on disk. */
-export interface Receipt {
+/** The fields that begin every successful reply about a channel. */
+export interface ChannelReply {
   readonly status: 200;
   readonly channel: string;
   /** The hex hash of the channel's genesis block. */
   readonly channelId: string;
+}
+
+export const channelReplyFields = { status: oneOf([200]), channel: text, channelId: hash };
+
+/** The transaction is committed: a majority of the channel's voters has it on disk. */
+export interface Receipt extends ChannelReply {
   /**
    * The supplied or generated id. Pass it to `transaction(id)` or `prove(id)` at any later time.
    */
@@ -45,7 +47,7 @@ const blockTime = count
   .describe('The block timestamp. Omitted if the responding orderer does not know it.');
 
 export const receiptShape = object<Omit<Receipt, 'proof' | 'unproved'>>({
-  ...success,
+  ...channelReplyFields,
   id: text,
   block: count,
   index: count.describe("The transaction's position in its block."),
@@ -151,10 +153,7 @@ export const refusalShape = object<Refusal>({
 /**
  * A compact reply for senders that accept `contentTypes.ranges`. Each range covers many receipts.
  */
-export interface RangesReply {
-  readonly status: 200;
-  readonly channel: string;
-  readonly channelId: string;
+export interface RangesReply extends ChannelReply {
   /** The ranges in frame order. Their counts add up to the frame's transaction count. */
   readonly ranges: readonly OutcomeRange[];
 }
@@ -189,10 +188,7 @@ export function answersMax(payloadBytesMax: number, form: keyof typeof ANSWER_BY
  */
 export type TransactionState = 'committed' | 'pending' | 'unknown';
 
-export interface TransactionReply {
-  readonly status: 200;
-  readonly channel: string;
-  readonly channelId: string;
+export interface TransactionReply extends ChannelReply {
   readonly id: string;
   readonly state: TransactionState;
   /** The number of blocks that the orderer had when it replied. */
@@ -208,7 +204,7 @@ export interface TransactionReply {
 }
 
 export const transactionReplyShape = object<TransactionReply>({
-  ...success,
+  ...channelReplyFields,
   id: text,
   state: oneOf(['committed', 'pending', 'unknown']),
   height: count,
@@ -219,9 +215,7 @@ export const transactionReplyShape = object<TransactionReply>({
   timestampMs: blockTime,
 });
 
-export interface InfoMember {
-  readonly id: number;
-  readonly name: string;
+export interface InfoMember extends InfoVoter {
   readonly role: 'voter' | 'learner';
   readonly active: boolean;
   /** The number of blocks on the member's disk. Non-leaders report 0 for other members. */
@@ -237,10 +231,7 @@ export interface InfoVoter {
 export const raftStates = ['follower', 'pre-candidate', 'candidate', 'leader', 'stopped'] as const;
 export type RaftState = (typeof raftStates)[number];
 
-export interface InfoReply {
-  readonly status: 200;
-  readonly channel: string;
-  readonly channelId: string;
+export interface InfoReply extends ChannelReply {
   /** The number of committed blocks. The newest block's number is `height - 1`. */
   readonly height: number;
   /** Hash of the newest block, in hex. */
@@ -324,7 +315,7 @@ export const infoMemberShape = object<InfoMember>({
 });
 
 export const infoReplyShape = object<InfoReply>({
-  ...success,
+  ...channelReplyFields,
   height: count,
   newestHash: hash,
   newestTimestampMs: count.default(0),
@@ -374,12 +365,6 @@ export const infoReplyShape = object<InfoReply>({
  */
 export const BEHIND_MAX = 64;
 
-/** Returns the orderer's wall clock time from an `info` reply, or undefined if it is absent. */
-export function clockIn(reply: BusMessage): number | undefined {
-  const text = reply.header(headerNames.timeMs);
-  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
-}
-
 /** The reply to `backup`, sent when the copy of the data directory is complete. */
 export interface BackupReply {
   readonly status: 200;
@@ -389,11 +374,8 @@ export interface BackupReply {
 }
 
 /** The reply to `recover`. It describes an orderer's log, including uncommitted entries. */
-export interface RecoverReply {
-  readonly status: 200;
+export interface RecoverReply extends ChannelReply {
   readonly orderer: string;
-  readonly channel: string;
-  readonly channelId: string;
   /**
    * The term and index of the last log entry. A recovery should continue from the surviving orderer
    * with the highest term and index.
@@ -421,10 +403,6 @@ export interface DrainReply {
   /** The channels in `leads` that no other voter can currently take over. */
   readonly stays: readonly string[];
 }
-
-/** Whether the orderer is drained, so that it leads only channels that no other voter can lead. */
-export const isDrainedIn = (reply: BusMessage): boolean =>
-  reply.header(headerNames.drained) !== undefined;
 
 /**
  * A channel's state on one orderer: not known there, prepared (genesis block stored), or running.
@@ -459,7 +437,7 @@ export interface JoinReply {
 const anyNumber = count.accepting((value) => typeof value === 'number');
 
 export const joinReplyShape = object<JoinReply>({
-  status: success.status.unchecked(),
+  status: channelReplyFields.status.unchecked(),
   orderer: text,
   key: text,
   directory: anyNumber,

@@ -17,9 +17,7 @@ export const TIMEOUT_MS_MAX = 600_000;
 export const WAIT_MS_DEFAULT = 1_000;
 export const WAIT_MS_MAX = 10_000;
 
-export interface HeaderSource {
-  header(name: string): string | undefined;
-}
+export type HeaderSource = Pick<BusMessage, 'header'>;
 
 /** Parses milliseconds, capped at `maxMs`. Returns the default if absent, or null if malformed. */
 function millisecondsOf(
