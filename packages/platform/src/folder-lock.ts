@@ -18,7 +18,7 @@ import { hostname, tmpdir } from 'node:os';
 import { resolve as absolute, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread } from 'node:worker_threads';
-import { makeDirectory, movePath, openFile, removeFile } from './files/index.ts';
+import { errnoOf, makeDirectory, movePath, openFile, removeFile } from './files/index.ts';
 import { isLinux } from './system.ts';
 
 export interface FolderLock {
@@ -40,14 +40,7 @@ const UNSYNCED = { unsyncedBecause: 'no lock outlives a power failure' };
 /** The limit of macOS, without the terminating null byte. Linux allows 107 bytes. */
 const SOCKET_PATH_BYTES_MAX = 103;
 /** The errors with which a file system that does not support sockets rejects `listen`. */
-const NO_SOCKETS: readonly (string | undefined)[] = [
-  'EPERM',
-  'EINVAL',
-  'ENOTSUP',
-  'EOPNOTSUPP',
-  'ENOSYS',
-  'ENXIO',
-];
+const NO_SOCKETS = ['EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'ENXIO'];
 
 /**
  * Locks the directory, creating it if necessary. Resolves to the holder instead if another process
@@ -92,7 +85,7 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
     return holder;
   } catch (error) {
     await release();
-    const { code } = error as NodeJS.ErrnoException;
+    const { code = '' } = error as NodeJS.ErrnoException;
     if (server !== null || !NO_SOCKETS.includes(code)) throw error;
     // Only warn, because an error would stop deployments that already run on such a file system
     // with an earlier release.
@@ -153,7 +146,7 @@ async function holderOf(folder: string, own?: string): Promise<Holder | null> {
   return null;
 }
 
-const DEAD_PROCESS_CODES: readonly (string | undefined)[] = ['ECONNREFUSED', 'ENOENT'];
+const DEAD_PROCESS_CODES = ['ECONNREFUSED', 'ENOENT'];
 
 export function acceptsConnections(path: string): Promise<boolean> {
   return new Promise((resolve) => {
@@ -162,8 +155,6 @@ export function acceptsConnections(path: string): Promise<boolean> {
       socket.destroy();
       resolve(true);
     });
-    socket.once('error', ({ code }: NodeJS.ErrnoException) =>
-      resolve(!DEAD_PROCESS_CODES.includes(code)),
-    );
+    socket.once('error', (error) => resolve(!DEAD_PROCESS_CODES.includes(errnoOf(error))));
   });
 }

@@ -6,8 +6,10 @@
  * machine. Older versions of Node.js expose only `bsize`, so there the block size is derived from
  * the output of `df`, once per directory.
  */
+
 import { spawnSync } from 'node:child_process';
 import { statfsSync } from 'node:fs';
+import { getOrCreate } from './get-or-create.ts';
 
 export interface FileSystemSpace {
   readonly bsize: number;
@@ -25,12 +27,8 @@ const blockBytesByDirectory = new Map<string, number>();
 
 export function freeBytesAt(directory: string): number {
   const space: FileSystemSpace = statfsSync(directory);
-  let blockBytes = blockBytesByDirectory.get(directory);
-  if (blockBytes === undefined) {
-    blockBytes = blockBytesOf(space, () => outputOfDf(directory));
-    blockBytesByDirectory.set(directory, blockBytes);
-  }
-  return space.bavail * blockBytes;
+  const measure = () => blockBytesOf(space, () => outputOfDf(directory));
+  return space.bavail * getOrCreate(blockBytesByDirectory, directory, measure);
 }
 
 /** `df` returns the output of `df -Pk`, which counts in units of 1024 bytes. */

@@ -75,18 +75,11 @@ const byCode: Readonly<Record<string, Cause>> = {
 export const CERTIFICATE_CODES = /CERT|^UNABLE_TO_|^ERR_TLS_/;
 const NO_TLS_CODES = /^ERR_SSL_(WRONG_VERSION|PACKET_LENGTH|HTTP_REQUEST)|^EPROTO$/;
 
-interface Failure {
-  readonly name?: unknown;
-  readonly code?: unknown;
-  readonly message?: unknown;
-  readonly cause?: unknown;
-}
-
 /**
  * Classifies an error from a socket, TLS or `fetch`. A `fetch` error has its details in `cause`.
  */
 export function classifyError(error: unknown): NetworkFailure {
-  const { name, code, message, cause } = Object(error) as Failure;
+  const { name, code, message, cause } = Object(error) as Record<string, unknown>;
   if (name === 'TimeoutError') return networkFailure('silent');
   if (typeof code !== 'string' && cause !== undefined) return classifyError(cause);
   const text = String(message || code || error);

@@ -19,17 +19,17 @@ import {
   agreementKeyOf,
   type Crypto,
   checkPublicKey,
+  HASH_BYTES,
   hasIdentityR,
   isCanonicalSignature,
   type KeyPair,
   LedgerError,
   nobleCrypto,
+  orThrow,
   SEED_BYTES,
   type Verifier,
 } from '@cairn/ledger';
 import { hash } from './crypto-hash.ts';
-
-const HASH_BYTES = 32;
 
 // The DER prefixes of a 32-byte PKCS#8 seed and a 32-byte SPKI public key (RFC 8410).
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
@@ -66,12 +66,14 @@ function createSigner(seed: Uint8Array): KeyPair {
     publicKey: publicBytes(key),
     sign: (message) => plain(signEd25519(null, message, key)),
     agree: (other) => {
-      const der = Buffer.concat([AGREEMENT_SPKI_PREFIX, agreementKeyOf(other)]);
-      const publicKey = createPublicKey({ key: der, format: 'der', type: 'spki' });
+      const publicKey = publicKeyOf(AGREEMENT_SPKI_PREFIX, agreementKeyOf(other));
       return plain(diffieHellman({ privateKey, publicKey }));
     },
   };
 }
+
+const publicKeyOf = (prefix: Buffer, bytes: Uint8Array): KeyObject =>
+  createPublicKey({ key: Buffer.concat([prefix, bytes]), format: 'der', type: 'spki' });
 
 function privateKeyOf(prefix: Buffer, secret: Uint8Array): KeyObject {
   const der = Buffer.concat([prefix, secret]);
@@ -85,10 +87,8 @@ function privateKeyOf(prefix: Buffer, secret: Uint8Array): KeyObject {
  * `createVerifier`.
  */
 export function keyObjectOf(publicKey: Uint8Array): KeyObject {
-  const refusal = checkPublicKey(publicKey);
-  if (refusal !== null) throw refusal;
-  const der = Buffer.concat([SPKI_PREFIX, publicKey]);
-  return createPublicKey({ key: der, format: 'der', type: 'spki' });
+  orThrow(checkPublicKey(publicKey));
+  return publicKeyOf(SPKI_PREFIX, publicKey);
 }
 
 function createVerifier(publicKey: Uint8Array): Verifier {

@@ -1,11 +1,8 @@
 /** Checks whether a secret file is readable by other users or has been replaced. */
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { isWindows } from './system.ts';
 
-interface Stats {
-  readonly mode: number;
-  readonly uid: number;
-}
+type Ownership = Pick<Stats, 'mode' | 'uid'>;
 
 function isOnReadOnlyMount(path: string): boolean {
   try {
@@ -23,7 +20,7 @@ function isOnReadOnlyMount(path: string): boolean {
  * secret or a systemd credential is. Such a file belongs to another user, or is mounted read-only,
  * and its group (or an ACL that looks like one) is how the provider grants access.
  */
-export function exposureOf(path: string, { mode, uid }: Stats = statSync(path)): string | null {
+export function exposureOf(path: string, { mode, uid }: Ownership = statSync(path)): string | null {
   if (isWindows() || (mode & 0o077) === 0) return null;
   const isMounted = isOnReadOnlyMount(path);
   const isProvided = isMounted || uid !== process.getuid?.();

@@ -33,13 +33,11 @@ const LINE_FEED = 0x0a;
  * names the text in a `TextError`.
  */
 export function decodeText(bytes: Uint8Array, source: string): string {
-  const marked = encodingOf(bytes, source);
-  const content = viewFrom(bytes, marked.markBytes);
-  if (marked.encoding === 'utf-8') requireUtf8(content, source, 1);
+  const { encoding, markBytes } = encodingOf(bytes, source);
+  const content = viewFrom(bytes, markBytes);
+  if (encoding === 'utf-8') requireUtf8(content, source, 1);
   const text =
-    marked.encoding === 'utf-8'
-      ? content.toString('utf8')
-      : wellFormed(fromUtf16(content, marked.encoding), source, 1);
+    encoding === 'utf-8' ? content.toString() : wellFormed(fromUtf16(content, encoding), source, 1);
   const nul = text.indexOf('\0');
   if (nul < 0) return withoutCopyArtifacts(text.replace(/\r\n?/g, '\n'));
   if (bytes.every((byte) => byte === 0)) {
@@ -209,12 +207,9 @@ function encodingOf(bytes: Uint8Array, source: string): Marked {
   if (foreign !== undefined) {
     throw new TextError(`${source} is not text but ${foreign}: save it as plain text in UTF-8.`);
   }
-  const [first, second, third] = bytes;
-  if (first === 0xef && second === 0xbb && third === 0xbf) {
-    return { encoding: 'utf-8', markBytes: 3 };
-  }
-  if (first === 0xff && second === 0xfe) return { encoding: 'utf-16le', markBytes: 2 };
-  if (first === 0xfe && second === 0xff) return { encoding: 'utf-16be', markBytes: 2 };
+  if (head.startsWith('\xef\xbb\xbf')) return { encoding: 'utf-8', markBytes: 3 };
+  if (head.startsWith('\xff\xfe')) return { encoding: 'utf-16le', markBytes: 2 };
+  if (head.startsWith('\xfe\xff')) return { encoding: 'utf-16be', markBytes: 2 };
   return { encoding: unmarkedUtf16(bytes) ?? 'utf-8', markBytes: 0 };
 }
 

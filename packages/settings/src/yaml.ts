@@ -78,9 +78,8 @@ export function parseYaml(
     Scalar: (_, node) => {
       const ambiguity = node.type === Scalar.PLAIN ? findAmbiguity(node) : null;
       if (ambiguity === null) return;
-      throw createError(
-        `${path}, line ${lineCounter.linePos(node.range?.[0] ?? 0).line}: ${ambiguity}`,
-      );
+      const { line } = lineCounter.linePos(node.range?.[0] ?? 0);
+      throw createError(`${path}, line ${line}: ${ambiguity}`);
     },
   });
   try {

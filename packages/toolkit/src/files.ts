@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { decodeText, readInput, shownPath, TextError } from '@cairn/platform';
+import { readInput, readTextFile, shownPath, TextError } from '@cairn/platform';
 import {
   errnoOf,
   makeDirectory,
@@ -40,9 +40,8 @@ export function readFileOrFail(path: string): Buffer {
 
 /** Reads a user-edited text file. Throws `FILE_UNREADABLE` if it cannot be read or decoded. */
 export function readTextOrFail(path: string): string {
-  const bytes = readFileOrFail(path);
   try {
-    return decodeText(bytes, path);
+    return readTextFile(path);
   } catch (error) {
     throw readError(path, error);
   }

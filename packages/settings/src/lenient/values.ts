@@ -22,13 +22,10 @@ export const isGrouped = (text: string): boolean => /^[1-9]\d{0,2}\.000$/.test(t
 function spellingsOf(text: string): unknown[] {
   const plain = trimmed(text.normalize('NFKC')).replace(/\.$/, '');
   const lower = plain.toLowerCase();
-  const typed = /^(true|yes|on)$/.test(lower)
-    ? [true]
-    : /^(false|no|off)$/.test(lower)
-      ? [false]
-      : /^-?\d+(\.\d+)?$/.test(plain) && !isGrouped(plain)
-        ? [Number(plain)]
-        : [];
+  const typed: unknown[] = [];
+  if (/^(true|yes|on)$/.test(lower)) typed.push(true);
+  if (/^(false|no|off)$/.test(lower)) typed.push(false);
+  if (/^-?\d+(\.\d+)?$/.test(plain) && !isGrouped(plain)) typed.push(Number(plain));
   return [plain, ...typed, lower, plain.toUpperCase()];
 }
 
