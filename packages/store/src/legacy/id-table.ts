@@ -30,13 +30,17 @@ function parseLegacyPage(channel: ChannelPlace, { key, value }: DiskRecord): Leg
   };
 }
 
+/** Returns up to `limit` pages, starting with the first whose greatest id is at least `id`. */
+function pagesFrom(disk: Disk, channel: ChannelPlace, id: string, limit: number): LegacyPage[] {
+  const { to } = tableRange(channel.slot, TABLES.legacyIndex);
+  const records = disk.range({ from: legacyIndexKey(channel.slot, id), to, limit });
+  return records.map((record) => parseLegacyPage(channel, record));
+}
+
 /** Returns the page that covers an id, which must not be greater than all ids in the table. */
 export function legacyPageOf(disk: Disk, channel: ChannelPlace, id: string): LegacyPage {
-  const { to } = tableRange(channel.slot, TABLES.legacyIndex);
-  const [record] = disk.range({ from: legacyIndexKey(channel.slot, id), to, limit: 1 });
-  if (record === undefined) throw damagedIndex(channel, 'missing');
-  const page = parseLegacyPage(channel, record);
-  if (page.lower >= id) throw damagedIndex(channel, 'missing');
+  const [page] = pagesFrom(disk, channel, id, 1);
+  if (page === undefined || page.lower >= id) throw damagedIndex(channel, 'missing');
   return page;
 }
 
@@ -49,10 +53,7 @@ export function legacyPagesAfter(
   id: string,
   limit: number,
 ): LegacyPage[] {
-  const { to } = tableRange(channel.slot, TABLES.legacyIndex);
-  const pages = disk
-    .range({ from: legacyIndexKey(channel.slot, `${id}\0`), to, limit })
-    .map((record) => parseLegacyPage(channel, record));
+  const pages = pagesFrom(disk, channel, `${id}\0`, limit);
   const isContiguous = pages.every(({ lower }, at) =>
     at === 0 ? lower <= id : lower === pages[at - 1]!.greatest,
   );
