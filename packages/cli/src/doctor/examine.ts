@@ -72,7 +72,7 @@ export async function* examine(
   const isUsable = files.length === 0 || configs.length > 0;
   const servers = isUsable ? await examineServers(input, configs, isLocal) : [];
   yield servers;
-  if (isLocal) yield examineOrganizationFiles(clusterDir);
+  if (config === undefined) yield examineOrganizationFiles(clusterDir);
   for (const { findings } of orderers) yield findings;
   if (!isUsable) return;
   const greetings = servers.filter(({ check }) => check === 'nats');

@@ -15,7 +15,7 @@ import {
   readOrganizationFiles,
   withClusterUser,
 } from '@cairn/cluster';
-import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
+import { CairnError, certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
 import { checkExpiry } from './nats.ts';
 
@@ -41,11 +41,16 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
 }
 
 /** Needs the administrator's login, because clients may not ask orderers what they have joined. */
-export async function examinePartners({ clusterDir, cluster }: Connection): Promise<Finding[]> {
-  if (cluster === null || organizationOf(clusterDir) === null) return [];
-  if (existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName)) === null)
-    return [];
-  return await withClusterUser(clusterDir, administratorName, askPartners);
+export async function examinePartners(connection: Connection): Promise<Finding[]> {
+  const { clusterDir, cluster } = connection;
+  if (organizationOf(clusterDir) === null) return [];
+  const login =
+    cluster && existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName));
+  if (login !== null) return await withClusterUser(clusterDir, administratorName, askPartners);
+  return await askPartners(connection).catch((error: unknown) => {
+    if (error instanceof CairnError && error.code === 'NOT_ALLOWED') return [];
+    throw error;
+  });
 }
 
 async function askPartners(connection: Connection): Promise<Finding[]> {

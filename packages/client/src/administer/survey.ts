@@ -82,11 +82,11 @@ export async function surveyCluster(
   const permitted = await permittedOf(ports, answers);
   // A login that is limited to some channels cannot tell whether other orderers are running.
   const expected = found.length === 0 && (await isDiscoveryDenied(ports)) ? [] : known.orderers;
-  const orderers = new Set([...expected, ...places.map(({ orderer }) => orderer)]);
-  const status = clusterStatus(servers, [...orderers], permitted);
+  const running = (permitted.length > 0 ? places : found).map(({ orderer }) => orderer);
+  const status = clusterStatus(servers, [...expected, ...running], permitted);
   if (permitted.length > 0) return status;
   // Without a channel to ask about, only discovery shows which orderers are running.
-  const isUp = (name: string) => found.some(({ orderer }) => orderer === name);
+  const isUp = (name: string) => running.includes(name);
   return { ...status, orderers: status.orderers.map((it) => ({ ...it, up: isUp(it.name) })) };
 }
 
