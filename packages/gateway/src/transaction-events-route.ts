@@ -87,9 +87,10 @@ function streamTransactions(context: RouteContext, request: RouteRequest): Promi
   );
 }
 
-/** Streams that are up to date receive a block together, so the latest events are enough. */
-const CACHED_EVENTS_MAX = 4;
+/** Streams that are up to date receive a block at nearly the same time, so few events are needed. */
+const CACHED_CHARACTERS_MAX = 1024 * 1024;
 const cachedEvents = new Map<string, Promise<string>>();
+let cachedCharacters = 0;
 
 async function* transactionEvents(
   first: IteratorResult<TransactionGroup>,
@@ -100,7 +101,10 @@ async function* transactionEvents(
     for (let step = first; step.done !== true; step = await groups.next()) {
       const group = step.value;
       const key = `${group.position.hash} ${group.transactions[0]?.certified} ${keyPrefix}`;
-      yield await getOrCreate(cachedEvents, key, () => encodeEvent(group), CACHED_EVENTS_MAX);
+      const event = await getOrCreate(cachedEvents, key, () => encodeEvent(group));
+      // Suspended generators refer to the group, which takes several times the memory of its event.
+      Object.assign(group.transactions, { length: 0 });
+      yield event;
     }
   } catch (error) {
     if (!(error instanceof CairnError) || error.retryable) throw error;
@@ -112,11 +116,21 @@ async function* transactionEvents(
 const SIGNATURES_PER_TURN = 64;
 
 async function encodeEvent(group: TransactionGroup): Promise<string> {
+  if (cachedCharacters > CACHED_CHARACTERS_MAX) {
+    cachedEvents.clear();
+    cachedCharacters = 0;
+  }
   let verified = 0;
   for (const { authorVerified } of group.transactions) {
     if (authorVerified !== undefined && ++verified % SIGNATURES_PER_TURN === 0)
       await setImmediate();
   }
   const { number, hash } = group.position;
-  return eventText('transactions', { status: 200, ...jsonOfGroup(group) }, `${number}:${hash}`);
+  const event = eventText(
+    'transactions',
+    { status: 200, ...jsonOfGroup(group) },
+    `${number}:${hash}`,
+  );
+  cachedCharacters += event.length;
+  return event;
 }

@@ -173,12 +173,7 @@ export class Delivery {
 
   #advance(number: number): void {
     this.#asked = number;
-    while (
-      this.#retainedBytes > RETAINED_BYTES_MAX &&
-      (this.#messages[1]?.number ?? this.next) <= number
-    ) {
-      this.#dropOldest();
-    }
+    this.#trim();
     const processed = this.#unacknowledged.filter(({ next }) => next <= number);
     const bytes = processed.reduce((sum, { message }) => sum + message.payload.length, 0);
     const isEnough =
@@ -191,6 +186,12 @@ export class Delivery {
         this.#acknowledge();
       });
     }
+  }
+
+  /** Never drops a message that the fastest consumer still needs. */
+  #trim(): void {
+    const isProcessed = () => (this.#messages[1]?.number ?? this.next) <= this.#asked;
+    while (this.#retainedBytes > RETAINED_BYTES_MAX && isProcessed()) this.#dropOldest();
   }
 
   #dropOldest(): void {
@@ -242,6 +243,7 @@ export class Delivery {
     this.#messages.push({ kind: 'blocks', number, blocks, memoryBytes, isShared: false });
     this.#retainedBytes += memoryBytes;
     this.next += blocks.length;
+    this.#trim();
   }
 
   #wakeConsumers(): void {
