@@ -86,20 +86,6 @@ export const eventsResponse = (events: string): Response => respond(events, even
 
 const endOfEvents = { done: true, value: undefined } as const;
 
-/** The position at which a client resumes after an interruption, from `Last-Event-ID`. */
-export interface EventPosition {
-  readonly number: number;
-  /** The ledger that the block number refers to, or null for the current ledger of that name. */
-  readonly channelId: string | null;
-}
-
-/** Parses an event id. Returns null if the text is not a valid event id. */
-export function parseEventId(text: string): EventPosition | null {
-  const [, number, channelId = null] = /^(\d{1,16})(?:@([0-9a-f]{64}))?$/.exec(text) ?? [];
-  const isNumber = number !== undefined && Number.isSafeInteger(Number(number));
-  return isNumber ? { number: Number(number), channelId } : null;
-}
-
 /** Serializes `data` itself, because a line break in caller-supplied text would end the event. */
 export function eventText(name: string, data: object, id?: string): string {
   const idLine = id === undefined ? '' : `id: ${id}\n`;

@@ -21,10 +21,12 @@ export interface HttpUsersEvents {
   readonly keysUnavailable: (issuer: string, reason: string) => void;
 }
 
-interface Files {
-  readonly users: WatchedFile<typeof httpUsersSchema>;
-  readonly access: WatchedFile<typeof httpAccessSchema>;
-}
+const watchFiles = (path: string) => ({
+  users: new WatchedFile(path, httpUsersSchema),
+  access: new WatchedFile(accessFileBeside(path), httpAccessSchema),
+});
+
+type Files = ReturnType<typeof watchFiles>;
 
 const anonymous: Identity = { principal: null, access: fullAccess, expiresAtMs: null };
 
@@ -42,13 +44,7 @@ export class HttpUsers {
   #hasIssuers = false;
 
   constructor(path: string | null, events: HttpUsersEvents) {
-    this.#files =
-      path === null
-        ? null
-        : {
-            users: new WatchedFile(path, httpUsersSchema),
-            access: new WatchedFile(accessFileBeside(path), httpAccessSchema),
-          };
+    this.#files = path === null ? null : watchFiles(path);
     this.#events = events;
     this.#issuers = new Issuers(events.keysUnavailable);
     this.refresh();

@@ -2,7 +2,7 @@
  * The public keys of one identity provider. The last keys stay in use during an outage, and callers
  * cannot make the gateway flood the provider. `createRemoteJWKSet` of jose guarantees neither.
  */
-import { readTextFile } from '@cairn/platform';
+import { readAtMost, readTextFile } from '@cairn/platform';
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose';
 
@@ -84,14 +84,9 @@ async function download(uri: string): Promise<string> {
     await body?.cancel();
     throw new Error(`the provider returned status ${status}`);
   }
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > KEY_SET_BYTES_MAX) throw new Error('the response is larger than 1 MiB');
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
+  const bytes = body === null ? '' : await readAtMost(body, KEY_SET_BYTES_MAX);
+  if (bytes === null) throw new Error('the response is larger than 1 MiB');
+  return bytes.toString();
 }
 
 async function parseKeySet(text: string): Promise<JWTVerifyGetKey> {

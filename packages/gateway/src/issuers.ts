@@ -116,11 +116,8 @@ async function verifyToken(
     }
     const access = grantedAccess(grants, payload);
     const expiresAtMs = Math.min(Math.floor(exp * 1_000), TIME_MAX_MS);
-    return {
-      identity: { principal: { issuer, subject }, access, expiresAtMs },
-      keys,
-      verifiedWith,
-    };
+    const identity = { principal: { issuer, subject }, access, expiresAtMs };
+    return { identity, keys, verifiedWith };
   };
   try {
     if (keys.current === null) await keys.refreshOnDemand();

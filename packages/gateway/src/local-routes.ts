@@ -4,10 +4,11 @@ import { json } from '@cairn/http';
 import { isName } from '@cairn/ledger';
 import { cairnError, contentTypes } from '@cairn/transport';
 import { z } from 'zod';
-import { channelParameter, parameter } from './parameters.ts';
+import { channelParameter, malformed, parameter } from './parameters.ts';
 import type { Route, RouteRequest } from './route.ts';
+import { reply } from './schemas.ts';
 
-export const processActions = ['start', 'stop', 'kill', 'pause', 'resume'] as const;
+const processActions = ['start', 'stop', 'kill', 'pause', 'resume'] as const;
 export type ProcessAction = (typeof processActions)[number];
 
 export interface LocalOrdererProcess {
@@ -32,23 +33,20 @@ export interface LocalControls {
 }
 
 const PER_SECOND_MAX = 5_000;
+const rateSchema = z.int().min(0).max(PER_SECOND_MAX);
 
-const stateSchema = z.strictObject({
-  status: z.literal(200),
+const stateSchema = reply({
   orderers: z.array(
     z.strictObject({ name: z.string(), state: z.enum(['running', 'paused', 'stopped']) }),
   ),
   load: z.strictObject({ channel: z.string(), perSecond: z.int().min(1) }).nullable(),
 });
 
-const answered = {
-  answer: 'The orderer processes and the current generated load.',
-  content: { [contentTypes.json]: stateSchema },
-};
-
 const keyHeader = 'Cairn-Controls';
 const keyText = 'The key from keys/console.key in the cluster directory.';
 const keyParameter = parameter('header', keyHeader, keyText, z.string());
+
+const notAllowed = (message: string) => cairnError('NOT_ALLOWED', { message });
 
 /**
  * Throws unless the caller may control orderers. Stopping an orderer affects all its channels, so a
@@ -57,28 +55,25 @@ const keyParameter = parameter('header', keyHeader, keyText, z.string());
  */
 function requireKey(key: string, { identity: { access }, header }: RouteRequest): void {
   if (!access.maySubmit || access.channels !== null) {
-    throw cairnError('NOT_ALLOWED', {
-      message: 'This user is not allowed to control the cluster.',
-    });
+    throw notAllowed('This user is not allowed to control the cluster.');
   }
   const digest = (text: string) => createHash('sha256').update(text).digest();
   // An empty key would match a request without the header.
   if (key !== '' && timingSafeEqual(digest(header(keyHeader) ?? ''), digest(key))) return;
-  const message =
-    'To stop and start orderers from the console, open the URL that "cairn up" prints.';
-  throw cairnError('NOT_ALLOWED', { message });
+  throw notAllowed(
+    'To stop and start orderers from the console, open the URL that "cairn up" prints.',
+  );
 }
 
 export function localRoutes(controls: LocalControls): readonly Route[] {
   const state = (): Response =>
     json(200, { status: 200, orderers: controls.orderers(), load: controls.load });
-  const routes: readonly Route[] = [
+  const routes: readonly Omit<Route, 'answer' | 'content'>[] = [
     {
       method: 'GET',
       path: '/v1/local',
       operationId: 'getLocalCluster',
       summary: 'List the processes of the local cluster.',
-      ...answered,
       refusals: [],
       handle: async () => state(),
     },
@@ -91,7 +86,6 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
         parameter('path', 'orderer', 'The name of the orderer.', z.string()),
         parameter('path', 'action', 'The action to perform.', z.enum(processActions)),
       ],
-      ...answered,
       refusals: [404, 500],
       handle: async (_, request) => {
         const action = processActions.find((each) => each === request.path('action'));
@@ -110,22 +104,14 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
       summary: 'Submit transactions to a channel at a steady rate.',
       parameters: [
         { ...channelParameter, in: 'query' },
-        parameter(
-          'query',
-          'perSecond',
-          'Transactions per second. 0 stops the load.',
-          z.int().min(0).max(PER_SECOND_MAX),
-        ),
+        parameter('query', 'perSecond', 'Transactions per second. 0 stops the load.', rateSchema),
       ],
-      ...answered,
       refusals: [400],
       handle: async (_, request) => {
         const channel = request.query('channel') ?? '';
         const perSecond = Number(request.query('perSecond'));
-        const isCount = Number.isInteger(perSecond) && perSecond >= 0;
-        if (!isName(channel) || !isCount || perSecond > PER_SECOND_MAX) {
-          const message = `Specify a channel, and a perSecond value from 0 to ${PER_SECOND_MAX}.`;
-          throw cairnError('MALFORMED_REQUEST', { message });
+        if (!isName(channel) || !rateSchema.safeParse(perSecond).success) {
+          throw malformed(`Specify a channel, and a perSecond value from 0 to ${PER_SECOND_MAX}.`);
         }
         controls.setLoad(perSecond === 0 ? null : { channel, perSecond });
         return state();
@@ -134,6 +120,8 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
   ];
   return routes.map((route) => ({
     ...route,
+    answer: 'The orderer processes and the current generated load.',
+    content: { [contentTypes.json]: stateSchema },
     parameters: [...(route.parameters ?? []), keyParameter],
     refusals: [403, ...route.refusals],
     async handle(context, request) {

@@ -36,13 +36,7 @@ export function openapiOf(routes: readonly Route[], version: string): Json {
 }
 
 function operationOf(route: Route): Json {
-  const {
-    operationId,
-    summary,
-    parameters = [],
-    body,
-    bodyContent = { [contentTypes.bytes]: null },
-  } = route;
+  const { operationId, summary, parameters = [], body, bodyContent = {} } = route;
   return {
     operationId,
     summary,

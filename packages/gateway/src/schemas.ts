@@ -119,14 +119,11 @@ const transactionSchema = named(
   }),
 );
 
-export const headerSchema = named('BlockHeader', z.strictObject(headerFields));
+const headerSchema = named('BlockHeader', z.strictObject(headerFields));
 
-export const blockSchema = named(
+const blockSchema = named(
   'Block',
-  z.strictObject({
-    ...headerFields,
-    transactions: z.array(transactionSchema),
-  }),
+  headerSchema.extend({ transactions: z.array(transactionSchema) }),
 );
 
 export const blockReplySchema = named('BlockReply', reply({ block: blockSchema }));
@@ -186,19 +183,11 @@ export const transactionReplySchema = named(
   }),
 );
 
-export const channelsSchema = named(
-  'ChannelList',
-  reply({
-    channels: z.array(
-      z.strictObject({
-        ...identity,
-        height: count,
-        leader: z.string().nullable(),
-        term: count,
-      }),
-    ),
-  }),
-);
+const leadership = { leader: z.string().nullable(), term: count };
+
+const listedSchema = z.strictObject({ ...identity, height: count, ...leadership });
+
+export const channelsSchema = named('ChannelList', reply({ channels: z.array(listedSchema) }));
 
 const memberStatusSchema = named(
   'MemberStatus',
@@ -223,11 +212,7 @@ const ordererStatusSchema = named(
     site: z.string().optional(),
     natsServer: z.string().optional(),
     disk: z
-      .strictObject({
-        roomBytes: count,
-        bytesPerDay: count.nullable(),
-        daysLeft: count.nullable(),
-      })
+      .strictObject({ roomBytes: count, bytesPerDay: count.nullable(), daysLeft: count.nullable() })
       .nullable(),
   }),
 );
@@ -241,8 +226,7 @@ export const clusterSchema = named(
       z.strictObject({
         channel: z.string(),
         channelId: hash.nullable(),
-        leader: z.string().nullable(),
-        term: count,
+        ...leadership,
         height: count,
         certifiedHeight: count.optional(),
         archivedHeight: count.optional(),

@@ -5,24 +5,18 @@ import { throttled } from '@cairn/http';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { blockEvent, blockEvents } from './block-events.ts';
-import type { ChannelSelector } from './channels.ts';
-import {
-  type EventPosition,
-  eventStreamResponse,
-  eventsResponse,
-  parseEventId,
-} from './event-stream.ts';
+import { eventStreamResponse, eventsResponse } from './event-stream.ts';
 import { badHeader, channelParameters, malformed, parameter, parseChannel } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
+
+/** A block number. The id of an `ended` event also has the id of the ledger. */
+const EVENT_ID = /^(\d{1,16})(?:@([0-9a-f]{64}))?$/;
 
 const lastEventIdHeader = parameter(
   'header',
   'Last-Event-ID',
   'The id of the last event received, which is a block number. The stream resumes after that block without gaps. If the block does not exist, the response is 404.',
-  z
-    .string()
-    .regex(/^\d{1,16}(@[0-9a-f]{64})?$/)
-    .optional(),
+  z.string().regex(EVENT_ID).optional(),
 );
 
 /** EventSource polyfills that cannot set headers resume a stream with this query parameter. */
@@ -56,8 +50,7 @@ export const streamRoutes: readonly Route[] = [
       'One `block` event per block, with the block number as its id and the block JSON as its data. A new stream starts with the id of the newest block, without an event, and requires a leader. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
-    handle: (context, request) =>
-      stream(context, request, confirmedHeight, (_, blocks) => blocks[Symbol.asyncIterator]()),
+    handle: (context, request) => stream(context, request, false),
   },
   {
     method: 'GET',
@@ -72,26 +65,9 @@ export const streamRoutes: readonly Route[] = [
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
     handle: (context, request) =>
-      isOnce(request)
-        ? recentEvents(context, request)
-        : stream(context, request, knownHeight, ({ name }, blocks, signal) =>
-            context.liveStates.mergeWithBlocks(name, blocks, signal),
-          ),
+      isOnce(request) ? recentEvents(context, request) : stream(context, request, true),
   },
 ];
-
-type EventsOf = (
-  channel: ChannelClient,
-  blocks: AsyncIterable<string>,
-  signal: AbortSignal,
-) => AsyncIterator<string>;
-
-type HeightOf = (channel: ChannelClient, request: RouteRequest) => Promise<number>;
-
-const confirmedHeight: HeightOf = (channel, { reading }) => channel.height(reading);
-
-/** Elections are watched when there is no leader. A stale height repeats blocks, but skips none. */
-const knownHeight: HeightOf = async (channel, { reading }) => (await channel.info(reading)).height;
 
 /**
  * Opens an event stream that counts toward the caller's quota, and that ends when the caller loses
@@ -120,27 +96,26 @@ export async function admitStream(
   }
 }
 
-function stream(
-  context: RouteContext,
-  request: RouteRequest,
-  heightOf: HeightOf,
-  eventsOf: EventsOf,
-): Promise<Response> {
+/** `isLive` adds the events of elections and of the next block. */
+function stream(context: RouteContext, request: RouteRequest, isLive: boolean): Promise<Response> {
   const { seen, selector } = parseResumePoint(request);
   return admitStream(context, request, async (signal, end) => {
     const { reading } = request;
     const { channel, ...start } = await context.channels.use(selector, async (channel) => {
       if (seen === null) {
-        const height = await heightOf(channel, request);
+        // Elections are watched when there is no leader. A stale height repeats blocks, but skips none.
+        const height = isLive
+          ? (await channel.info(reading)).height
+          : await channel.height(reading);
         return { channel, last: height - 1, height };
       }
       // EventSource stops reconnecting after an error status, so resume even without a leader.
       const { leader, height } = await channel.info(reading);
-      if (leader !== null && seen.number >= height)
-        await channel.requireBlock(seen.number, reading);
-      return { channel, last: seen.number, height };
+      if (leader !== null && seen >= height) await channel.requireBlock(seen, reading);
+      return { channel, last: seen, height };
     });
-    const events = eventsOf(channel, blockEvents(channel, start, signal), signal);
+    let events = blockEvents(channel, start, signal);
+    if (isLive) events = context.liveStates.mergeWithBlocks(channel.name, events, signal);
     return eventStreamResponse(events, seen === null ? start.last : null, end);
   });
 }
@@ -151,10 +126,8 @@ function isOnce(request: RouteRequest): boolean {
   throw malformed('The query parameter once must be true.');
 }
 
-async function recentEvents(
-  { channels, liveStates }: RouteContext,
-  request: RouteRequest,
-): Promise<Response> {
+async function recentEvents(context: RouteContext, request: RouteRequest): Promise<Response> {
+  const { channels, liveStates } = context;
   const { seen, selector } = parseResumePoint(request);
   const blocks = await channels.use(selector, (channel) => recentBlocks(channel, seen, request));
   return eventsResponse(blocks.join('') + (await liveStates.recentEvents(selector.name)));
@@ -163,7 +136,7 @@ async function recentEvents(
 /** Returns no blocks if no orderer responds. The caller can tell from the orderer states. */
 async function recentBlocks(
   channel: ChannelClient,
-  seen: EventPosition | null,
+  seen: number | null,
   request: RouteRequest,
 ): Promise<readonly string[]> {
   const late = AbortSignal.timeout(RECENT_TIMEOUT_MS);
@@ -176,7 +149,7 @@ async function recentBlocks(
   try {
     request.signal.throwIfAborted();
     const { height } = await channel.info({ timeoutMs: RECENT_TIMEOUT_MS, signal });
-    const first = Math.max((seen?.number ?? height - 1) + 1, height - RECENT_BLOCKS_MAX);
+    const first = Math.max((seen ?? height - 1) + 1, height - RECENT_BLOCKS_MAX);
     if (first >= height) return blocks;
     for await (const block of channel.followHeaders({ from: first, signal })) {
       blocks.push(blockEvent(block));
@@ -191,21 +164,17 @@ async function recentBlocks(
   return blocks;
 }
 
-function parseResumePoint(request: RouteRequest): {
-  seen: EventPosition | null;
-  selector: ChannelSelector;
-} {
-  const seen = parseLastEventId(request);
+function parseResumePoint(request: RouteRequest) {
+  const text = request.header('Last-Event-ID') ?? request.query('lastEventId') ?? '';
+  const [, digits, channelOfId] = EVENT_ID.exec(text) ?? [];
+  /** The number of the last block that the client has received. */
+  const seen = text === '' ? null : Number(digits);
+  if (seen !== null && !Number.isSafeInteger(seen)) {
+    throw badHeader('Last-Event-ID must be a block number.');
+  }
   const { name, channelId } = parseChannel(request);
-  const resumed = seen?.channelId ?? channelId;
+  const resumed = channelOfId ?? channelId;
   if (resumed === (channelId ?? resumed)) return { seen, selector: { name, channelId: resumed } };
   const message = `Last-Event-ID belongs to the ledger ${resumed}, but the request is for ${channelId}. Start again without Last-Event-ID.`;
   throw cairnError('CHANNEL_MISMATCH', { channel: name, message });
-}
-
-function parseLastEventId(request: RouteRequest): EventPosition | null {
-  const text = request.header('Last-Event-ID') ?? request.query('lastEventId') ?? '';
-  const place = text === '' ? null : parseEventId(text);
-  if (text === '' || place !== null) return place;
-  throw badHeader('Last-Event-ID must be a block number.');
 }
