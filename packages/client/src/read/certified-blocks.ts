@@ -79,6 +79,7 @@ export class CertifiedBlocks {
   readonly #tree: TreeSource;
   /** Each light client follows one history, so it needs its own tile cache. */
   readonly #tiles = new WeakMap<LightClient, VerifiedTiles>();
+  readonly #streamChecks = new Map<string, Promise<CertifiedRange | null>>();
   #light: Promise<LightClient> | null = null;
   #genesis: Promise<Uint8Array> | null = null;
   #following: Promise<Recovery> | null = null;
@@ -252,6 +253,16 @@ export class CertifiedBlocks {
         `it has the hash ${toHex(hash)}. Do not use it; compare the members with \`cairn verify\`.`;
       throw cairnError('VERIFICATION_FAILED', { channel, message });
     }, TREE_RETRIES);
+  }
+
+  /** Like `requireHash`, but streams that check the same hash concurrently share the requests. */
+  requireStreamedHash(number: number, hash: Hash): Promise<CertifiedRange | null> {
+    const key = `${number} ${toHex(hash)}`;
+    const checks = this.#streamChecks;
+    const check =
+      checks.get(key) ?? this.requireHash(number, hash).finally(() => checks.delete(key));
+    checks.set(key, check);
+    return check;
   }
 
   /**

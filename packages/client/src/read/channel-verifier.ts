@@ -26,6 +26,7 @@ import {
   type Crypto,
   equalBytes,
   type Hash,
+  sameConfig,
   TILE_WIDTH,
 } from '@cairn/ledger';
 import type { BlockOptions, ReadOptions } from '../options.ts';
@@ -59,6 +60,11 @@ export class ChannelVerifier {
   readonly certified: CertifiedBlocks;
   readonly signatures: BlockVerifier;
   readonly #options: ChannelVerifierOptions;
+  /** How the blocks that several streams share were last verified. */
+  readonly #steps = new WeakMap<
+    Block,
+    { before: ChainState; after: ChainState; isLazy: boolean }
+  >();
 
   constructor(options: ChannelVerifierOptions) {
     this.#options = options;
@@ -141,11 +147,11 @@ export class ChannelVerifier {
    */
   createStreamVerifier(
     onUnlinked: (before: ChainState) => Promise<void>,
-  ): (block: Block) => Promise<Verification> {
+  ): (block: Block, isShared: boolean) => Promise<Verification> {
     const { signatures } = this;
     const tree = new CertifiedStream(this.#options.crypto, this.certified);
     let state: ChainState | null = null;
-    return async (block) => {
+    return async (block, isShared) => {
       if (!this.#options.verify) {
         signatures.checkRoot(block);
         return { after: null, certified: false };
@@ -155,17 +161,28 @@ export class ChannelVerifier {
         await onUnlinked(before);
       }
       if (before !== null && block.header.kind === 'data' && tree.isInCurrentRange(block)) {
-        state = signatures.advanceCertified(before, block);
+        state = this.#advance(before, block, true, isShared);
         const checkSignature = () => signatures.checkSignature(before, block);
         return { after: state, certified: true, checkSignature };
       }
       const after =
-        before === null ? await signatures.verify(block) : signatures.advance(before, block);
+        before === null
+          ? await signatures.verify(block)
+          : this.#advance(before, block, false, isShared);
       const certified = await tree.check(block);
       // Advance only now, because the block is verified again if a request for a tile has failed.
       state = after;
       return { after, certified };
     };
+  }
+
+  /** Reuses another stream's result only if that stream checked as much, from an equal state. */
+  #advance(before: ChainState, block: Block, isLazy: boolean, isShared: boolean): ChainState {
+    const known = this.#steps.get(block);
+    if (known && (isLazy || !known.isLazy) && isSameState(known.before, before)) return known.after;
+    const after = this.signatures[isLazy ? 'advanceCertified' : 'advance'](before, block);
+    if (isShared) this.#steps.set(block, { before, after, isLazy });
+    return after;
   }
 
   async #isCertified(
@@ -179,6 +196,14 @@ export class ChannelVerifier {
     return true;
   }
 }
+
+/** The hash determines everything but the configuration, which a stream's first block only claims. */
+const isSameState = (one: ChainState, other: ChainState): boolean =>
+  one === other ||
+  (equalBytes(one.hash, other.hash) &&
+    equalBytes(one.config.settledBy, other.config.settledBy) &&
+    one.config.number === other.config.number &&
+    sameConfig(one.config.config, other.config.config));
 
 /**
  * The maximum number of block hashes that are kept until a checkpoint covers them. This is enough
@@ -220,7 +245,7 @@ class CertifiedStream {
       return false;
     }
     if (!this.isInCurrentRange(block)) {
-      this.#range = await this.#blocks.requireHash(number, block.hash);
+      this.#range = await this.#blocks.requireStreamedHash(number, block.hash);
     }
     // This certified block is hash-linked to all earlier blocks, so the pending blocks need no
     // separate check.
@@ -241,7 +266,7 @@ class CertifiedStream {
     const newest = height - 1;
     const known = hashes[newest - first];
     if (height === this.#checkedHeight || newest < first || known === undefined) return;
-    await this.#blocks.height.waitBriefly(this.#blocks.requireHash(newest, known));
+    await this.#blocks.height.waitBriefly(this.#blocks.requireStreamedHash(newest, known));
     this.#checkedHeight = height;
     this.#pending = { first: height, hashes: hashes.slice(height - first) };
   }

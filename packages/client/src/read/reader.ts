@@ -450,7 +450,7 @@ export class ChannelReader {
     return async (bytes, number, isShared) => {
       const block = this.#sharedBlocks.get(bytes) ?? this.#verifier.signatures.read(bytes, number);
       if (isShared) this.#sharedBlocks.set(bytes, block);
-      const verification = await verify(block);
+      const verification = await verify(block, isShared);
       return this.#toVerifiedBlock(isShared ? copyOf(block) : block, verification);
     };
   }

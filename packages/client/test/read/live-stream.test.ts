@@ -1,10 +1,14 @@
 /** Consumers that share a stream must see what they would see on streams of their own. */
+
+import { utf8Decode } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
+import { subjectsOf } from '@cairn/transport';
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type ChannelClient, createClient, type FollowOptions } from '../../src/index.ts';
 import { RETAINED_BYTES_MAX } from '../../src/read/delivery.ts';
+import { BlockVerifier } from '../../src/read/verifier.ts';
 import { CHANNEL, sampleChannel, signerOf } from '../support/sample-channel.ts';
 import { type DeliverScript, type Fate, serveDeliver } from '../support/scripted-deliver.ts';
 import {
@@ -141,6 +145,49 @@ describe('the consumers of one channel', () => {
     expect(log.starts).toEqual([1]);
     await world.time.pass(5_000);
     expect(log.open()).toBe(0);
+  });
+
+  test('verify each block once, and request each tile once', async () => {
+    const model = new ModelChannel(firstVoters, CHANNEL);
+    model.grow(9);
+    const world = stage();
+    const shown = { blocks: model.blocks.slice(0, 5), channelId: model.channelId };
+    const script = { channel: model, certified: 4 };
+    serveInfo(world, shown);
+    serve(world, script);
+    const log = serveDeliver(world, shown);
+    const consumers = range(0, 5).map(() =>
+      consume(world, world.client.channel(CHANNEL), { from: 4 }),
+    );
+    await world.time.pass(1_500);
+    const advance = vi.spyOn(BlockVerifier.prototype, 'advance');
+    onTestFinished(() => advance.mockRestore());
+    const tiles: string[] = [];
+    world.ordererBus.subscribe(subjectsOf().fetch(CHANNEL), ({ payload }) => {
+      if (utf8Decode(payload)!.startsWith('tile')) tiles.push(utf8Decode(payload)!);
+    });
+    script.certified = 5;
+    shown.blocks.push(...model.blocks.slice(5, 8));
+    log.announce();
+    await world.time.pass(10);
+    for (const { numbers } of consumers) expect(numbers).toEqual([4, 5, 6, 7]);
+    expect([advance.mock.calls.length, tiles.length]).toEqual([3, 1]);
+  });
+
+  test('reject a block under an outdated configuration, even if a newer consumer accepts it', async () => {
+    const { world, sample, log, grow, channel } = liveChannel();
+    const { header, hash } = sample.addConfig(123);
+    // Later blocks repeat this block's claim that the genesis configuration is in force.
+    const outdated = { ...header, configNumber: sample.blocks[0]!.header.number };
+    const config = sample.blocks.splice(1, 1, { ...sample.blocks[1]!, header: outdated, hash })[0]!;
+    await grow(2);
+    sample.blocks[1] = config;
+    const newer = consume(world, channel, { from: 2 });
+    const older = consume(world, channel, { from: 1 });
+    log.announce();
+    await world.time.pass(1_000);
+    expect(newer).toMatchObject({ numbers: [2, 3], end: null });
+    expect(older).toMatchObject({ numbers: [1], end: 'VERIFICATION_FAILED' });
   });
 
   test('move to the live stream after catching up, and a range is read from its buffer', async () => {
