@@ -146,7 +146,9 @@ export class UpdateBatch {
         }
         decided.push({ call, items });
       } catch (error) {
-        this.#answerFromLedger([call], error);
+        // A failure must not rest on versions that may never be committed, so it waits its turn.
+        const isFinal = call.keys.every((key) => newest.get(key) === this.#newest.get(key));
+        if (isFinal) this.#answerFromLedger([call], error);
       }
     }
     return decided;

@@ -165,6 +165,21 @@ describe('decisions', () => {
     await expect(fail('new')).rejects.toBe(thrown);
   });
 
+  test('an error that rests on an uncommitted version is not reported', async () => {
+    await addElsewhere('old');
+    const atMostTwo: Decide = (newest) => {
+      if (newest[0]!.version >= 2) throw new Error('full');
+      return increment(newest);
+    };
+    const ids = ['old', 'second', 'third'];
+    const calls = ids.map((id) => channel.update({ id, keys: ['hot'] }, atMostTwo));
+    expect(await Promise.allSettled(calls)).toMatchObject([
+      { value: { duplicate: true } },
+      { value: { duplicate: false } },
+      { reason: { message: 'full' } },
+    ]);
+  });
+
   test('invalid arguments are rejected before anything is sent', async () => {
     const authorship = { author: new Uint8Array(32), signature: new Uint8Array(64) };
     for (const [options, message] of [
