@@ -31,42 +31,33 @@ export async function connectTarget(
   target: Omit<Target, 'cluster'>,
   options: ConnectTargetOptions,
 ): Promise<Bus> {
-  const { inboxPrefix } = target;
+  const { servers, credentials, tls } = target;
+  const { name, signal, connectTimeoutMs = 0 } = options;
+  const connectWith = (inboxPrefix: string | undefined) =>
+    connectNatsBus({
+      servers,
+      credentials,
+      name,
+      connectTimeoutMs,
+      requiresInbox: true,
+      mayRoam: true,
+      ...(signal !== undefined && { signal }),
+      ...(inboxPrefix !== undefined && { inboxPrefix }),
+      ...(tls !== undefined && { tls }),
+    });
   try {
-    return await connectOnce(target, options, inboxPrefix);
+    return await connectWith(target.inboxPrefix);
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    if (error.code === 'NOT_ALLOWED' && inboxPrefix === undefined) {
-      const bus = await connectOnce(target, options, inboxPrefixOf(CLIENT_USER)).catch(() => null);
+    if (error.code === 'NOT_ALLOWED' && target.inboxPrefix === undefined) {
+      const bus = await connectWith(inboxPrefixOf(CLIENT_USER)).catch(() => null);
       if (bus !== null) return bus;
     }
     throw withContext(error, target, options.optionNames);
   }
 }
 
-function connectOnce(
-  { servers, credentials, tls }: Omit<Target, 'cluster'>,
-  { name, signal, connectTimeoutMs = 0 }: ConnectTargetOptions,
-  inboxPrefix: string | undefined,
-): Promise<Bus> {
-  return connectNatsBus({
-    servers,
-    credentials,
-    name,
-    connectTimeoutMs,
-    requiresInbox: true,
-    mayRoam: true,
-    ...(signal !== undefined && { signal }),
-    ...(inboxPrefix !== undefined && { inboxPrefix }),
-    ...(tls !== undefined && { tls }),
-  });
-}
-
-function withContext(
-  error: CairnError,
-  target: Omit<Target, 'cluster'>,
-  names: OptionNames,
-): CairnError {
+function withContext(error: CairnError, target: Omit<Target, 'cluster'>, names: OptionNames) {
   const { credentials, tls, addressFrom, loginFrom } = target;
   const sentences = [error.message];
   const hasLogin = credentials.kind !== 'none' || tls !== undefined;
@@ -112,14 +103,10 @@ export async function permittedUser(
   return (await isPermitted(bus, subjectsOf(prefix).info(NO_CHANNEL))) ? null : user;
 }
 
-function isPermitted(bus: Bus, subject: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    bus.request(subject, new Uint8Array(0), { timeoutMs: TIMEOUT_MS }, (outcome) =>
-      resolve(!isForbidden(outcome)),
-    );
+async function isPermitted(bus: Bus, subject: string): Promise<boolean> {
+  const outcome = await new Promise<RequestOutcome>((resolve) => {
+    bus.request(subject, new Uint8Array(0), { timeoutMs: TIMEOUT_MS }, resolve);
     bus.flush();
   });
+  return outcome.kind !== 'reply' || refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
 }
-
-const isForbidden = (outcome: RequestOutcome): boolean =>
-  outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED';

@@ -8,7 +8,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { isName } from '@cairn/ledger';
 import { readTextFile, variableIn } from '@cairn/platform';
 import { parseEditedJson } from '@cairn/platform/edited-json';
-import { cairnError } from '@cairn/transport';
+import { invalid } from './login.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -60,7 +60,7 @@ export function authorFileOf(author: string, environment: Environment): string {
   const path = join(localClusterDirectory(environment), 'keys', `${author}.signing.nk`);
   if (existsSync(path)) return path;
   const message = `There is no file ${author}, and no user with that name has a signing seed in ${dirname(path)}. Create one with "cairn user add ${author}".`;
-  throw cairnError('CREDENTIALS_INVALID', { message });
+  throw invalid(message);
 }
 
 /** Returns null if there is no cluster. Throws `CREDENTIALS_INVALID` if it cannot be trusted. */
@@ -69,9 +69,7 @@ export function readLocalCluster(path: string): LocalCluster | null {
   const file = join(folder, CLUSTER_FILE);
   if (!existsSync(file)) return null;
   const foreign = foreignOwnerOf(folder);
-  if (foreign !== null) {
-    throw cairnError('CREDENTIALS_INVALID', { message: `${foreign} with CAIRN_DIR.` });
-  }
+  if (foreign !== null) throw invalid(`${foreign} with CAIRN_DIR.`);
   let fault = 'lacks the address of NATS or the login';
   try {
     const { nats, creds } = parseEditedJson(readTextFile(file)) as Record<string, unknown>;
@@ -82,5 +80,5 @@ export function readLocalCluster(path: string): LocalCluster | null {
     fault = error instanceof SyntaxError ? error.message : 'cannot be read';
   }
   const message = `${file} ${fault}. Correct it, or remove it and run "cairn init" to create it again.`;
-  throw cairnError('CREDENTIALS_INVALID', { message });
+  throw invalid(message);
 }

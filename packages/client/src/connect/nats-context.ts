@@ -33,16 +33,11 @@ export interface NatsContext {
   readonly tls: NatsTls | undefined;
 }
 
-function contextPath(name: string, environment: Environment): string {
-  const { HOME = homedir(), XDG_CONFIG_HOME = join(HOME, '.config') } = environment;
-  return join(XDG_CONFIG_HOME, 'nats', 'context', `${name}.json`);
-}
-
 /** Reads a context. This function and the context's methods throw `CREDENTIALS_INVALID`. */
 export function readNatsContext(name: string, environment: Environment): NatsContext {
-  const path = contextPath(name, environment);
+  const { HOME = homedir(), XDG_CONFIG_HOME = join(HOME, '.config') } = environment;
+  const path = join(XDG_CONFIG_HOME, 'nats', 'context', `${name}.json`);
   const text = readLoginFile(path);
-  const { HOME = homedir() } = environment;
   try {
     const content = Object(parseEditedJson(text)) as Record<string, unknown>;
     const given = [...texts, ...paths].flatMap((field) => {
@@ -85,11 +80,7 @@ function contextWith(
   };
 }
 
-function loginOf(
-  fields: Fields,
-  profile: () => NscProfile | null,
-  environment: Environment,
-): Login | null {
+function loginOf(fields: Fields, profile: () => NscProfile | null, environment: Environment) {
   const { creds, nkey, nsc, token, user, password = '', user_jwt: jwt, user_seed: seed } = fields;
   const secret = (text: string): string => secretAt(text, environment) ?? text;
   if (creds?.startsWith('nsc://') || (creds === undefined && nsc !== undefined)) {

@@ -85,8 +85,7 @@ export function findTarget(
   environment: Environment,
   optionNames: OptionNames,
 ): Target {
-  const find = (option: keyof typeof targetVariables, given?: string): ResolvedSetting | null =>
-    findText(given, targetVariables[option], environment);
+  const find = finderIn(environment);
   const contextName = find('context', options.context);
   const context = contextName && readNatsContext(contextName.text, environment);
   const contextFrom = `the context ${contextName?.text}`;
@@ -163,28 +162,24 @@ type Find = (option: keyof typeof targetVariables, given?: string) => ResolvedSe
  * The CLI copies environment variables into options, so an option that equals its variable is
  * attributed to the variable.
  */
-function findText(
-  given: string | undefined,
-  variables: readonly string[],
-  environment: Environment,
-): ResolvedSetting | null {
-  const name = variables.find((each) => variableIn(environment, each) !== undefined);
-  const value = name === undefined ? undefined : variableIn(environment, name);
-  const text = given ?? value;
-  if (text === undefined) return null;
-  return { text, from: text === value && name !== undefined ? name : null };
-}
+const finderIn =
+  (environment: Environment): Find =>
+  (option, given) => {
+    const name = targetVariables[option].find(
+      (each) => variableIn(environment, each) !== undefined,
+    );
+    const value = name && variableIn(environment, name);
+    const text = given ?? value;
+    if (text === undefined) return null;
+    return { text, from: text === value && name !== undefined ? name : null };
+  };
 
 function loginOf(context: NatsContext | null, from: string): Login | null {
   const login = context?.login() ?? null;
   return login && { ...login, from };
 }
 
-function loginIn(
-  given: Credentials | undefined,
-  find: Find,
-  optionNames: OptionNames,
-): Login | null {
+function loginIn(given: Credentials | undefined, find: Find, names: OptionNames): Login | null {
   if (typeof given === 'object') {
     const text = 'nkeySeed' in given ? given.nkeySeed : given.credsFile;
     return loginAsText(loginInText(text) ?? { kind: 'none' });
@@ -193,7 +188,7 @@ function loginIn(
   if (path === undefined) return null;
   if (!isName(path) || existsSync(path)) return loginInFile(path);
   throw invalid(
-    `There is no file ${path}. To log in as a user of the local cluster, use ${optionNames.user}.`,
+    `There is no file ${path}. To log in as a user of the local cluster, use ${names.user}.`,
   );
 }
 
@@ -225,19 +220,15 @@ const DEFAULT_PORT = '4222';
 /** Host names that reach a server on 127.0.0.1. */
 const LOOPBACK = /^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;
 
-interface ServerAddress {
-  readonly host: string;
-  readonly port: string;
-}
-
-function placeOf(address: string): ServerAddress | null {
+/** Returns the normalized host and port, or null if the address is invalid. */
+function placeOf(address: string): string | null {
   const bare = withoutSecrets(address.trim()).replace(/^(nats|tls):\/\//i, '');
   if (/[\s/](?!$)/.test(bare)) return null;
   try {
     // Parse as HTTP, so that forms such as 127.1 and LOCALHOST are normalized.
     const { hostname } = new URL(`http://${bare}`);
     const port = /:(\d+)\/?$/.exec(bare)?.[1] ?? DEFAULT_PORT;
-    return { host: LOOPBACK.test(hostname) ? 'localhost' : hostname, port: String(Number(port)) };
+    return `${LOOPBACK.test(hostname) ? 'localhost' : hostname}:${Number(port)}`;
   } catch {
     return null;
   }
@@ -255,10 +246,8 @@ export function copiedAddress(text: string): string {
 
 export const isServerAddress = (text: string): boolean => placeOf(text) !== null;
 
-export function isSameServer(left: string, right: string): boolean {
-  const [a, b] = [placeOf(left), placeOf(right)];
-  return a !== null && b !== null && a.host === b.host && a.port === b.port;
-}
+export const isSameServer = (left: string, right: string): boolean =>
+  isServerAddress(left) && placeOf(left) === placeOf(right);
 
 /** Whether the address contains a login, as in `nats://user:password@host`. */
 export const hasLogin = (address: string): boolean => address.includes('@');
