@@ -85,10 +85,8 @@ function rejectRemoved({ spec: { channel }, saved, answers }: BootstrapFacts): v
 }
 
 /** Returns the genesis block in a reply. Throws if it does not match the reply's channel id. */
-export function genesisIn(
-  { genesis, channelId, orderer }: JoinReply,
-  crypto: Crypto,
-): Genesis | null {
+export function genesisIn(answer: JoinReply | null, crypto: Crypto): Genesis | null {
+  const { genesis = null, channelId, orderer } = answer ?? {};
   if (genesis === null) return null;
   const decoded = decodeGenesis(crypto, fromBase64(genesis));
   if (!(decoded instanceof LedgerError) && toHex(decoded.block.hash) === channelId) return decoded;
@@ -124,11 +122,10 @@ function planCompletion(genesis: Genesis, answers: JoinAnswers): BootstrapPlan {
       answer?.state === state && answer.channelId === channelId ? [name] : [],
     );
   const [active, prepared] = [holders('active'), holders('prepared')];
-  const silent = namesOf(members).filter((name) => answers.get(name) == null);
-  const waiting = namesOf(members).filter((name) => prepared.includes(name));
-  const lost = namesOf(members).filter(
-    (name) => ![...active, ...prepared, ...silent].includes(name),
-  );
+  const names = namesOf(members);
+  const silent = names.filter((name) => answers.get(name) == null);
+  const waiting = names.filter((name) => prepared.includes(name));
+  const lost = names.filter((name) => ![...active, ...prepared, ...silent].includes(name));
   // Count active orderers that the genesis block does not list too, because all the original
   // members may have been replaced.
   if (active.length + waiting.length > 0) return { genesis, isNew: false, waiting, lost, silent };
@@ -144,7 +141,7 @@ function preparedGenesis(facts: BootstrapFacts): Genesis | null {
   const fits = ({ config }: Genesis): boolean =>
     equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));
   const fitting = [...facts.answers.values()]
-    .flatMap((answer) => (answer && genesisIn(answer, facts.crypto)) ?? [])
+    .flatMap((answer) => genesisIn(answer, facts.crypto) ?? [])
     .filter(fits)
     .sort((one, other) => (toHex(one.block.hash) < toHex(other.block.hash) ? -1 : 1));
   return fitting[0] ?? null;

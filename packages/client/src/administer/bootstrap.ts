@@ -12,13 +12,7 @@ import {
   toBase64,
   toHex,
 } from '@cairn/ledger';
-import {
-  type BusMessage,
-  cairnError,
-  type JoinReply,
-  joinReplyShape,
-  jsonIn,
-} from '@cairn/transport';
+import { cairnError, type JoinReply, joinReplyShape, jsonIn } from '@cairn/transport';
 import { type ChannelWish, genesisIn, type JoinAnswers, planBootstrap } from './bootstrap-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
@@ -44,7 +38,7 @@ export const askOrderer = (
   orderer: string,
   channel: string,
   ports: AdministrationPorts,
-): Promise<JoinReply | null> => join(orderer, { step: 'ask', channel }, ports);
+): Promise<JoinReply | null> => request(orderer, 'join', { step: 'ask', channel }, ports);
 
 /**
  * Tells an orderer that is about to be added to accept the leader's invitation to the channel.
@@ -54,7 +48,8 @@ export const announceChannel = (
   orderer: string,
   { channel, channelId }: { readonly channel: string; readonly channelId: string },
   ports: AdministrationPorts,
-): Promise<JoinReply | null> => join(orderer, { step: 'expect', channel, channelId }, ports);
+): Promise<JoinReply | null> =>
+  request(orderer, 'join', { step: 'expect', channel, channelId }, ports);
 
 /** Creates a channel. After a `CairnError`, either nothing was created or a retry completes it. */
 export async function foundChannel(
@@ -71,7 +66,7 @@ export async function foundChannel(
   const { channel } = genesis.config;
   const begin = { step: 'begin', channel, channelId: toHex(genesis.block.hash) };
   const begun = waiting.map(async (name) => {
-    const answer = await join(name, begin, ports);
+    const answer = await request(name, 'join', begin, ports);
     return answer?.state === 'active' ? [] : [name];
   });
   const silent = [...plan.silent, ...(await Promise.all(begun)).flat()];
@@ -91,7 +86,7 @@ async function askAll(
     const asked = [...next].map(async (name) => {
       const answer = await askOrderer(name, channel, ports);
       answers.set(name, answer);
-      return (answer && genesisIn(answer, ports.crypto)?.config.members) ?? [];
+      return genesisIn(answer, ports.crypto)?.config.members ?? [];
     });
     const known = (await Promise.all(asked)).flat().map(({ name }) => `${name}`);
     next = new Set(known.filter((name) => !answers.has(name)));
@@ -99,30 +94,23 @@ async function askAll(
   return answers;
 }
 
-async function prepareAll(
-  { block, config }: Genesis,
-  answers: JoinAnswers,
-  ports: FoundingPorts,
-): Promise<void> {
+async function prepareAll({ block, config }: Genesis, answers: JoinAnswers, ports: FoundingPorts) {
   const genesis = toBase64(block.bytes);
   const channelId = toHex(block.hash);
   const steps = config.members.map(async ({ name }) => {
     const before = answers.get(name)?.channelId ?? null;
-    const answer = await join(name, { step: 'prepare', genesis, instead: before }, ports);
+    const answer = await request(
+      name,
+      'join',
+      { step: 'prepare', genesis, instead: before },
+      ports,
+    );
     if (answer?.channelId === channelId) return;
     throw cairnError('NO_ANSWER', {
       message: `${name} did not answer, so channel ${config.channel} has not started on any member: run the command again.`,
     });
   });
   await Promise.all(steps);
-}
-
-async function join(
-  orderer: string,
-  step: object,
-  ports: AdministrationPorts,
-): Promise<JoinReply | null> {
-  return replyIn(orderer, await administer(orderer, 'join', step, ports));
 }
 
 /**
@@ -139,16 +127,20 @@ export interface EndedLedger {
  * Asks an orderer to leave a channel. Rejects if the orderer must keep the channel, and resolves
  * with null if it does not respond.
  */
-export async function leaveChannel(
+export const leaveChannel = (
   orderer: string,
   channel: string,
   ports: AdministrationPorts,
   ended?: EndedLedger,
-): Promise<JoinReply | null> {
-  return replyIn(orderer, await administer(orderer, 'leave', { channel, ended }, ports));
-}
+): Promise<JoinReply | null> => request(orderer, 'leave', { channel, ended }, ports);
 
-function replyIn(orderer: string, message: BusMessage | null): JoinReply | null {
+async function request(
+  orderer: string,
+  verb: 'join' | 'leave',
+  body: object,
+  ports: AdministrationPorts,
+): Promise<JoinReply | null> {
+  const message = await administer(orderer, verb, body, ports);
   if (message === null) return null;
   const value = jsonIn(message);
   if (joinReplyShape.accepts(value) && value.orderer === orderer) return value;

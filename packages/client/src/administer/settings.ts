@@ -76,12 +76,23 @@ export async function configure(
   settings: ChannelSettings,
   options: ConfigureOptions,
 ): Promise<Receipt | null> {
-  if (options.approvals !== undefined || target.administrator === null) {
-    return sendChange(ports, target, settings, options);
-  }
+  const { settledBy, dryRun = false, force = false, signal } = options;
   const limits = countDown(ports.clock, options);
-  const approvals = await approve(ports, target, settings, options);
-  return sendChange(ports, target, settings, { ...options, ...limits, approvals });
+  const approvals = options.approvals ?? (await approve(ports, target, settings, options));
+  const { subjects, pin } = target;
+  const { channel } = pin;
+  const request = { config: settingsOf(settings), approvals, settledBy, dryRun, force };
+  const message = `Channel ${channel} has no leader to accept the change; see \`cairn status\`.`;
+  return await ask(ports, {
+    pin,
+    subject: subjects.configure(channel),
+    payload: utf8(JSON.stringify(request)),
+    unserved: () => refusal('NO_LEADER', { channel, leader: null, message }),
+    attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
+    read: (reply) => outcomeIn(reply, pin),
+    timeoutMs: limits.timeoutMs,
+    signals: signalsOf(ports, signal),
+  });
 }
 
 /** Returns the approvals that the channel requires and this client can provide. */
@@ -91,38 +102,17 @@ async function approve(
   settings: ChannelSettings,
   { timeoutMs, signal, settledBy }: ConfigureOptions,
 ): Promise<Approval[]> {
+  if (administrator === null) return [];
   const [{ config }, { channelId }] = await Promise.all([
     readConfiguration(ports, reader, { timeoutMs, signal }),
     reader.info({ timeoutMs, signal }),
   ]);
   const approvers = approversOf(config, settings);
-  if (administrator === null || approvers.length === 0) return [];
+  if (approvers.length === 0) return [];
   const signer = signerOf(administrator, crypto);
   if (!approvers.includes(encodeKey(signer.publicKey))) return [];
   const at = { channelId: asHash(fromHex(channelId)), settledBy: asHash(fromHex(settledBy)) };
   return [approveSettings(crypto, signer, at, settings)];
-}
-
-async function sendChange(
-  ports: AskingPorts,
-  { subjects, pin }: ChangeTarget,
-  settings: ChannelSettings,
-  options: ConfigureOptions,
-): Promise<Receipt | null> {
-  const { approvals = [], settledBy, dryRun = false, force = false, timeoutMs } = options;
-  const { channel } = pin;
-  const request = { config: settingsOf(settings), approvals, settledBy, dryRun, force };
-  const message = `Channel ${channel} has no leader to accept the change; see \`cairn status\`.`;
-  const question = {
-    pin,
-    subject: subjects.configure(channel),
-    payload: utf8(JSON.stringify(request)),
-    unserved: () => refusal('NO_LEADER', { channel, leader: null, message }),
-    attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-    read: (reply: BusMessage) => outcomeIn(reply, pin),
-    timeoutMs,
-  };
-  return await ask(ports, { ...question, signals: signalsOf(ports, options.signal) });
 }
 
 function outcomeIn(message: BusMessage, pin: ChannelPin): Receipt | null {
