@@ -43,23 +43,10 @@ export async function startMemoryOrderer(
   const clock = backgroundClock(lifetime.signal);
   const bus = broker.connect({ name: NAME });
   const signer = nodeCrypto.createSigner(realRandom.bytes(32));
-  const orderer = new Orderer(
-    {
-      name: NAME,
-      prefix: defaultSubjectPrefix,
-      version: '0.0.0',
-      crypto: nodeCrypto,
-      signer,
-      limits,
-    },
-    {
-      clock,
-      random: realRandom,
-      bus,
-      memberBus: bus,
-      disk: new MemoryDisk({ schedule: clock.soon }),
-    },
-  );
+  const disk = new MemoryDisk({ schedule: clock.soon });
+  const identity = { name: NAME, prefix: defaultSubjectPrefix, version: '0.0.0', signer };
+  const ports = { clock, random: realRandom, bus, memberBus: bus, disk };
+  const orderer = new Orderer({ ...identity, crypto: nodeCrypto, limits }, ports);
   orderer.open();
   const members = [{ name: NAME, key: encodeKey(signer.publicKey), role: 'voter' as const }];
   const blocks = channels.map((channel) => {

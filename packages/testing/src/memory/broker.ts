@@ -7,8 +7,8 @@
  * wildcards and "no responders" replies, reports permission errors only as events, and buffers
  * nothing across a disconnect.
  */
-import type { BusCore } from '@cairn/transport';
-import { headerNames, ReceivedMessage } from '@cairn/transport';
+import { getOrCreate } from '@cairn/platform';
+import { type BusCore, headerNames, ReceivedMessage } from '@cairn/transport';
 import {
   encodeHeaders,
   type Interest,
@@ -87,10 +87,7 @@ export class MemoryBroker {
       setTimer: this.options.setTimer,
       nowMs: this.options.nowMs,
       payloadBytesMax: () => this.payloadBytesMax,
-      nextNumber: () => {
-        this.numbers += 1;
-        return this.numbers;
-      },
+      nextNumber: () => ++this.numbers,
       register: (subject, interest) => this.interests.add(subject, interest),
       route: (from, message) => this.route(from, message),
     };
@@ -106,24 +103,14 @@ export class MemoryBroker {
     const interests = this.interests.find(subject);
     // Fast path for the common cases: a single subscription, or no queue groups.
     if (interests.length === 1 || interests.every(({ queue }) => queue === null)) return interests;
-    return [
-      ...interests.filter((interest) => interest.queue === null),
-      ...this.queueReceivers(subject, interests),
-    ];
-  }
-
-  private queueReceivers(subject: string, interests: readonly Interest[]): readonly Interest[] {
     const groups = new Map<string, Interest[]>();
-    for (const interest of interests) {
-      if (interest.queue === null) continue;
-      const group = groups.get(interest.queue) ?? [];
-      groups.set(interest.queue, group);
-      group.push(interest);
+    for (const each of interests) {
+      if (each.queue !== null) getOrCreate(groups, each.queue, () => []).push(each);
     }
-    return [...groups].flatMap(([queue, group]) => {
-      const chosen = group[this.chooseOf(`${queue} ${subject}`, group.length)];
-      return chosen === undefined ? [] : [chosen];
-    });
+    const chosen = [...groups].flatMap(
+      ([queue, group]) => group[this.chooseOf(`${queue} ${subject}`, group.length)] ?? [],
+    );
+    return [...interests.filter(({ queue }) => queue === null), ...chosen];
   }
 
   private chooseOf(group: string, count: number): number {

@@ -20,8 +20,6 @@ import {
   type Payload,
   type PublishOptions,
   RequestMux,
-  type RequestOptions,
-  type RequestOutcome,
   type ServiceDefinition,
   type SubjectPermissions,
   type Subscription,
@@ -123,12 +121,8 @@ export class MemoryConnection implements MemoryBus, BusCore {
     }
     if (this.mayPublish(subject)) {
       const headerBlock = encodeHeaders(options.headers);
-      this.router.route(this, {
-        subject,
-        payload: new Uint8Array(whole(payload)),
-        reply,
-        headerBlock,
-      });
+      const copy = new Uint8Array(whole(payload));
+      this.router.route(this, { subject, payload: copy, reply, headerBlock });
     } else {
       this.options.onError?.(`permissions violation: publish to ${subject}`);
       this.defer(() => this.mux.notAllowed(subject));
@@ -152,13 +146,8 @@ export class MemoryConnection implements MemoryBus, BusCore {
     if (reply !== null && this.options.permissions?.allowResponses) this.answerable.add(reply);
   }
 
-  request(
-    subject: string,
-    payload: Uint8Array,
-    options: RequestOptions,
-    done: (outcome: RequestOutcome) => void,
-  ): Cancellable {
-    return this.mux.request(subject, payload, options, done);
+  request(...request: Parameters<Bus['request']>): Cancellable {
+    return this.mux.request(...request);
   }
 
   serve(definition: ServiceDefinition): Subscription {
@@ -230,7 +219,8 @@ export class MemoryConnection implements MemoryBus, BusCore {
   ): CoreSubscription {
     assertSubject(subject);
     const interest: Interest = { owner: this, queue, isOpen: true, handle };
-    if (!this.maySubscribe(subject)) {
+    const { permissions } = this.options;
+    if (permissions !== undefined && !isAllowed(permissions.subscribe, subject)) {
       this.options.onError?.(`permissions violation: subscription to ${subject}`);
       return { close() {}, drain() {} };
     }
@@ -246,11 +236,6 @@ export class MemoryConnection implements MemoryBus, BusCore {
       drain();
     };
     return { close, drain };
-  }
-
-  private maySubscribe(subject: string): boolean {
-    const { permissions } = this.options;
-    return permissions === undefined || isAllowed(permissions.subscribe, subject);
   }
 }
 

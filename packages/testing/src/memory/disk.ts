@@ -138,13 +138,11 @@ export class MemoryDisk implements Disk {
   }
 
   #apply(operations: readonly DiskOperation[]): void {
-    for (const operation of operations) this.#applyOne(operation);
-  }
-
-  #applyOne(operation: DiskOperation): void {
-    const key = textOf(operation.key);
-    if (operation.type === 'put') this.#set(key, Uint8Array.from(operation.value));
-    else this.#delete(key);
+    for (const operation of operations) {
+      const key = textOf(operation.key);
+      if (operation.type === 'put') this.#set(key, Uint8Array.from(operation.value));
+      else this.#delete(key);
+    }
   }
 
   #set(key: string, value: Uint8Array): void {

@@ -5,6 +5,8 @@
  * For a given subject, a table returns the values of all matching patterns in registration order.
  */
 
+import { getOrCreate } from '@cairn/platform';
+
 export function matchesSubject(pattern: string, subject: string): boolean {
   return matchesTokens(pattern.split('.'), subject.split('.'));
 }
@@ -52,7 +54,7 @@ export class SubjectTable<T> {
     if (wildcards === 1 && row.pattern.length > 1 && row.pattern.at(-1) === '*') {
       return this.addTo(this.under, subject.slice(0, -2), row);
     }
-    const rows = this.patternsUnder(row.pattern[0]!);
+    const rows = getOrCreate(this.patterns, row.pattern[0]!, () => new Set<Row<T>>());
     rows.add(row);
     return () => {
       this.found.clear();
@@ -92,19 +94,8 @@ export class SubjectTable<T> {
     }
   }
 
-  private patternsUnder(first: string): Set<Row<T>> {
-    let rows = this.patterns.get(first);
-    if (rows === undefined) {
-      rows = new Set();
-      this.patterns.set(first, rows);
-    }
-    return rows;
-  }
-
   private addTo(rowsOf: Map<string, Row<T>[]>, name: string, row: Row<T>): () => void {
-    const rows = rowsOf.get(name);
-    if (rows === undefined) rowsOf.set(name, [row]);
-    else rows.push(row);
+    getOrCreate(rowsOf, name, () => []).push(row);
     return () => this.removeFrom(rowsOf, name, row);
   }
 
