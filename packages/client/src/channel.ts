@@ -103,7 +103,7 @@ export class ChannelClient {
     const writer = new ChannelWriter(options, this.#ports, reader, audit);
     const readNewest = (key: string, limits: ReadOptions) =>
       new ChannelKey(this.name, key, this.#ports, () => ({ reader, writer })).newest(limits);
-    const updates = new Updates({ pin, reader, writer, readNewest }, this.#ports);
+    const updates = new Updates({ ports: this.#ports, pin, reader, writer, readNewest });
     return { pin, reader, writer, audit, updates };
   }
 

@@ -183,17 +183,14 @@ export class ChannelKey {
   }
 
   async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {
-    const exists = await this.#exists(reader, after, options).catch((error: unknown) => {
+    const asking = reader.transaction(this.#idOf(after), options);
+    const { state } = await asking.catch((error: unknown) => {
       if (!isOutage(error)) throw error;
       // The outcome is unknown: this call has submitted nothing, but the transaction of an earlier
       // identical call may still be ordered.
       throw new CairnError(unknownBecauseOf(error.refusal, this.#channel, this.#idOf(after + 1)));
     });
-    if (!exists) throw this.#conflict(after, `has no version ${after}`);
-  }
-
-  async #exists(reader: ChannelReader, version: number, options: ReadOptions): Promise<boolean> {
-    return (await reader.transaction(this.#idOf(version), options)).state === 'committed';
+    if (state !== 'committed') throw this.#conflict(after, `has no version ${after}`);
   }
 
   #idOf(version: number): string {
@@ -209,11 +206,8 @@ export class ChannelKey {
     const event = `eventId ${JSON.stringify(eventId.slice(0, 100))}`;
     if (existing !== null && eventIdIn(existing.payload) === eventId) {
       const advice = `Do not append this event again. Compare the payloads and authors: a retry must repeat the same bytes, and a different event needs its own eventId.`;
-      return this.#conflict(
-        after,
-        `${taken} with the same ${event}, but different content`,
-        advice,
-      );
+      const reason = `${taken} with the same ${event}, but different content`;
+      return this.#conflict(after, reason, advice);
     }
     const reason = `${taken}, with different content`;
     if (existing !== null) return this.#conflict(after, reason);

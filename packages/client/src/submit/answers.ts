@@ -27,22 +27,20 @@ import type { ChannelPin } from '../pin.ts';
 import type { Pending } from './pending.ts';
 import { type Answer, answerOfRefusal } from './verdict.ts';
 
+export type Answers = readonly Answer[];
+
 /** Returns one answer per submission of a request. An atomic batch is a single submission. */
 export function answersFor(
   pin: ChannelPin,
   open: readonly Pending[],
   message: BusMessage,
-): readonly Answer[] {
+): Answers {
   const batchIds = open[0]?.batch?.ids;
   const answers = answersIn(pin, batchIds ?? open.map(({ id }) => id), message);
   return batchIds === undefined ? answers : [answerToBatch(pin.channel, batchIds, answers)];
 }
 
-function answerToBatch(
-  channel: string,
-  ids: readonly string[],
-  answers: readonly Answer[],
-): Answer {
+function answerToBatch(channel: string, ids: readonly string[], answers: Answers): Answer {
   const first = answers[0]!;
   if (first.kind === 'receipt') {
     const { block, index } = first.receipt;
@@ -68,14 +66,11 @@ function answerToBatch(
 }
 
 /** Returns one answer per id, validating each separately. */
-export function answersIn(
-  pin: ChannelPin,
-  ids: readonly string[],
-  message: BusMessage,
-): readonly Answer[] {
+export function answersIn(pin: ChannelPin, ids: readonly string[], message: BusMessage): Answers {
   const { channel } = pin;
-  const lines = linesOf(message.payload);
-  if (lines === null) return forAll(ids, invalidReply(channel, 'the reply is not UTF-8'));
+  const lines = utf8Decode(message.payload)?.split('\n');
+  if (lines === undefined) return forAll(ids, invalidReply(channel, 'the reply is not UTF-8'));
+  if (lines.at(-1) === '') lines.pop();
   const values = lines.map(parseJson);
   if (message.header(headerNames.errorCode) !== undefined && lines.length === 1) {
     return forAll(ids, answerToAll(pin, values[0]));
@@ -96,12 +91,12 @@ function answersInRanges(
   pin: ChannelPin,
   ids: readonly string[],
   { channel: named, channelId, ranges }: RangesReply,
-): readonly Answer[] {
+): Answers {
   const answers: Answer[] = [];
   const counts = Array.isArray(ranges) ? ranges.map((range) => range?.count) : [];
-  const isComplete = counts.every(isCount) && sumOf(counts) === ids.length;
-  if (!isComplete)
+  if (!counts.every(isCount) || counts.reduce((sum, count) => sum + count, 0) !== ids.length) {
     return forAll(ids, invalidReply(pin.channel, 'its ranges do not match the frame'));
+  }
   for (const { count, ...first } of ranges) {
     const value = { status: 200, channel: named, channelId, ...first };
     const at = answers.length;
@@ -113,29 +108,20 @@ function answersInRanges(
   return answers;
 }
 
-const sumOf = (counts: readonly number[]): number =>
-  counts.reduce((total, count) => total + count, 0);
-
 /** Returns the answer for the transaction at `offset` within a range. */
 function answerAtOffset(first: Answer, offset: number, id: string): Answer {
-  if (first.kind !== 'receipt') {
-    return { kind: first.kind, refusal: { ...first.refusal, id } };
-  }
+  if (first.kind !== 'receipt') return { kind: first.kind, refusal: { ...first.refusal, id } };
   const { receipt } = first;
   return { kind: 'receipt', receipt: { ...receipt, id, index: receipt.index + offset } };
 }
 
-export function forAll(transactions: readonly unknown[], answer: Answer): readonly Answer[] {
+export function forAll(transactions: readonly unknown[], answer: Answer): Answers {
   return transactions.map(() => answer);
 }
 
-/** Returns the answers for a frame that received no reply. */
-export function silence(
-  transactions: readonly unknown[],
-  code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED',
-  message: string,
-): readonly Answer[] {
-  return forAll(transactions, { kind: 'silence', refusal: refusal(code, { message }) });
+/** Returns the answer for a request that received no reply. */
+export function silence(code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED', message: string): Answer {
+  return { kind: 'silence', refusal: refusal(code, { message }) };
 }
 
 export const isTooLarge = (answer: Answer): boolean =>
@@ -214,12 +200,4 @@ function orderedInOtherLedger(pin: ChannelPin, receipt: Receipt): Answer {
 function invalidReply(channel: string, why: string): Answer {
   const message = `The reply for ${channel} is not from a Cairn orderer: ${why}.`;
   return { kind: 'silence', refusal: refusal('BAD_REPLY', { channel, message }) };
-}
-
-function linesOf(payload: Uint8Array): string[] | null {
-  const text = utf8Decode(payload);
-  if (text === null) return null;
-  const lines = text.split('\n');
-  if (lines.at(-1) === '') lines.pop();
-  return lines;
 }

@@ -45,11 +45,8 @@ export class AwaitableSubmissions extends OrderedSubmissions implements PromiseL
     this.onBegin();
     if (!this.hasBegun) this.#list.forEach(checkSubmission);
     const taken: Submitted[] = [];
-    for (;;) {
-      const step = await this.next();
-      if (step.done === true) return asIterator(taken);
-      taken.push(step.value);
-    }
+    for await (const submitted of this) taken.push(submitted);
+    return asIterator(taken);
   }
 }
 

@@ -46,7 +46,7 @@ import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../read/asking.ts';
 import { noAnswer, Presence } from '../read/presence.ts';
-import { answersFor, forAll, isTooLarge, silence } from './answers.ts';
+import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
 import { type Leader, type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
@@ -144,11 +144,9 @@ export class FrameSender {
   }
 
   get limits(): FrameLimits {
-    const { bodyBytesMax, transactionsMax } = frameLimits(this.#ports.bus.payloadBytesMax);
-    return {
-      bodyBytesMax,
-      transactionsMax: Math.min(transactionsMax, this.#route.transactionsMax),
-    };
+    const limits = frameLimits(this.#ports.bus.payloadBytesMax);
+    const transactionsMax = Math.min(limits.transactionsMax, this.#route.transactionsMax);
+    return { bodyBytesMax: limits.bodyBytesMax, transactionsMax };
   }
 
   /** Sends a new frame. The caller flushes the bus, so that several frames go out together. */
@@ -267,7 +265,7 @@ export class FrameSender {
         break;
       case 'disconnected': {
         const pause = this.#plan(frame, outcome);
-        this.#conclude(frame, open, silence(open, 'DISCONNECTED', CONNECTION_LOST), pause);
+        this.#conclude(frame, open, forAll(open, silence('DISCONNECTED', CONNECTION_LOST)), pause);
         break;
       }
       case 'noResponders': {
@@ -295,7 +293,7 @@ export class FrameSender {
    * so an id that the application chose has an unknown outcome: an earlier submission with that id
    * may be on their disks.
    */
-  #absenceFor(open: readonly Pending[], answer: Refusal, isSure: boolean): readonly Answer[] {
+  #absenceFor(open: readonly Pending[], answer: Refusal, isSure: boolean): Answers {
     if (answer.error.code !== 'CHANNEL_NOT_FOUND') {
       return forAll(open, { kind: 'obstacle', refusal: answer });
     }
@@ -334,7 +332,7 @@ export class FrameSender {
   #unanswered({ frame, open, timeoutMs, orderer }: Attempt, leader: string | null): void {
     const pause = this.#plan(frame, { kind: 'unanswered', orderer, leader });
     const message = `No reply arrived within ${timeoutMs} ms.`;
-    this.#conclude(frame, open, silence(open, 'OUTCOME_UNKNOWN', message), pause);
+    this.#conclude(frame, open, forAll(open, silence('OUTCOME_UNKNOWN', message)), pause);
   }
 
   /** Takes the receipts from a late reply. The next attempt settles the other submissions. */
@@ -357,12 +355,7 @@ export class FrameSender {
     this.#unanswered(attempt, name);
   }
 
-  #conclude(
-    frame: Frame,
-    open: readonly Pending[],
-    answers: readonly Answer[],
-    pause: PauseKind,
-  ): void {
+  #conclude(frame: Frame, open: readonly Pending[], answers: Answers, pause: PauseKind): void {
     let retryAfterMs: number | null = null;
     for (let index = 0; index < open.length; index++) {
       const pending = open[index]!;
@@ -382,19 +375,13 @@ export class FrameSender {
   }
 
   #apply(pending: Pending, verdict: AnswerAction): void {
-    switch (verdict.kind) {
-      case 'settled':
-        this.#needs.settle(pending, verdict.outcome);
-        break;
-      case 'unknown':
-        pending.lastRefusal = verdict.refusal;
-        this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
-        break;
-      case 'again':
-        pending.lastRefusal = verdict.refusal;
-        pending.mayBeOrdered = verdict.inDoubt;
-        pending.isRefusalOfId = verdict.isOfId;
+    if (verdict.kind === 'settled') return this.#needs.settle(pending, verdict.outcome);
+    pending.lastRefusal = verdict.refusal;
+    if (verdict.kind === 'unknown') {
+      return this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
     }
+    pending.mayBeOrdered = verdict.inDoubt;
+    pending.isRefusalOfId = verdict.isOfId;
   }
 
   #attemptLater(frame: Frame, kind: PauseKind, retryAfterMs: number | null): void {

@@ -13,15 +13,10 @@
  * that was paused may return stale information.
  */
 
-import type { Cancellable, Clock } from '@cairn/platform/clock';
-import {
-  type Bus,
-  type BusMessage,
-  headerNames,
-  type RequestOutcome,
-  type Subjects,
-} from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform/clock';
+import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
+import type { AskingPorts } from '../read/asking.ts';
 import { infoIn } from '../read/replies.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
@@ -56,7 +51,7 @@ export interface LeaderWait {
 type LeaderCallback = (leader: Leader | null) => void;
 
 export class LeaderWatch {
-  readonly #ports: { readonly bus: Bus; readonly clock: Clock };
+  readonly #ports: AskingPorts;
   readonly #subject: string;
   readonly #pin: ChannelPin;
   readonly #open = new Set<LeaderWait>();
@@ -71,11 +66,7 @@ export class LeaderWatch {
   /** The newest leadership that an orderer has reported. */
   #newest: (Leader & { readonly sinceMs: number }) | null = null;
 
-  constructor(
-    ports: { readonly bus: Bus; readonly clock: Clock },
-    subjects: Subjects,
-    pin: ChannelPin,
-  ) {
+  constructor(ports: AskingPorts, subjects: Subjects, pin: ChannelPin) {
     this.#ports = ports;
     this.#subject = subjects.info(pin.channel);
     this.#pin = pin;
@@ -127,10 +118,8 @@ export class LeaderWatch {
     if (leftMs > 0) return this.#pollWithin(leftMs);
     this.ask((leader) => this.#compare(leader));
     this.#pollWithin(this.#pollIntervalMs);
-    this.#pollIntervalMs = Math.min(
-      POLL_INTERVAL_MS_MAX,
-      Math.round(this.#pollIntervalMs * POLL_BACKOFF_FACTOR),
-    );
+    const longerMs = Math.round(this.#pollIntervalMs * POLL_BACKOFF_FACTOR);
+    this.#pollIntervalMs = Math.min(POLL_INTERVAL_MS_MAX, longerMs);
   }
 
   /**

@@ -78,12 +78,7 @@ export interface Pending {
   heightThen: number;
 }
 
-export interface PendingDetails {
-  readonly headers?: HeaderRecord | null;
-  readonly hasNewId?: boolean;
-  readonly batch?: AtomicBatch | null;
-  readonly group?: Group | null;
-}
+type PendingDetails = Partial<Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group'>>;
 
 export const bodyBytesOf = (transaction: Transaction): number =>
   TRANSACTION_PREFIX_BYTES + encodedTransactionBytes(transaction);
@@ -160,10 +155,9 @@ export function lastKnownOutcome(channel: string, pending: Pending, otherwise: R
   if (pending.inFlight || pending.mayBeOrdered) return outcomeUnknown(channel, pending);
   const last = pending.lastRefusal ?? otherwise;
   const { cause, message } = last.error;
-  if (pending.hasNewId) {
-    return cause === undefined ? last : refusal(cause, { channel, id: pending.id, message });
-  }
-  return pending.isRefusalOfId ? last : unknownBecauseOf(last, channel, pending.id);
+  const { id, hasNewId, isRefusalOfId } = pending;
+  if (hasNewId) return cause === undefined ? last : refusal(cause, { channel, id, message });
+  return isRefusalOfId ? last : unknownBecauseOf(last, channel, id);
 }
 
 /** Returns the outcome of a submission that is given up because one before it has failed. */

@@ -113,22 +113,18 @@ type Requested = Pick<ChannelPin, 'channel' | 'channelId'>;
 export function requestOf(
   { subjects, pin }: { readonly subjects: Subjects; readonly pin: Requested },
   members: readonly Pending[],
-  limits: RequestLimits,
+  { bodyBytesMax, timeoutMs, sentWithinMs }: RequestLimits,
   orderer: string | null,
 ): FrameRequest {
   const { channel } = pin;
   const [first] = members;
   const common = {
-    [headerNames.timeoutMs]: String(
-      Math.min(TIMEOUT_MS_MAX, Math.max(1, Math.ceil(limits.timeoutMs))),
-    ),
+    [headerNames.timeoutMs]: String(Math.min(TIMEOUT_MS_MAX, Math.max(1, Math.ceil(timeoutMs)))),
     ...pinHeaders(pin),
-    ...(limits.sentWithinMs !== null && {
-      [headerNames.sentWithinMs]: String(limits.sentWithinMs),
-    }),
+    ...(sentWithinMs !== null && { [headerNames.sentWithinMs]: String(sentWithinMs) }),
     ...first?.headers,
   };
-  if (first !== undefined && first.batch === null && first.bodyBytes > limits.bodyBytesMax) {
+  if (first !== undefined && first.batch === null && first.bodyBytes > bodyBytesMax) {
     return {
       subject: orderer === null ? subjects.submit(channel) : subjects.submitTo(channel, orderer),
       // The socket may still hold the bytes after an abort, when the caller can reuse its buffer.

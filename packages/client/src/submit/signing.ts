@@ -89,6 +89,6 @@ function notASignature(value: unknown): CairnError {
     ? ' Sign before you submit, and pass the signature as `authorship`; docs/reference/format.md describes the bytes to sign.'
     : '';
   return malformed(
-    `The sign function of an author must return a Uint8Array of 64 bytes, not ${isPromise ? 'a promise' : describeValue(value)}.${advice}`,
+    `The sign function of an author must return a Uint8Array of 64 bytes, not ${describeValue(value)}.${advice}`,
   );
 }

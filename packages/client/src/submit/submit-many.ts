@@ -52,12 +52,10 @@ export function readAfter(ready: Promise<unknown>, submissions: Submissions): Su
   const input = iteratorOf(submissions);
   const next = () => input.next();
   let isReady = false;
-  ready.then(
-    () => {
-      isReady = true;
-    },
-    () => {},
-  );
+  const markReady = () => {
+    isReady = true;
+  };
+  ready.then(markReady, () => {});
   const iterator = {
     next: () => (isReady ? next() : ready.then(next)),
     return: async () => (await input.return?.()) ?? { done: true, value: undefined },
@@ -79,7 +77,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   #reading = false;
   #ended = false;
   #failure: { readonly error: unknown } | null = null;
-  #hasBegun = false;
+  protected hasBegun = false;
   /** Called once, when the application first requests an outcome or stops iterating. */
   onBegin: () => void = () => {};
   /** Called when the application stops iterating. */
@@ -96,13 +94,9 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     return this;
   }
 
-  get hasBegun(): boolean {
-    return this.#hasBegun;
-  }
-
   #markBegun(): void {
-    if (this.#hasBegun) return;
-    this.#hasBegun = true;
+    if (this.hasBegun) return;
+    this.hasBegun = true;
     this.onBegin();
   }
 
@@ -261,24 +255,16 @@ export function untilCommitted(
   attempt: Attempt,
   settled: (outcome: Outcome) => void,
 ): Begun {
-  let outcome: Outcome | null = null;
+  const begun = { id: '', bodyBytes: 0, outcome: null as Outcome | null };
   let attempts = 1;
   const onOutcome = (each: Outcome): void => {
     if (isReceipt(each) || !each.error.retryable) {
-      outcome = each;
-      settled(each);
-      return;
+      begun.outcome = each;
+      return settled(each);
     }
-    clock.after(backoffMs(random, attempts++, each.error.retryAfterMs ?? null), () =>
-      attempt(onOutcome),
-    );
+    const delayMs = backoffMs(random, attempts++, each.error.retryAfterMs ?? null);
+    clock.after(delayMs, () => attempt(onOutcome));
   };
-  const { id, bodyBytes } = attempt(onOutcome);
-  return {
-    id,
-    bodyBytes,
-    get outcome() {
-      return outcome;
-    },
-  };
+  ({ id: begun.id, bodyBytes: begun.bodyBytes } = attempt(onOutcome));
+  return begun;
 }

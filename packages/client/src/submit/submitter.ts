@@ -57,9 +57,9 @@ export class Submitter {
     const settle = (pending: Pending, outcome: Outcome) => this.#settle(pending, outcome);
     const released = () => this.#flushSoon();
     this.#sender = new FrameSender({ subjects, pin, settle, released }, ports);
-    this.#deadlines = new DeadlineWatch(ports.clock, (pending) =>
-      this.#giveUp(pending, 'DEADLINE_PASSED'),
-    );
+    const expired = (pending: Pending) => this.#giveUp(pending, 'DEADLINE_PASSED');
+    this.#deadlines = new DeadlineWatch(ports.clock, expired);
+    ports.closed.addEventListener('abort', () => this.#close(), { once: true });
   }
 
   get limits(): FrameLimits {
@@ -89,15 +89,14 @@ export class Submitter {
 
   #enqueue(pending: Pending, isOverloaded: boolean): void {
     const { pin, openIds } = this.#options;
-    const channel = this.#channel;
     const mismatch = openIds.mismatchOf(pending.id, pin);
     if (mismatch !== null) return this.#settle(pending, mismatch);
     const obstacle = this.#obstacleTo(pending) ?? (isOverloaded ? 'OVERLOADED' : null);
     if (obstacle !== null) {
-      const refused = ownRefusal(obstacle, channel, pending);
+      const refused = ownRefusal(obstacle, pin.channel, pending);
       const { id } = pending;
       const isKnown = !openIds.mayBeOrdered(id);
-      const outcome = isKnown ? refused : unknownBecauseOf(refused, channel, id);
+      const outcome = isKnown ? refused : unknownBecauseOf(refused, pin.channel, id);
       if (obstacle !== 'OVERLOADED') return this.#settle(pending, outcome);
       this.#ports.clock.after(OVERLOADED_AFTER_MS, () => {
         if (!pending.settled) this.#settle(pending, outcome);
@@ -122,7 +121,7 @@ export class Submitter {
     for (const id of pending.batch?.ids ?? [pending.id]) openIds.add(id, pin, true);
   }
 
-  close(): void {
+  #close(): void {
     this.#closed = true;
     for (const pending of [...this.#deadlines.open]) this.#giveUp(pending, 'CLIENT_CLOSED');
     this.#sender.close();

@@ -53,6 +53,7 @@ export interface UpdateCall extends UpdateOptions {
 }
 
 export interface UpdateLedger {
+  readonly ports: AskingPorts;
   readonly pin: ChannelPin;
   readonly reader: ChannelReader;
   readonly writer: ChannelWriter;
@@ -60,6 +61,7 @@ export interface UpdateLedger {
 }
 
 export interface UpdateQueue {
+  readonly ledger: UpdateLedger;
   /** The number of calls that a batch may send at a time. It adapts to the size of a block. */
   callsMax: number;
   enqueue(call: UpdateCall): void;
@@ -73,18 +75,14 @@ interface Decided {
 export class UpdateBatch {
   /** The calls that still need this batch, oldest first. */
   readonly #calls: Set<UpdateCall>;
-  readonly #ledger: UpdateLedger;
-  readonly #ports: AskingPorts;
   readonly #queue: UpdateQueue;
   readonly #newest = new Map<string, KeyVersion | null>();
   readonly #abandoned = new AbortController();
   #delayMsMax = CONFLICT_DELAY_MS.first;
 
-  constructor(calls: UpdateCall[], ledger: UpdateLedger, ports: AskingPorts, queue: UpdateQueue) {
+  constructor(calls: UpdateCall[], queue: UpdateQueue) {
     this.#calls = new Set(calls);
     for (const call of calls) call.batch = this;
-    this.#ledger = ledger;
-    this.#ports = ports;
     this.#queue = queue;
   }
 
@@ -107,7 +105,7 @@ export class UpdateBatch {
   }
 
   async #read(): Promise<void> {
-    const { readNewest } = this.#ledger;
+    const { readNewest } = this.#queue.ledger;
     const isUnread = (key: string) => !this.#newest.has(key);
     const keys = new Set([...this.#calls].flatMap((call) => call.keys.filter(isUnread)));
     const timeoutMs = Math.min(READ_MS_MAX, this.#remainingMs);
@@ -126,8 +124,8 @@ export class UpdateBatch {
 
   /** Decides the oldest calls that fit in one request. Each sees the decisions before it. */
   async #decide(): Promise<Decided[]> {
-    const { pin, writer } = this.#ledger;
-    const limits = frameLimits(this.#ports.bus.payloadBytesMax);
+    const { pin, ports, writer } = this.#queue.ledger;
+    const limits = frameLimits(ports.bus.payloadBytesMax);
     const newest = new Map(this.#newest);
     const decided: Decided[] = [];
     let [count, bytes] = [0, 0];
@@ -157,7 +155,7 @@ export class UpdateBatch {
   async #commit(decided: readonly Decided[]): Promise<void> {
     const all = decided.flatMap(({ items }) => items);
     const limits = { timeoutMs: this.#remainingMs, signal: this.#abandoned.signal };
-    const receipts = await this.#ledger.writer.commitItems(all, limits);
+    const receipts = await this.#queue.ledger.writer.commitItems(all, limits);
     const queue = this.#queue;
     if (decided.length >= queue.callsMax) queue.callsMax = Math.min(CALLS_MAX, decided.length + 1);
     let at = 0;
@@ -190,7 +188,6 @@ export class UpdateBatch {
   }
 
   async #resolveConflicts(decided: readonly Decided[], error: CairnError): Promise<void> {
-    const { clock, random, closed } = this.#ports;
     const taken = new Set(error.conflicts.map(({ id }) => id));
     const repeated = decided.map(({ call }) => call).filter(({ id }) => taken.has(id));
     this.#answerFromLedger(repeated, cairnError('NO_ANSWER', {}, error));
@@ -205,16 +202,16 @@ export class UpdateBatch {
         if (isBeyondGap) this.#queue.callsMax = Math.min(this.#queue.callsMax, position);
       }
     }
+    const { clock, random, closed } = this.#queue.ledger.ports;
     const delayMs = random.below(this.#delayMsMax);
     this.#delayMsMax = Math.min(2 * this.#delayMsMax, CONFLICT_DELAY_MS.max);
-    await untilDoneOrAborted([closed, this.#abandoned.signal], (done) =>
-      clock.after(delayMs, done),
-    );
+    const signals = [closed, this.#abandoned.signal];
+    await untilDoneOrAborted(signals, (done) => clock.after(delayMs, done));
   }
 
   /** Answers each call with the transaction that has its id, or with `error` if there is none. */
   #answerFromLedger(calls: readonly UpdateCall[], error: unknown): void {
-    const { pin, reader } = this.#ledger;
+    const { pin, reader } = this.#queue.ledger;
     const lookup = createLookup(reader, { timeoutMs: this.#remainingMs });
     for (const call of calls) {
       this.#calls.delete(call);

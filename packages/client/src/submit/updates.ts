@@ -7,7 +7,6 @@
  */
 import { type CairnError, cairnError } from '@cairn/transport';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import type { AskingPorts } from '../read/asking.ts';
 import { countDown, waitWithin } from '../read/deadline.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
 import { CALLS_MAX, UpdateBatch, type UpdateCall, type UpdateLedger } from './update-batch.ts';
@@ -21,8 +20,7 @@ const namesOf = ({ id, keys }: UpdateCall): string[] => [id, ...keys.map((key) =
 
 export class Updates {
   callsMax = CALLS_MAX;
-  readonly #ledger: UpdateLedger;
-  readonly #ports: AskingPorts;
+  readonly ledger: UpdateLedger;
   readonly #running = new Set<readonly UpdateCall[]>();
   /** For each key and id, the calls of the batch that holds it, or `#skipped`. */
   readonly #holders = new Map<string, readonly UpdateCall[]>();
@@ -31,15 +29,14 @@ export class Updates {
   #arrived: UpdateCall[] = [];
   #isDue = false;
 
-  constructor(ledger: UpdateLedger, ports: AskingPorts) {
-    this.#ledger = ledger;
-    this.#ports = ports;
+  constructor(ledger: UpdateLedger) {
+    this.ledger = ledger;
   }
 
   async update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
-    const { pin, writer } = this.#ledger;
+    const { pin, ports, writer } = this.ledger;
     checkUpdate(pin.channel, options, decide);
-    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
+    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = ports;
     const { id, keys, signal, timeoutMs = defaultMs } = options;
     const author = writer.beginUpdate(options) ?? undefined;
     const limits = countDown(clock, { timeoutMs, signal });
@@ -65,7 +62,7 @@ export class Updates {
 
   /** Waits for the event loop, so that callers who were just answered can join the next batch. */
   #startSoon(): void {
-    if (!this.#isDue) this.#ports.clock.soon(() => this.#start());
+    if (!this.#isDue) this.ledger.ports.clock.soon(() => this.#start());
     this.#isDue = true;
   }
 
@@ -94,7 +91,7 @@ export class Updates {
 
   async #run(calls: UpdateCall[]): Promise<void> {
     this.#running.add(calls);
-    await new UpdateBatch(calls, this.#ledger, this.#ports, this).run();
+    await new UpdateBatch(calls, this).run();
     this.#running.delete(calls);
     this.#holders.clear();
     for (const batch of this.#running) for (const call of batch) this.#hold(call, batch);

@@ -44,9 +44,8 @@ export class WaitingQueue {
   takeFrame({ bodyBytesMax, transactionsMax }: FrameLimits): Pending[] {
     const taken: Pending[] = [];
     let takenBytes = 0;
-    for (;;) {
-      const next = this.#items[this.#head];
-      if (next === undefined) break;
+    while (!this.isEmpty) {
+      const next = this.#items[this.#head]!;
       const { group } = next;
       if (!next.settled && taken.length > 0 && (group === null || group !== taken.at(-1)!.group)) {
         const countMax = Math.min(transactionsMax, group?.positionsMax ?? transactionsMax);

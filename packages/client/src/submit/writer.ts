@@ -93,11 +93,6 @@ export class ChannelWriter {
     this.#audit = audit;
     this.#submitter = new Submitter(options, ports);
     this.#batchSubmitter = new Submitter(options, ports);
-    const close = () => {
-      this.#submitter.close();
-      this.#batchSubmitter.close();
-    };
-    ports.closed.addEventListener('abort', close, { once: true });
   }
 
   async submit(payload: Uint8Array | string, options: SubmitOptions): Promise<Receipt> {
@@ -118,18 +113,13 @@ export class ChannelWriter {
     // The signal may have been aborted while the transaction was being signed.
     throwIfAborted(options.signal);
     const receipt = await this.#receiptOf(transaction, deadlineMs, options);
-    if (options.certified !== true) {
-      this.#audit.received(receipt);
-      return receipt;
+    if (options.certified === true) {
+      const timeoutMs = Math.max(1, deadlineMs - this.#ports.clock.monotonicMs());
+      const limits = { timeoutMs, signal: options.signal };
+      await withProof(this.#reader.certified, receipt, transaction, limits);
     }
-    const timeoutMs = Math.max(1, deadlineMs - this.#ports.clock.monotonicMs());
-    const { signal } = options;
-    const proved = await withProof(this.#reader.certified, receipt, transaction, {
-      timeoutMs,
-      signal,
-    });
-    if (proved.proof === undefined) this.#audit.received(receipt);
-    return proved;
+    if (options.certified !== true || receipt.proof === undefined) this.#audit.received(receipt);
+    return receipt;
   }
 
   async submitAtomic(
@@ -171,11 +161,9 @@ export class ChannelWriter {
   async signItems(items: readonly CheckedItem[], author: Signer, limits: ReadOptions) {
     const result: CheckedItem[] = [];
     for (const item of items) {
-      let { transaction } = item;
-      if (transaction.signature === undefined) {
-        transaction = await this.#sign(transaction, author, limits);
-      }
-      result.push({ ...item, transaction });
+      if (item.transaction.signature !== undefined) result.push(item);
+      else
+        result.push({ ...item, transaction: await this.#sign(item.transaction, author, limits) });
     }
     return result;
   }
@@ -205,8 +193,7 @@ export class ChannelWriter {
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { channel, pin, ids, author, crypto } = this.#options;
     let { channelId } = pin;
-    const { concurrency } = options;
-    const isRepeated = options.untilCommitted === true;
+    const { concurrency, untilCommitted: isRepeated = false } = options;
     if (isRepeated && options.timeoutMs !== undefined) {
       warnOnce(
         'submitMany ignores timeoutMs, because untilCommitted retries without a time limit.',
@@ -249,15 +236,11 @@ export class ChannelWriter {
       concurrency === undefined
         ? (open, openBytes) => limit.hasRoom(open, openBytes)
         : (open) => open < Math.max(1, concurrency);
-    const input =
-      author === null || channelId !== null
-        ? submissions
-        : readAfter(
-            this.#reader.info({ timeoutMs }).then((info) => {
-              channelId = info.channelId;
-            }),
-            submissions,
-          );
+    const readChannelId = async () => {
+      ({ channelId } = await this.#reader.info({ timeoutMs }));
+    };
+    const canStart = author === null || channelId !== null;
+    const input = canStart ? submissions : readAfter(readChannelId(), submissions);
     const submitted: OrderedSubmissions = isList(submissions)
       ? new AwaitableSubmissions(submissions, input, begin, hasRoom)
       : new OrderedSubmissions(input, begin, hasRoom);
@@ -267,12 +250,7 @@ export class ChannelWriter {
   }
 
   /** The signature covers the channel id, so this fetches the id first if it is unknown. */
-  async #sign(
-    transaction: Transaction,
-    author: Signer,
-    options: ReadOptions,
-  ): Promise<Transaction> {
-    const { timeoutMs, signal } = options;
+  async #sign(transaction: Transaction, author: Signer, { timeoutMs, signal }: ReadOptions) {
     const { pin, crypto } = this.#options;
     const channelId = pin.channelId ?? (await this.#reader.info({ timeoutMs, signal })).channelId;
     return signed(crypto, author, channelId, transaction);
