@@ -21,7 +21,7 @@ import {
   TIMESTAMP_MS_MAX,
   TRANSACTIONS_MAX,
 } from './limits.ts';
-import { merkleLeaves, merkleRoot } from './merkle.ts';
+import { inclusionProof, merkleLeaves, merkleLevels, merkleRoot } from './merkle.ts';
 import { asHash, type BlockNumber, type Hash } from './names.ts';
 
 /** The header and signature (the first 206 bytes), which suffice to verify the signature. */
@@ -37,6 +37,8 @@ export interface Block extends BlockHead {
   readonly body: BodyIndex;
   /** Leaf hashes, 32 bytes each; filled by `leavesOf` when first needed. */
   leaves: Uint8Array | undefined;
+  /** The Merkle tree; filled by `merklePathOf` when first needed. */
+  levels?: readonly Uint8Array[];
 }
 
 export type HeaderFields = Omit<BlockHeader, 'transactionsRoot' | 'transactionCount' | 'bodyBytes'>;
@@ -113,6 +115,12 @@ export function decodeBlock(crypto: Crypto, bytes: Uint8Array): Block | LedgerEr
 export function leavesOf(crypto: Crypto, block: Block): Uint8Array {
   block.leaves ??= merkleLeaves(crypto, block.bytes, block.body);
   return block.leaves;
+}
+
+/** Returns a transaction's Merkle path. Throws `BAD_PROOF_RANGE` if `index` is out of range. */
+export function merklePathOf(crypto: Crypto, block: Block, index: number): Hash[] {
+  block.levels ??= merkleLevels(crypto, leavesOf(crypto, block));
+  return inclusionProof(block.levels, index);
 }
 
 export function rootOf(crypto: Crypto, block: Block): Hash {

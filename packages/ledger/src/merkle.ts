@@ -114,31 +114,27 @@ function descendTo(index: number, size: number, isRest: (range: LeafRange) => bo
   return { siblingRanges, rest };
 }
 
-/** Returns the sibling hashes, leaf first. Throws `BAD_PROOF_RANGE` if `index` is out of range. */
-export function inclusionProof(crypto: Crypto, leaves: Uint8Array, index: number): Hash[] {
-  return inclusionProofs(crypto, leaves, [index])[0]!;
-}
-
-/** Like `inclusionProof` for several leaves, and hashes the tree only once. */
-export function inclusionProofs(
-  crypto: Crypto,
-  leaves: Uint8Array,
-  indexes: readonly number[],
-): Hash[][] {
-  const count = leaves.length / HASH_BYTES;
-  if (!isSize(count) || !indexes.every((index) => isSize(index) && index < count)) throw badRange();
+/** Returns the hashes of each level of the tree, from the leaves to the root. */
+export function merkleLevels(crypto: Crypto, leaves: Uint8Array): Uint8Array[] {
   const buffer = concatBytes(Uint8Array.of(NODE_PREFIX), new Uint8Array(PAIR_BYTES), leaves);
   const input = buffer.subarray(0, NODE_INPUT_BYTES);
-  const proofs = indexes.map((): Hash[] => []);
-  for (let width = count, level = 0; width > 1; width = (width + 1) >>> 1, level++) {
-    for (const [at, index] of indexes.entries()) {
-      const sibling = (index >>> level) ^ 1;
-      const start = NODE_INPUT_BYTES + sibling * HASH_BYTES;
-      if (sibling < width) proofs[at]!.push(asHash(buffer.slice(start, start + HASH_BYTES)));
-    }
+  const levels = [leaves];
+  for (let width = leaves.length / HASH_BYTES; width > 1; ) {
     halve(crypto, buffer, input, width);
+    width = (width + 1) >>> 1;
+    levels.push(buffer.slice(NODE_INPUT_BYTES, NODE_INPUT_BYTES + width * HASH_BYTES));
   }
-  return proofs;
+  return levels;
+}
+
+/** Returns the sibling hashes, leaf first. Throws `BAD_PROOF_RANGE` if `index` is out of range. */
+export function inclusionProof(levels: readonly Uint8Array[], index: number): Hash[] {
+  const count = levels[0]!.length / HASH_BYTES;
+  if (!isSize(count) || !isSize(index) || index >= count) throw badRange();
+  return levels.flatMap((hashes, level) => {
+    const start = ((index >>> level) ^ 1) * HASH_BYTES;
+    return start < hashes.length ? [asHash(hashes.slice(start, start + HASH_BYTES))] : [];
+  });
 }
 
 export interface InclusionClaim {

@@ -1,6 +1,7 @@
 import {
   inclusionProof,
   merkleLeaves,
+  merkleLevels,
   merkleRoot,
   nobleCrypto,
   nodeHash,
@@ -74,7 +75,7 @@ describe('an inclusion proof', () => {
       fc.property(sizeAndIndex, fc.nat(40), ([treeSize, index], other) => {
         const leaves = leavesOfSize(treeSize);
         const root = merkleRoot(crypto, leaves, treeSize);
-        const proof = inclusionProof(crypto, leaves, index);
+        const proof = inclusionProof(merkleLevels(crypto, leaves), index);
         const claim = {
           leaf: leaves.subarray(index * 32, index * 32 + 32),
           index,
@@ -99,7 +100,7 @@ describe('an inclusion proof', () => {
       expect(verifyInclusion(crypto, { ...claim, index })).toBe(false);
     }
     expect(verifyInclusion(crypto, { ...claim, treeSize: 2 ** 53 })).toBe(false);
-    expectThrown(() => inclusionProof(crypto, leaves, 1), 'BAD_PROOF_RANGE');
+    expectThrown(() => inclusionProof(merkleLevels(crypto, leaves), 1), 'BAD_PROOF_RANGE');
   });
 });
 

@@ -19,7 +19,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { KeyReply, KeyReplyEntry } from '@cairn/transport';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { OPEN_KEY_PAGES_MAX } from '../src/endpoints/key-reads.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { settle, simulatedClient } from './support/simulated-client.ts';
@@ -365,4 +365,32 @@ test('reads pruned versions, and needs no archive for a recent time range', asyn
   const old = upTo(520).filter((version) => timesMs[version]! >= timesMs[100]!);
   expect(versionsOf(await history({ since: timesMs[100]! }))).toEqual(old);
   expect(versionsOf(await history({ reverse: true }))).toEqual(upTo(520).reverse());
+});
+
+test('a full block is hashed once for all reads and proofs of its keys, until it is evicted', async () => {
+  const cluster = startCluster({ orderers: 1 });
+  const { channel, newest } = connect(cluster);
+  const keys = upTo(300).map((at) => `account-${at}`);
+  const items = keys.map((key) => ({ key, after: 0, payload: `{"eventId":"${key}"}` }));
+  const [receipt] = await settle(cluster, channel.submitAtomic(items));
+  cluster.world.runFor(5_000);
+  const hashing = vi.spyOn(nodeCrypto, 'sha256Into');
+  onTestFinished(() => hashing.mockRestore());
+  const read = (request: string) => {
+    hashing.mockClear();
+    const answer = cluster.request(fetch, request);
+    cluster.world.runUntil(() => answer.done, 1_000);
+    expect(answer.status).toBe(200);
+    return { answer, hashes: hashing.mock.calls.length };
+  };
+  const first = read('key account-7 reverse limit=1');
+  expect(first.hashes).toBeGreaterThan(keys.length);
+  const again = read('key account-7 reverse limit=1');
+  expect(again.answer.json.entries).toEqual(first.answer.json.entries);
+  const others = [read('key account-300 reverse limit=1'), read(`proof ${receipt!.block} 150`)];
+  for (const { hashes } of [again, ...others]) expect(hashes).toBeLessThan(keys.length / 10);
+  expect(await newest('account-299')).toMatchObject({ version: 1, index: 298 });
+  expect(await settle(cluster, channel.prove('account-151@1'))).toContain('tlog-proof');
+  cluster.world.runFor(11_000);
+  expect(read('key account-7 reverse limit=1').hashes).toBeGreaterThan(keys.length);
 });

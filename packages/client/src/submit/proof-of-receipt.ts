@@ -12,9 +12,8 @@ import {
   decodeHeader,
   encodeTransaction,
   formatProof,
-  inclusionProofs,
   leafHash,
-  leavesOf,
+  merklePathOf,
   orThrow,
   parseProof,
   type Transaction,
@@ -79,19 +78,24 @@ export async function withProofs(
 function deriveProofs(
   crypto: Crypto,
   first: string,
-  block: Uint8Array,
+  bytes: Uint8Array,
   transactions: readonly Transaction[],
 ): (string | null)[] {
   const { content, ...shared } = orThrow(parseProof(crypto, first));
   if (content.kind !== 'transaction') return [];
   const { transactionsRoot: root, transactionCount } = orThrow(decodeHeader(content.header));
-  const leaves = leavesOf(crypto, orThrow(decodeBlock(crypto, block)));
-  const positions = transactions.map((_, at) => content.position + at);
-  return inclusionProofs(crypto, leaves, positions).map((path, at) => {
-    const [position, transaction] = [positions[at]!, encodeTransaction(transactions[at]!)];
-    const leaf = leafHash(crypto, transaction);
-    const claim = { leaf, index: position, treeSize: transactionCount, proof: path, root };
-    if (!verifyInclusion(crypto, claim)) return null;
-    return formatProof(crypto, { ...shared, content: { ...content, position, path, transaction } });
-  });
+  const block = orThrow(decodeBlock(crypto, bytes));
+  return transactions
+    .map((each) => encodeTransaction(each))
+    .map((transaction, at) => {
+      const position = content.position + at;
+      const path = merklePathOf(crypto, block, position);
+      const leaf = leafHash(crypto, transaction);
+      const claim = { leaf, index: position, treeSize: transactionCount, proof: path, root };
+      if (!verifyInclusion(crypto, claim)) return null;
+      return formatProof(crypto, {
+        ...shared,
+        content: { ...content, position, path, transaction },
+      });
+    });
 }

@@ -1,11 +1,4 @@
-import {
-  encodeTransaction,
-  inclusionProof,
-  leavesOf,
-  TILE_WIDTH,
-  transactionAt,
-  utf8,
-} from '@cairn/ledger';
+import { encodeTransaction, merklePathOf, TILE_WIDTH, transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
@@ -35,7 +28,7 @@ test('excerpts from distant blocks request their tiles concurrently, and each ti
   const excerpts = [1, 300, 301, 600, 601].map((number) => {
     const head = model.blocks[number]!;
     const transaction = transactionAt(head.body, 0);
-    const path = inclusionProof(crypto, leavesOf(crypto, head), 0);
+    const path = merklePathOf(crypto, head, 0);
     return { head, index: 0, transaction, bytes: encodeTransaction(transaction), path };
   });
   const verifying = verifier.verifyExcerpts(excerpts, {});

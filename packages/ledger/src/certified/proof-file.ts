@@ -14,13 +14,12 @@
  *
  * Parsing checks only the syntax. `verify-proof.ts` verifies a proof.
  */
-import { type Block, leavesOf } from '../block.ts';
+import { type Block, merklePathOf } from '../block.ts';
 import { ByteWriter } from '../byte-writer.ts';
 import { concatBytes, equalBytes, readU32, toBase64, utf8, utf8Decode, viewOf } from '../bytes.ts';
 import type { Crypto } from '../crypto.ts';
 import { assert, attempt, LedgerError, type LedgerErrorCode } from '../errors.ts';
 import { BLOCK_BYTES_MAX, HASH_BYTES, HEADER_BYTES } from '../limits.ts';
-import { inclusionProof } from '../merkle.ts';
 import { asHash, type BlockNumber, type Hash, numberIn } from '../names.ts';
 import { blockInclusion, type ReadHashes } from './block-tree.ts';
 import { parseCheckpoint, type SignedCheckpoint } from './checkpoint.ts';
@@ -199,7 +198,7 @@ export function proveTransaction(
     kind: 'transaction',
     header: headerOf(block),
     position,
-    path: inclusionProof(crypto, leavesOf(crypto, block), position),
+    path: merklePathOf(crypto, block, position),
     handovers,
     transaction: viewOf(block.bytes, block.body.starts[position]!, block.body.ends[position]!),
   });

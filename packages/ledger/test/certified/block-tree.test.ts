@@ -8,6 +8,7 @@ import {
   Frontier,
   hashTile,
   inclusionProof,
+  merkleLevels,
   merkleRoot,
   orThrow,
   parseTilePath,
@@ -78,7 +79,7 @@ describe('the block tree', () => {
       }
     }
     const size = 1000;
-    const expected = inclusionProof(crypto, leaves(size), 600).map(toHex);
+    const expected = inclusionProof(merkleLevels(crypto, leaves(size)), 600).map(toHex);
     expect(blockInclusion(crypto, read, 600, size).map(toHex)).toEqual(expected);
   });
 

@@ -26,6 +26,7 @@ import { damageIn, decodeStored, unlessDamaged } from './damage.ts';
 import type { IndexBacklog } from './index-backlog.ts';
 import type { KnownDamage } from './known-damage.ts';
 import type { KnownNodes } from './known-nodes.ts';
+import type { ProvedBlocks } from './proved-blocks.ts';
 import type { TransactionIds } from './transaction-ids.ts';
 
 /** This orderer's copy of a channel's chain: on disk, in the log and in memory. */
@@ -51,11 +52,13 @@ interface HeightAt {
 
 export class ChannelBlocks {
   readonly #chain: ChainRecord;
+  readonly #proved: ProvedBlocks;
   #heightAtBase: HeightAt = { index: -1, height: 0 };
   #heightBelow: HeightAt = { index: -1, height: 0 };
 
-  constructor(chain: ChainRecord) {
+  constructor(chain: ChainRecord, proved: ProvedBlocks) {
     this.#chain = chain;
+    this.#proved = proved;
   }
 
   /**
@@ -154,6 +157,11 @@ export class ChannelBlocks {
 
   blockOf(number: number): Block {
     return decodeStored(this.#chain.crypto, this.#chain.store, number, this.bytesOf(number));
+  }
+
+  /** Like `blockOf`, for a caller that needs a Merkle path in the block. */
+  blockToProve(number: number): Block {
+    return this.#proved.find(number) ?? this.#proved.add(this.blockOf(number));
   }
 
   /**

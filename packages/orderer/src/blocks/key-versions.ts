@@ -3,9 +3,8 @@ import {
   BODY_OFFSET,
   concatBytes,
   findFirstVersion,
-  inclusionProofs,
   jsonOfTransaction,
-  leavesOf,
+  merklePathOf,
   toBase64,
   transactionAt,
   type VersionProbe,
@@ -84,18 +83,16 @@ export class KeyVersions {
     return this.#blocks.headOf(number).header.timestampMs < timeMs;
   }
 
-  /** Builds the entries for versions that share a block, with one pass over its Merkle tree. */
+  /** Builds the entries for versions that share a block. */
   prove(key: string, number: number, places: readonly VersionPlace[]): KeyReplyEntry[] {
     const { crypto } = this.#chain;
-    const block = this.#blocks.blockOf(number);
+    const block = this.#blocks.blockToProve(number);
     const { timestampMs } = block.header;
     const head = toBase64(block.bytes.subarray(0, BODY_OFFSET));
-    const indexes = places.map(({ index }) => index);
-    const proofs = inclusionProofs(crypto, leavesOf(crypto, block), indexes);
-    return places.map((place, at) => {
+    return places.map((place) => {
       const transaction = transactionAt(block.body, place.index);
       assert(transaction.id === versionId(key, place.version), 'the id index must match the block');
-      const path = toBase64(concatBytes(...proofs[at]!));
+      const path = toBase64(concatBytes(...merklePathOf(crypto, block, place.index)));
       return { ...place, timestampMs, ...jsonOfTransaction(transaction), head, path };
     });
   }

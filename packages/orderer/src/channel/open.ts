@@ -30,6 +30,7 @@ import { IndexBacklog } from '../blocks/index-backlog.ts';
 import { KeyVersions } from '../blocks/key-versions.ts';
 import { KnownDamage } from '../blocks/known-damage.ts';
 import { KnownNodes } from '../blocks/known-nodes.ts';
+import { ProvedBlocks } from '../blocks/proved-blocks.ts';
 import { TransactionIds } from '../blocks/transaction-ids.ts';
 import { TransactionLookup } from '../blocks/transaction-lookup.ts';
 import { VisibleBlocks } from '../blocks/visible.ts';
@@ -95,7 +96,13 @@ export function openChannel(context: ChannelContext): Channel {
     confChangeOf: confChangeReader(crypto),
     idleHeartbeatIn: (ticksMax) => quiescence.ticksToBeat(ticksMax),
   });
-  const group = { ...context, raft, log, nodes, blocks: new ChannelBlocks(chain) };
+  const group = {
+    ...context,
+    raft,
+    log,
+    nodes,
+    blocks: new ChannelBlocks(chain, new ProvedBlocks(host.cache, clock)),
+  };
   const peers = new PeerActivity(group);
   const transactions = new TransactionLookup(chain, group.blocks);
   const channel: Channel = new Channel({

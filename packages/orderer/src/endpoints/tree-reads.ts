@@ -137,7 +137,10 @@ function answerWhenCertified(
 
 function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead): void {
   const { certification, identity, visible } = channel;
-  const proof = certification.prove(visible.with(read.block).blockOf(read.block), read.position);
+  const proof = certification.prove(
+    visible.with(read.block).blockToProve(read.block),
+    read.position,
+  );
   if (proof.code === undefined) return respondText(request, proof.text);
   if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
   const message = `Block ${read.block} has no transaction at position ${read.position}.`;
