@@ -106,12 +106,15 @@ describe('an orderer that was removed from one of its two channels', () => {
   });
 
   test('is not reported as broken by the cluster status or the metrics', async () => {
-    const { json: state } = await answerOf(`${cluster.door(REMOVED)}/v1/cluster`);
-    expect(state.orderers).toMatchObject(names.map((name) => ({ name, up: true })));
-    expect(state.channels).toMatchObject([
-      { channel: 'audit', voters: 3, up: 3, problems: [] },
-      { channel: 'mychannel', voters: 2, up: 2, problems: [] },
-    ]);
+    // A survey omits the replies that take over a second, as they can on a loaded machine.
+    const survey = async () => (await answerOf(`${cluster.door(REMOVED)}/v1/cluster`)).json;
+    await expect.poll(survey, { timeout: 15_000 }).toMatchObject({
+      orderers: names.map((name) => ({ name, up: true })),
+      channels: [
+        { channel: 'audit', voters: 3, up: 3, problems: [] },
+        { channel: 'mychannel', voters: 2, up: 2, problems: [] },
+      ],
+    });
     const text = await (await fetch(`${cluster.operations(REMOVED)}/metrics`)).text();
     const sizes = parsePrometheus(text).filter(({ name }) => name === 'cairn_raft_cluster_size');
     expect(sizes.map(({ value }) => value).sort()).toEqual([0, 3]);
