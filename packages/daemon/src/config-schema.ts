@@ -20,6 +20,8 @@ const subjectTokenSchema = z
 /** A file or directory path, which may be relative to the configuration file's directory. */
 const path = () => z.string().min(1).meta({ isPath: true });
 
+const optionalPath = (description: string) => path().optional().describe(description);
+
 const count = (defaultValue: number, most: number) =>
   z.number().int().min(1).max(most).default(defaultValue);
 
@@ -53,11 +55,9 @@ export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 's
 const logSchema = z
   .strictObject({
     level: z.enum(logLevels).default('info').describe('Lowest severity that is logged.'),
-    file: path()
-      .optional()
-      .describe(
-        'Path of the log file, or `-` for standard output (the default). SIGHUP reopens the file.',
-      ),
+    file: optionalPath(
+      'Path of the log file, or `-` for standard output (the default). SIGHUP reopens the file.',
+    ),
     fileBytesMax: z
       .number()
       .int()
@@ -116,18 +116,14 @@ const ordererFields = z.strictObject({
       .describe(
         'NATS server URLs, such as nats://127.0.0.1:4222. Use tls:// to require TLS. The orderer prefers the first server on its own machine, or else a random one.',
       ),
-    credentialsFile: path()
-      .optional()
-      .describe('Path of a NATS .creds file, which is used instead of the login seed.'),
+    credentialsFile: optionalPath(
+      'Path of a NATS .creds file, which is used instead of the login seed.',
+    ),
     tls: z
       .strictObject({
-        caFile: path()
-          .optional()
-          .describe('Path of the CA certificates used to verify the NATS servers.'),
-        certFile: path()
-          .optional()
-          .describe('Path of the client certificate, if the NATS servers require one.'),
-        keyFile: path().optional().describe('Path of the private key of the client certificate.'),
+        caFile: optionalPath('Path of the CA certificates used to verify the NATS servers.'),
+        certFile: optionalPath('Path of the client certificate, if the NATS servers require one.'),
+        keyFile: optionalPath('Path of the private key of the client certificate.'),
         handshakeFirst: z
           .boolean()
           .optional()
@@ -136,11 +132,9 @@ const ordererFields = z.strictObject({
       .optional(),
   }),
   keys: z.strictObject({
-    loginSeedFile: path()
-      .optional()
-      .describe(
-        'Path of the seed of the key that authenticates to NATS. This key signs nothing else.',
-      ),
+    loginSeedFile: optionalPath(
+      'Path of the seed of the key that authenticates to NATS. This key signs nothing else.',
+    ),
     signingSeedFile: path().describe('Path of the seed of the key that signs blocks.'),
   }),
   operators: z
@@ -185,11 +179,9 @@ const ordererFields = z.strictObject({
     ),
   http: listenerSchema(8080)
     .extend({
-      usersFile: path()
-        .optional()
-        .describe(
-          'Path of the REST API users file written by `cairn user add --http`. Changes to the file take effect immediately. Default: no token is required.',
-        ),
+      usersFile: optionalPath(
+        'Path of the REST API users file written by `cairn user add --http`. Changes to the file take effect immediately. Default: no token is required.',
+      ),
       tls: z
         .strictObject({
           certFile: path().describe(
@@ -231,10 +223,11 @@ export interface Setting {
 
 /** Returns the inner schema, without default and `optional` wrappers. */
 export function unwrapSchema(schema: z.ZodType): z.ZodType {
-  if (schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) {
-    return unwrapSchema(schema.unwrap() as z.ZodType);
-  }
-  return schema instanceof z.ZodOptional ? unwrapSchema(schema.unwrap() as z.ZodType) : schema;
+  const isWrapper =
+    schema instanceof z.ZodDefault ||
+    schema instanceof z.ZodPrefault ||
+    schema instanceof z.ZodOptional;
+  return isWrapper ? unwrapSchema(schema.unwrap() as z.ZodType) : schema;
 }
 
 function leafKind(schema: z.ZodType): LeafKind | null {

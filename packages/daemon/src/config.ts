@@ -97,10 +97,8 @@ function requireFile(source: string, key: string, path: string | undefined): voi
   try {
     if (path !== undefined) accessSync(path, constants.R_OK);
   } catch {
-    throw new SettingsError(
-      'CONFIG_NOT_FOUND',
-      `${source}: "${key}" refers to ${path}, which cannot be read.`,
-    );
+    const message = `${source}: "${key}" refers to ${path}, which cannot be read.`;
+    throw new SettingsError('CONFIG_NOT_FOUND', message);
   }
 }
 
@@ -112,14 +110,14 @@ function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
     const value = kind === 'path' ? valueAt(changed, path) : undefined;
     return typeof value === 'string' ? withValue(changed, path, resolve(folder, value)) : changed;
   }, given) as OrdererConfig;
-  const channels = file.channels.map((channel) => {
-    return { ...channel, genesis: resolve(folder, channel.genesis) };
-  });
+  const channels = file.channels.map((each) => ({
+    ...each,
+    genesis: resolve(folder, each.genesis),
+  }));
   return { ...config, channels };
 }
 
-function checkFiles(source: string, config: OrdererConfig): void {
-  const { nats, keys, http, channels } = config;
+function checkFiles(source: string, { nats, keys, http, channels }: OrdererConfig): void {
   readSeedFile(keys.signingSeedFile);
   requireFile(source, 'nats.credentialsFile', nats.credentialsFile);
   if (keys.loginSeedFile !== undefined) readSeedFile(keys.loginSeedFile);
@@ -137,11 +135,8 @@ export interface SettingInUse {
   readonly variable: string;
 }
 
-function valueAt(value: unknown, path: readonly string[]): unknown {
-  return path.reduce<unknown>(
-    (inner, key) => (isPlainObject(inner) ? inner[key] : undefined),
-    value,
-  );
+function valueAt(value: unknown, [key, ...rest]: readonly string[]): unknown {
+  return key === undefined ? value : valueAt(isPlainObject(value) ? value[key] : undefined, rest);
 }
 
 /** Returns every setting with the source of its value. Throws like `loadOrdererConfig`. */
@@ -150,14 +145,9 @@ export function settingsInUse(path: string, environment: Environment): readonly 
   const file = parseYamlMap(path, readText(path));
   return ordererSettings.map((setting) => {
     const { variable } = setting;
-    const isInFile = valueAt(file, setting.path) !== undefined;
-    const isInEnvironment = variableIn(environment, variable) !== undefined;
-    return {
-      key: setting.path.join('.'),
-      value: valueAt(config, setting.path),
-      from: isInEnvironment ? 'environment' : isInFile ? 'file' : 'default',
-      variable,
-    };
+    const source = valueAt(file, setting.path) === undefined ? 'default' : 'file';
+    const from = variableIn(environment, variable) === undefined ? source : 'environment';
+    return { key: setting.path.join('.'), value: valueAt(config, setting.path), from, variable };
   });
 }
 

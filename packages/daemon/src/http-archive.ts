@@ -13,7 +13,6 @@ import {
   request as requestHttp,
 } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, request as requestHttps } from 'node:https';
-import type { Socket } from 'node:net';
 import { assert } from '@cairn/orderer/errors';
 import {
   ARCHIVE_READ_BYTES_MAX,
@@ -70,12 +69,14 @@ export class HttpArchive implements Archive {
       else done(answer);
     };
     const giveUp = (): void => end(networkFailure(isConnected(request) ? 'slow' : 'silent'));
-    const idleTimer = setTimeout(
-      giveUp,
-      question === null ? IDLE_TIMEOUT_MS : VERIFY_IDLE_TIMEOUT_MS,
-    );
+    const idleMs = question === null ? IDLE_TIMEOUT_MS : VERIFY_IDLE_TIMEOUT_MS;
+    const idleTimer = setTimeout(giveUp, idleMs);
     const whole = setTimeout(giveUp, REQUEST_TIMEOUT_MS);
-    request.on('socket', (socket) => whileConnecting(socket, () => idleTimer.refresh()));
+    request.on('socket', (socket) => {
+      idleTimer.refresh();
+      for (const step of socket.connecting ? STEPS : [])
+        socket.once(step, () => idleTimer.refresh());
+    });
     // The server may have closed a keep-alive connection just as it was reused, so retry.
     request.on('error', (error) => end(request.reusedSocket ? null : classifyError(error)));
     request.on('response', (response) => {
@@ -84,14 +85,22 @@ export class HttpArchive implements Archive {
       if (isCached(response)) return end(networkFailure('cached'));
       const answer = answerWithoutBody(response, read);
       if (answer !== null) return end(answer);
-      const body = new Body(to - from, response);
+      const promised = Number(response.headers['content-length']);
+      const body = new Uint8Array(
+        Math.min(Number.isInteger(promised) ? promised : Infinity, to - from),
+      );
+      let length = 0;
       // Only a full response is checked for an HTML error page, because a range from the middle of
       // a file can start with HTML that a client submitted.
       const type = response.statusCode === 200 ? response.headers['content-type'] : null;
-      const found = (): ArchiveAnswer => classifyBody(type, body.bytes) ?? body.bytes;
+      const found = (bytes = body.subarray(0, length)) => classifyBody(type, bytes) ?? bytes;
       response.on('data', (chunk: Uint8Array) => {
         idleTimer.refresh();
-        if (body.add(chunk)) end(found());
+        const fitting = chunk.subarray(0, body.length - length);
+        body.set(fitting, length);
+        length += fitting.length;
+        // The server has sent more than was requested.
+        if (fitting.length < chunk.length) end(found());
       });
       response.on('end', () => end(response.complete ? found() : networkFailure('closed'), true));
     });
@@ -112,16 +121,8 @@ export class HttpArchive implements Archive {
   }
 }
 
+/** Each step of the connection setup counts as activity, since it can be slow on a distant host. */
 const STEPS = ['lookup', 'connect', 'secureConnect'] as const;
-
-/**
- * Calls `onActivity` after each step of connection setup, since each can be slow on a distant host.
- */
-function whileConnecting(socket: Socket, onActivity: () => void): void {
-  onActivity();
-  if (!socket.connecting) return;
-  for (const step of STEPS) socket.once(step, onActivity);
-}
 
 const isConnected = ({ socket }: ClientRequest): boolean => socket !== null && !socket.connecting;
 
@@ -148,29 +149,4 @@ function answerWithoutBody(
   if (statusCode === 200) return from === 0 ? null : networkFailure('noRanges');
   const isAsked = headers['content-range']?.startsWith(`bytes ${from}-`) === true;
   return isAsked ? null : networkFailure('failed', ': it returned the wrong byte range');
-}
-
-/** Collects a response body in a buffer no larger than the requested range. */
-class Body {
-  readonly #target: Uint8Array;
-  #length = 0;
-
-  constructor(bytesMax: number, { headers }: IncomingMessage) {
-    const promised = Number(headers['content-length'] ?? bytesMax);
-    this.#target = new Uint8Array(
-      Number.isInteger(promised) ? Math.min(promised, bytesMax) : bytesMax,
-    );
-  }
-
-  get bytes(): Uint8Array {
-    return this.#target.subarray(0, this.#length);
-  }
-
-  /** Appends a chunk. Returns true if the server has sent more than was requested. */
-  add(chunk: Uint8Array): boolean {
-    const fitting = chunk.subarray(0, this.#target.length - this.#length);
-    this.#target.set(fitting, this.#length);
-    this.#length += fitting.length;
-    return fitting.length < chunk.length;
-  }
 }

@@ -3,7 +3,13 @@
 import { permittedUser } from '@cairn/client';
 import { type RunningGateway, serveGateway } from '@cairn/gateway';
 import { AllowedHosts, type RunningServer, startServer } from '@cairn/http';
-import { channelFacts, Health, type Orderer, type ReadinessFacts } from '@cairn/orderer';
+import {
+  channelFacts,
+  Health,
+  type Logger,
+  type Orderer,
+  type ReadinessFacts,
+} from '@cairn/orderer';
 import type { Metrics } from '@cairn/orderer/metrics';
 import { version } from '@cairn/platform/version';
 import type { FileDisk } from '@cairn/store';
@@ -18,21 +24,19 @@ export interface ProcessContext {
   readonly config: OrdererConfig;
   readonly metrics: Metrics;
   readonly log: ProcessLog;
+  /** The logger for lines that concern no channel. */
+  readonly logger: Logger;
   readonly nats: NatsProblem;
   readonly state: ProcessState;
 }
 
 /** Starts the operations listener, which needs neither the data nor NATS. Throws `PORT_IN_USE`. */
-export function startOperations({
-  config,
-  state,
-  metrics,
-  log,
-}: ProcessContext): Promise<RunningServer> {
-  return startServer(operationsApp({ ordererName: config.name, state, metrics, log }), {
+export function startOperations(context: ProcessContext): Promise<RunningServer> {
+  const { config, state } = context;
+  return startServer(operationsApp({ ...context, ordererName: config.name }), {
     ...config.operations,
     setting: 'operations.',
-    hosts: new AllowedHosts(hostsOf(config)),
+    hosts: hostsOf(config),
     isStopping: () => state.running?.isStopping() ?? false,
   });
 }
@@ -44,7 +48,7 @@ export async function startGateway(
   bus: Bus,
   disk: FileDisk,
 ): Promise<RunningGateway> {
-  const { config, log } = context;
+  const { config, logger } = context;
   const health = new Health(() => factsOf(context, orderer, disk));
   const user = await permittedUser(bus, config.prefix, config.name);
   const options = {
@@ -61,12 +65,12 @@ export async function startGateway(
     problem: () => health.problem,
     streamsMax: config.limits.deliverStreamsMax,
     usersFile: config.http.usersFile ?? null,
-    log: log.channelLog(null),
+    log: logger,
   };
   const gateway = await serveGateway(options, {
     ...config.http,
     setting: 'http.',
-    hosts: new AllowedHosts(hostsOf(config)),
+    hosts: hostsOf(config),
     isStopping: () => orderer.stopping,
   });
   context.state.running = { health, isStopping: () => orderer.stopping };
@@ -78,9 +82,8 @@ export async function startGateway(
  * Returns the allowed host names. They include the orderer's own name and listen addresses, which
  * is how other machines reach it on a container network.
  */
-function hostsOf({ hosts, name, http, operations }: OrdererConfig): readonly string[] {
-  return [...hosts, name, http.host, operations.host];
-}
+const hostsOf = ({ hosts, name, http, operations }: OrdererConfig): AllowedHosts =>
+  new AllowedHosts([...hosts, name, http.host, operations.host]);
 
 function factsOf(
   { config, nats }: ProcessContext,

@@ -14,6 +14,8 @@ import pino from 'pino';
 /** The buffer limit for lines that the file or pipe has not accepted. Further lines are dropped. */
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 
+const STANDARD_OUTPUT = 1;
+
 type Destination = ReturnType<typeof pino.destination>;
 
 export interface LogFile {
@@ -28,22 +30,19 @@ export interface LogFile {
 }
 
 /** Creates a destination that closes `descriptor` when it ends, unless that is standard output. */
-export function destinationOn(descriptor: number): Destination {
-  const destination = pino.destination({
-    dest: descriptor,
-    sync: false,
-    maxLength: WAITING_BYTES_MAX,
-  });
-  destination.on('error', () => {
-    // A full log disk drops lines, but must not stop the orderer.
-  });
+function destinationOn(descriptor: number): Destination {
+  const options = { dest: descriptor, sync: false, maxLength: WAITING_BYTES_MAX };
+  const destination = pino.destination(options);
+  // A full log disk drops lines, but must not stop the orderer.
+  destination.on('error', () => {});
   return destination;
 }
 
-/** Opens the file synchronously, unlike pino, because the process may exit after its first line. */
-function open(file: string): number {
-  makeDirectory(dirname(file));
-  return openFile(file, 'a');
+/** Standard output is never reopened, because its reader handles rotation. */
+export function standardOutput(): LogFile {
+  const destination = destinationOn(STANDARD_OUTPUT);
+  const flush = () => destination.flushSync();
+  return { write: (lines) => void destination.write(lines), reopen: () => {}, flush };
 }
 
 function flushUnlessClosed(destination: Destination): void {
@@ -59,7 +58,9 @@ export function openLogFile(file: string, bytesMax: number): LogFile {
   /** Old destinations that are still writing their last lines. */
   const closing = new Set<Destination>();
   const begin = (): Destination => {
-    const descriptor = open(file);
+    // Open the file synchronously, unlike pino, because the process may exit after its first line.
+    makeDirectory(dirname(file));
+    const descriptor = openFile(file, 'a');
     size = fstatSync(descriptor).size;
     const destination = destinationOn(descriptor);
     destination.on('write', (bytes: number) => {

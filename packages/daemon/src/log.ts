@@ -8,9 +8,10 @@
 
 import type { Logger } from '@cairn/orderer';
 import { StartError } from '@cairn/orderer/errors';
+import { getOrCreate } from '@cairn/platform';
 import pino from 'pino';
 import type { OrdererConfig } from './config.ts';
-import { destinationOn, type LogFile, openLogFile } from './log-file.ts';
+import { type LogFile, openLogFile, standardOutput } from './log-file.ts';
 
 export type LogLevel = OrdererConfig['log']['level'];
 
@@ -24,23 +25,12 @@ export interface ProcessLog {
   flush(): void;
 }
 
-const STANDARD_OUTPUT = 1;
 /** Lines are batched because every write wakes the event loop, and each block logs two lines. */
 const BATCH_DELAY_MS = 100;
 const BATCH_LENGTH_MAX = 16 * 1024;
 /** pino starts every line with its level, as in `{"level":30`. Level 40 is a warning. */
 const LEVEL_AT = '{"level":'.length;
 const WARNING = '4';
-
-/** Standard output is never reopened, because its reader handles rotation. */
-function standardOutput(): LogFile {
-  const destination = destinationOn(STANDARD_OUTPUT);
-  return {
-    write: (line) => void destination.write(line),
-    reopen: () => {},
-    flush: () => destination.flushSync(),
-  };
-}
 
 /** Throws `BAD_CONFIGURATION` if the log file cannot be opened. */
 export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessLog {
@@ -68,12 +58,8 @@ export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessL
   const root = pino({ level, base: { node: config.name } }, { write });
   const channels = new Map<string, pino.Logger>();
   return {
-    channelLog(channel) {
-      if (channel === null) return root;
-      const logger = channels.get(channel) ?? root.child({ channel });
-      channels.set(channel, logger);
-      return logger;
-    },
+    channelLog: (channel) =>
+      channel === null ? root : getOrCreate(channels, channel, () => root.child({ channel })),
     get level() {
       return root.level as LogLevel;
     },

@@ -22,7 +22,7 @@ import { CairnError, parseJson } from '@cairn/transport';
 import { Hono } from 'hono';
 import { z } from 'zod';
 import { logLevels } from './config-schema.ts';
-import type { LogLevel, ProcessLog } from './log.ts';
+import type { ProcessLog } from './log.ts';
 import type { Progress } from './progress.ts';
 
 /** The state behind the probes. It changes as the process starts. */
@@ -30,10 +30,7 @@ export interface ProcessState {
   /** The data file check, while it runs. */
   check: Progress | null;
   /** Null until the data directory is open and NATS is connected. */
-  running: {
-    readonly health: Health;
-    isStopping(): boolean;
-  } | null;
+  running: { readonly health: Health; isStopping(): boolean } | null;
 }
 
 export interface OperationsOptions {
@@ -61,18 +58,14 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     if (names?.every(isName) === false) {
       return refuseWith('MALFORMED_REQUEST', { message: CHANNEL_USAGE });
     }
-    const readiness: Readiness = running
-      ? names
-        ? running.health.checkChannels(names)
-        : running.health.checkReadiness()
-      : {
-          ready: false,
-          code: 'NOT_OPEN',
-          problem: startupMessage(),
-          channels: [],
-          ...(check && { check: { doneBytes: check.doneBytes, totalBytes: check.totalBytes } }),
-        };
-    return json(readiness.ready ? 200 : 503, readiness);
+    const readiness = names
+      ? running?.health.checkChannels(names)
+      : running?.health.checkReadiness();
+    if (readiness !== undefined) return json(readiness.ready ? 200 : 503, readiness);
+    const problem = startupMessage();
+    const starting: Readiness = { ready: false, code: 'NOT_OPEN', problem, channels: [] };
+    const bytes = check && { doneBytes: check.doneBytes, totalBytes: check.totalBytes };
+    return json(503, { ...starting, ...(bytes && { check: bytes }) });
   });
   app.get('/healthz', () =>
     healthResponse(state.running ? state.running.health.problem : startupMessage()),
@@ -88,8 +81,9 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   app.get('/version', () => json(200, release));
   app.get('/loglevel', () => json(200, { level: log.level }));
   app.put('/loglevel', async (context) => {
-    const level = readLevel(await readBody(context.env, BODY_BYTES_MAX));
-    if (level === null) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
+    const body = await readBody(context.env, BODY_BYTES_MAX);
+    const { level } = levelSchema.safeParse(parseJson((body && utf8Decode(body)) ?? '')).data ?? {};
+    if (level === undefined) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
     log.level = level;
     return json(200, { level });
   });
@@ -105,9 +99,4 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
     error instanceof CairnError ? refuse(error.refusal) : refuseWith('INTERNAL'),
   );
   return app;
-}
-
-function readLevel(body: Uint8Array | null): LogLevel | null {
-  const text = body === null ? null : utf8Decode(body);
-  return levelSchema.safeParse(parseJson(text ?? '')).data?.level ?? null;
 }

@@ -79,9 +79,8 @@ export async function returnToServer(
   while (!orderer.stopping) {
     await sleep(intervalMs, null, { ref: false });
     const { pool } = buses.find(isAway) ?? {};
-    successes = (await pool?.probe(address, (bus) => reachesPeers(bus, orderer)))
-      ? successes + 1
-      : 0;
+    const isUsable = await pool?.probe(address, (bus) => reachesPeers(bus, orderer));
+    successes = isUsable ? successes + 1 : 0;
     if (successes < PROBES_REQUIRED || orderer.stopping) continue;
     successes = 0;
     log.info({}, `Returning to the preferred NATS server at ${address}`);

@@ -16,7 +16,6 @@ import {
   encodeKey,
   type KeyPair,
   orThrow,
-  type Signer,
   toHex,
   utf8,
 } from '@cairn/ledger';
@@ -56,7 +55,7 @@ import { tuneEngine } from './engine.ts';
 import { handlerFailures } from './handler-failures.ts';
 import { HttpArchive } from './http-archive.ts';
 import { type ProcessContext, startGateway, startOperations } from './listeners.ts';
-import { createLog, type ProcessLog } from './log.ts';
+import { createLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
 import { orderServers, returnToServer } from './preferred-server.ts';
 import { Progress } from './progress.ts';
@@ -96,21 +95,18 @@ export async function runOrderer(
   const log = createLog(config);
   const logger = log.channelLog(null);
   const fatal = (error: Error): void => {
-    const isStuck = codeOf(error) === 'WRITE_STALLED';
+    const code = 'code' in error && typeof error.code === 'string' ? error.code : 'INTERNAL';
+    const isStuck = code === 'WRITE_STALLED';
     if (isStuck) killSoon();
-    logger.error({ code: codeOf(error) }, error.message);
-    if (!isStuck) {
+    logger.error({ code }, error.message);
+    const exit = (): void => {
       log.flush();
       options.fatal(error);
-      return;
-    }
+    };
+    if (!isStuck) return exit();
     // Close the connections first. The process may be unable to exit until the disk responds, and
     // its connections would stay open for that long.
-    const left = [closeListeners(), memberBus?.close(), bus?.close()];
-    void Promise.allSettled(left).then(() => {
-      log.flush();
-      options.fatal(error);
-    });
+    void Promise.allSettled([closeListeners(), memberBus?.close(), bus?.close()]).then(exit);
   };
   let bus: PooledBus | null = null;
   let memberBus: PooledBus | null = null;
@@ -121,13 +117,9 @@ export async function runOrderer(
   const signatures = new SignatureThreads();
   const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
   const signer = fastestCrypto().createSigner(seed);
-  const context: ProcessContext = {
-    config,
-    metrics: new Metrics(),
-    log,
-    nats: new NatsProblem(logger),
-    state: { check: null, running: null },
-  };
+  const [metrics, nats] = [new Metrics(), new NatsProblem(logger)];
+  const state = { check: null, running: null };
+  const context: ProcessContext = { config, metrics, log, logger, nats, state };
   const closeListeners = () => Promise.all([gateway?.close(), operations?.close()]);
   const close = async (): Promise<void> => {
     // Open channels may still have pending writes.
@@ -149,15 +141,8 @@ export async function runOrderer(
     const servers = await orderServers(config.nats.servers);
     bus = await connect(context, servers, 'doors', onFailure);
     memberBus = await connect(context, servers, 'members', onFailure);
-    orderer = createOrderer(context, {
-      servers,
-      disk,
-      bus,
-      memberBus,
-      signatures,
-      signer,
-      pruning: options.pruning,
-    });
+    const resources = { servers, disk, bus, memberBus, signatures, signer };
+    orderer = createOrderer(context, resources, options.pruning);
     gateway = await startGateway(context, orderer, bus, disk);
     openChannels(config, orderer, logger);
     returnToServer(servers[0]!, [bus, memberBus], orderer, logger).catch(onFailure);
@@ -165,26 +150,16 @@ export async function runOrderer(
     await close();
     throw error;
   }
-  return runningOrderer(gateway, operations!, log, close);
-}
-
-/** `close` shuts every component down gracefully. */
-function runningOrderer(
-  gateway: RunningGateway,
-  operations: RunningServer,
-  log: ProcessLog,
-  close: () => Promise<void>,
-): RunningOrderer {
   let stopped: Promise<void> | null = null;
   const stop = async (): Promise<void> => {
-    log.channelLog(null).info({}, 'Stopping: transferring leadership');
+    logger.info({}, 'Stopping: transferring leadership');
     await close();
-    log.channelLog(null).info({}, 'Stopped');
+    logger.info({}, 'Stopped');
     log.flush();
   };
   return {
     httpPort: gateway.port,
-    operationsPort: operations.port,
+    operationsPort: operations!.port,
     reopenLog: () => {
       log.reopen();
       gateway.reopenAccessLog();
@@ -197,11 +172,10 @@ function runningOrderer(
 }
 
 async function openDisk(
-  { config: { directory }, state, log: processLog }: ProcessContext,
-  signer: Signer,
+  { config: { directory }, state, logger: log }: ProcessContext,
+  signer: KeyPair,
   options: Pick<Parameters<typeof openDataDirectory>[0], 'fatal' | 'onLocked' | 'signal'>,
 ): Promise<FileDisk> {
-  const log = processLog.channelLog(null);
   const check = new Progress('Checking the data file', log);
   const onCheckProgress = (doneBytes: number, totalBytes: number): void => {
     state.check = check;
@@ -229,10 +203,8 @@ async function openDisk(
     return disk;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
-    const inUse = error.code === 'DATA_DIRECTORY_IN_USE';
-    throw new StartError(inUse ? 'DATA_DIRECTORY_IN_USE' : 'DATA_DAMAGED', error.message, {
-      cause: error,
-    });
+    const code = error.code === 'DATA_DIRECTORY_IN_USE' ? error.code : 'DATA_DAMAGED';
+    throw new StartError(code, error.message, { cause: error });
   }
 }
 
@@ -246,7 +218,7 @@ const KEEP_FILE =
   'Keep the damaged file, because it may hold the only copy of some blocks. See "Delete a damaged file" in docs/operations/recover.md.';
 
 function connect(
-  { config, metrics, log, nats }: ProcessContext,
+  { config, metrics, logger, nats }: ProcessContext,
   servers: readonly string[],
   purpose: 'doors' | 'members',
   onFailure: (error: unknown) => void,
@@ -263,7 +235,7 @@ function connect(
     patchesLibrary: true,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     onDropped: (reason) => countReason(metrics.busDropped, reason),
-    onError: (text) => log.channelLog(null).warn({}, text),
+    onError: (text) => logger.warn({}, text),
     onConnection: (problem) => nats.report(purpose, problem),
     onFailure,
   });
@@ -273,15 +245,19 @@ interface OrdererResources extends Pick<Ports, 'bus' | 'memberBus' | 'signatures
   readonly servers: readonly string[];
   readonly disk: FileDisk;
   readonly signer: KeyPair;
-  readonly pruning: RunOptions['pruning'];
 }
 
 function createOrderer(
-  { config, metrics, log }: ProcessContext,
-  resources: OrdererResources,
+  { config, metrics, log, logger }: ProcessContext,
+  { servers, disk, signer, ...ports }: OrdererResources,
+  pruning: RunOptions['pruning'],
 ): Orderer {
-  const { servers, disk, signer, pruning, ...ports } = resources;
-  const { limits } = config;
+  const { limits, directory } = config;
+  /** Saves evidence of a protocol violation or a fork for later investigation. */
+  const keep = (about: string, extension: string, bytes: Uint8Array): void => {
+    const name = `${about}-${toHex(nodeCrypto.sha256(bytes)).slice(0, 16)}.${extension}`;
+    writeFile(join(directory, 'evidence', name), bytes);
+  };
   const orderer = new Orderer(
     {
       name: config.name,
@@ -291,8 +267,8 @@ function createOrderer(
       version,
       crypto: fastestCrypto(),
       signer,
-      dataLostMs: dataSetAsideMs(config.directory),
-      backUp: backupsOf(config.directory, limits.diskReserveBytes, disk, log.channelLog(null)),
+      dataLostMs: dataSetAsideMs(directory),
+      backUp: backupsOf(directory, limits.diskReserveBytes, disk, logger),
       sizeLimitMessage: () => disk.sizeLimitMessage(),
       archive: {
         addresses: config.archive,
@@ -313,22 +289,16 @@ function createOrderer(
       channelLeft: (channel) => metrics.forget(channel),
       storeObserver: metrics.storeObserver,
       ticked: (lateMs) => metrics.eventLoopLag.late(lateMs),
-      keepEvidence: (channel, reason, block) =>
-        keepEvidence(config, `${channel}-${reason}`, 'block', block),
-      keepContradiction: (channel, evidence) =>
-        keepEvidence(config, `${channel}-contradiction`, 'txt', utf8(evidence)),
+      keepEvidence: (channel, reason, block) => keep(`${channel}-${reason}`, 'block', block),
+      keepContradiction: (channel, text) => keep(`${channel}-contradiction`, 'txt', utf8(text)),
     },
   );
-  const surroundings = surroundingsOf(
-    config.directory,
-    natsLoginOf(config),
-    { ...config.nats, servers },
-    disk.limitBytes,
-  );
+  const nats = { ...config.nats, servers };
+  const surroundings = surroundingsOf(directory, natsLoginOf(config), nats, disk.limitBytes);
   metrics.watch(orderer, ports.bus, surroundings);
   warnOfEndings(
     () => endingsOf(surroundings),
-    (sentence) => log.channelLog(null).warn({ code: 'EXPIRES' }, sentence),
+    (sentence) => logger.warn({ code: 'EXPIRES' }, sentence),
   );
   return orderer;
 }
@@ -349,20 +319,4 @@ function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): voi
       'This data directory holds no channel. If this orderer is a member of a channel, it will replicate the channel from the other members. If a volume is missing, mount it. Only a new cluster needs "cairn channel create"';
     log.warn({ code: 'NOT_FOUNDED' }, text);
   }
-}
-
-/** Saves evidence of a protocol violation or a fork for later investigation. */
-function keepEvidence(
-  config: OrdererConfig,
-  about: string,
-  extension: string,
-  bytes: Uint8Array,
-): void {
-  const folder = join(config.directory, 'evidence');
-  const name = `${about}-${toHex(nodeCrypto.sha256(bytes)).slice(0, 16)}.${extension}`;
-  writeFile(join(folder, name), bytes);
-}
-
-function codeOf(error: Error): string {
-  return 'code' in error && typeof error.code === 'string' ? error.code : 'INTERNAL';
 }
