@@ -118,10 +118,7 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
 const json = async <T>(path: string, init?: RequestInit): Promise<T> =>
   (await ask(path, init)).json();
 
-interface Whoami {
-  readonly user: string | null;
-  readonly subject: string | null;
-}
+type Whoami = { readonly user: string | null; readonly subject: string | null };
 
 export const whoami = (): Promise<Whoami> => json(`${root}v1/whoami`);
 
@@ -144,11 +141,8 @@ export const channelInfo = (channel: string): Promise<ChannelInfo> => json(chann
 type Ledger = Pick<ChannelInfo, 'channel' | 'channelId'>;
 
 /** Fetches the canonical bytes of a block. */
-export async function blockBytes(
-  { channel, channelId }: Ledger,
-  block: number,
-): Promise<Uint8Array> {
-  const path = `${channelPath(channel)}/blocks/${block}?channelId=${channelId}`;
+export async function blockBytes(ledger: Ledger, block: number): Promise<Uint8Array> {
+  const path = `${channelPath(ledger.channel)}/blocks/${block}?channelId=${ledger.channelId}`;
   const response = await ask(path, { headers: { Accept: 'application/octet-stream' } });
   return new Uint8Array(await response.arrayBuffer());
 }
@@ -188,12 +182,10 @@ export interface KeyPage {
   readonly next: number | null;
 }
 
-export const keyPage = (
-  { channel, channelId }: Ledger,
-  key: string,
-  query: string,
-): Promise<KeyPage> =>
-  json(`${channelPath(channel)}/keys/${encodeURIComponent(key)}?${query}&channelId=${channelId}`);
+export function keyPage({ channel, channelId }: Ledger, key: string, query: string) {
+  const path = `${channelPath(channel)}/keys/${encodeURIComponent(key)}`;
+  return json<KeyPage>(`${path}?${query}&channelId=${channelId}`);
+}
 
 export const isKey = (text: string): boolean => KEY_PATTERN.test(text) && !isReservedId(text);
 
@@ -218,16 +210,14 @@ export function storeControlsKey(): void {
   history.replaceState(null, '', location.pathname + location.search);
 }
 
-const withKey = (init: RequestInit = {}): RequestInit => ({
-  ...init,
-  headers: { 'Cairn-Controls': kept(CONTROLS) ?? '' },
-});
+const askLocal = (path: string, method = 'POST'): Promise<LocalCluster> =>
+  json(`${root}v1/local${path}`, { method, headers: { 'Cairn-Controls': kept(CONTROLS) ?? '' } });
 
 /** Returns null if this page is not allowed to control a local cluster. */
 export async function localCluster(): Promise<LocalCluster | null> {
   if (kept(CONTROLS) === null) return null;
   try {
-    return await json<LocalCluster>(`${root}v1/local`, withKey());
+    return await askLocal('', 'GET');
   } catch (error) {
     // The key is invalid or belongs to another cluster.
     const isRefused = error instanceof ApiError && !['SLOW', 'UNREACHABLE'].includes(error.code);
@@ -243,19 +233,11 @@ let acting: Promise<unknown> = Promise.resolve();
  * of the browser's connections.
  */
 export function actOnOrderer(orderer: string, action: ProcessAction): Promise<LocalCluster> {
-  const act = () =>
-    json<LocalCluster>(
-      `${root}v1/local/orderers/${orderer}/${action}`,
-      withKey({ method: 'POST' }),
-    );
-  const acted = acting.then(act);
+  const acted = acting.then(() => askLocal(`/orderers/${orderer}/${action}`));
   acting = acted.catch(() => {});
   return acted;
 }
 
 /** Sets the generated load in transactions per second. 0 stops it. */
 export const sendLoad = (channel: string, perSecond: number): Promise<LocalCluster> =>
-  json(
-    `${root}v1/local/load?channel=${encodeURIComponent(channel)}&perSecond=${perSecond}`,
-    withKey({ method: 'POST' }),
-  );
+  askLocal(`/load?channel=${encodeURIComponent(channel)}&perSecond=${perSecond}`);

@@ -3,15 +3,7 @@
  * invalid, stale or conflicting response from an orderer only sets `fault`.
  */
 import { ForkError, fetchFromLog, fromSeveral, LightClient } from '@cairn/client/verification';
-import {
-  channelIdOf,
-  decodeBlock,
-  equalBytes,
-  nobleCrypto,
-  orThrow,
-  toHex,
-  utf8Decode,
-} from '@cairn/ledger';
+import { decodeBlock, equalBytes, nobleCrypto, orThrow, toHex, utf8Decode } from '@cairn/ledger';
 import { blockBytes, type ChannelInfo, channelPath, request } from './api.ts';
 
 export interface Certified {
@@ -40,6 +32,7 @@ const faults: Readonly<Record<string, string>> = {
 
 export class Certification {
   readonly #channel: ChannelInfo;
+  readonly #fetch: ReturnType<typeof fetchFromLog>;
   #genesis: Promise<Uint8Array> | null = null;
   #light: LightClient | null = null;
   #updating: Promise<Certified> | null = null;
@@ -47,6 +40,7 @@ export class Certification {
 
   constructor(channel: ChannelInfo) {
     this.#channel = channel;
+    this.#fetch = fetchFromLog(`${channelPath(channel.channel)}/log/${channel.channelId}`, request);
   }
 
   covers(number: number): boolean {
@@ -65,8 +59,7 @@ export class Certification {
   async #fetchGenesis(): Promise<Uint8Array> {
     const bytes = await blockBytes(this.#channel, 0);
     const { channel, channelId } = this.#channel;
-    const found = toHex(channelIdOf(orThrow(decodeBlock(nobleCrypto, bytes))));
-    if (found === channelId) return bytes;
+    if (toHex(orThrow(decodeBlock(nobleCrypto, bytes)).hash) === channelId) return bytes;
     throw new Error(`An orderer returned a genesis block that does not belong to ${channel}.`);
   }
 
@@ -99,11 +92,6 @@ export class Certification {
     return this.#light;
   }
 
-  get #fetch() {
-    const { channel, channelId } = this.#channel;
-    return fetchFromLog(`${channelPath(channel)}/log/${channelId}`, request);
-  }
-
   /** Compares a block with the certified block of the same number. Never rejects. */
   async certificateOf(number: number, hash: Uint8Array): Promise<BlockCertificate> {
     const ask = async () => {
@@ -114,10 +102,8 @@ export class Certification {
     try {
       const certified = await fromSeveral(ask, { answersMax: ANSWERS_MAX, isBadAnswer });
       if (equalBytes(certified.hash, hash)) return { fault: null };
-      const other = toHex(certified.hash);
-      return {
-        fault: `A majority has certified a different block ${number}, with the hash ${other}.`,
-      };
+      const fault = `A majority has certified a different block ${number}, with the hash ${toHex(certified.hash)}.`;
+      return { fault };
     } catch (error) {
       return isBadAnswer(error) ? { fault: (error as Error).message } : null;
     }

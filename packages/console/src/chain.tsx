@@ -2,7 +2,7 @@
 import type { HeaderJson } from '@cairn/ledger';
 import { useLayoutEffect } from 'preact/hooks';
 import { blockHref } from './places.ts';
-import { saveFile } from './save-file.ts';
+import { SaveButton } from './save-button.tsx';
 import { agoText, bytesText, countText, numberText, shortHash } from './text.ts';
 import type { WatchProps } from './watch.ts';
 
@@ -35,15 +35,12 @@ export function Chain({ watch }: WatchProps) {
 export function CertifiedFault({ watch }: WatchProps) {
   const { fault, evidence } = watch.certified;
   if (fault === null) return null;
-  const save = () => saveFile(`${watch.info.channel}.evidence`, new Blob([evidence ?? '']));
+  const file = `${watch.info.channel}.evidence`;
+  const load = async () => new Blob([evidence ?? '']);
   return (
     <p class="alert" role="alert">
       {fault}{' '}
-      {evidence !== null && (
-        <button type="button" onClick={save}>
-          Save the evidence
-        </button>
-      )}
+      {evidence !== null && <SaveButton label="Save the evidence" file={file} load={load} />}
     </p>
   );
 }

@@ -2,11 +2,13 @@
 import { useState } from 'preact/hooks';
 import { ApiError, type ChannelSummary, channelStatuses, listChannels } from './api.ts';
 import { byTone, type ChannelHealth, channelHealth, summaryOf } from './channel-health.ts';
+import { Head } from './fields.tsx';
 import { usePolling } from './loading.tsx';
 import { channelHref } from './places.ts';
 import { byName, countText, numberText } from './text.ts';
 
 const MINUTE_MS = 60_000;
+const RATE_COLUMN = 'blocks per second (last minute)';
 
 interface Height {
   readonly atMs: number;
@@ -61,17 +63,7 @@ export function ChannelsPage({ first }: { readonly first: readonly ChannelSummar
         </p>
       )}
       <table class="channels">
-        <thead>
-          <tr>
-            <th scope="col">name</th>
-            {isKnown && <th scope="col">orderers</th>}
-            <th scope="col">leader</th>
-            <th scope="col" class="number">
-              blocks
-            </th>
-            <th scope="col">blocks per second (last minute)</th>
-          </tr>
-        </thead>
+        <Head names={['name', isKnown && 'orderers', 'leader', 'blocks', RATE_COLUMN]} />
         <tbody>
           {sorted.map(({ channel: { channel, leader, height, term }, health, heights }) => (
             <tr key={channel}>

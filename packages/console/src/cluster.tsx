@@ -1,14 +1,18 @@
-/** Shows a channel's orderers as a ring diagram and as an equivalent table. */
+/** The cluster page, which shows a channel's orderers as a ring diagram and as a table. */
 import { useState } from 'preact/hooks';
 import {
   actOnOrderer,
   type LocalCluster,
+  localCluster,
   type ProcessAction,
   type ProcessState,
   sendLoad,
 } from './api.ts';
+import { Chain } from './chain.tsx';
 import type { Tone } from './channel-health.ts';
 import type { Arrow } from './election.ts';
+import { Head } from './fields.tsx';
+import { usePolling } from './loading.tsx';
 import { settingsHref } from './places.ts';
 import { numberText } from './text.ts';
 import { Time } from './time.tsx';
@@ -33,7 +37,46 @@ function placeOf(at: number, count: number): Point {
   return { x: CENTRE + RING_RADIUS * Math.cos(angle), y: CENTRE + RING_RADIUS * Math.sin(angle) };
 }
 
-export function Ring({ watch }: WatchProps) {
+export function ClusterPage({ watch }: WatchProps) {
+  const { channel } = watch.info;
+  const controls = useControls();
+  return (
+    <div class="channel">
+      <h1 class="unseen">Cluster of {channel}</h1>
+      <section class="cluster">
+        <Ring watch={watch} />
+        <p class="scene" aria-hidden="true">
+          {watch.scene?.text ?? ''}
+        </p>
+      </section>
+      <section class="beside">
+        <MemberTable watch={watch} controls={controls} />
+        {controls !== null && <LoadButtons watch={watch} controls={controls} />}
+        <RecentEvents watch={watch} />
+      </section>
+      <Chain watch={watch} />
+    </div>
+  );
+}
+
+/** Returns null unless this page is allowed to stop and start orderers. */
+function useControls(): Controls | null {
+  const [cluster, setCluster] = useState<LocalCluster | null>(null);
+  const [fault, setFault] = useState('');
+  usePolling(async () => setCluster(await localCluster()));
+  if (cluster === null) return null;
+  const settle = async (change: Promise<LocalCluster>): Promise<void> => {
+    try {
+      setCluster(await change);
+      setFault('');
+    } catch (error) {
+      setFault((error as Error).message);
+    }
+  };
+  return { cluster, fault, settle };
+}
+
+function Ring({ watch }: WatchProps) {
   const names = watch.members.map(({ name }) => name);
   const places = new Map(names.map((name, at) => [name, placeOf(at, names.length)]));
   const { scene, leader, replayedLeader: shown } = watch;
@@ -123,7 +166,7 @@ const actionsIn: Readonly<Record<ProcessState, readonly ProcessAction[]>> = {
   stopped: ['start'],
 };
 
-export interface ClusterControls {
+interface Controls {
   readonly cluster: LocalCluster;
   /** Why the last action failed, or an empty string if it succeeded. */
   readonly fault: string;
@@ -132,26 +175,14 @@ export interface ClusterControls {
 }
 
 interface ControlProps extends WatchProps {
-  readonly controls: ClusterControls;
+  readonly controls: Controls;
 }
 
-export function MemberTable({
-  watch,
-  controls,
-}: WatchProps & { readonly controls: ClusterControls | null }) {
+function MemberTable({ watch, controls }: WatchProps & { readonly controls: Controls | null }) {
   return (
     <table class="members">
       <caption>Orderers</caption>
-      <thead>
-        <tr>
-          <th scope="col">name</th>
-          <th scope="col">role</th>
-          <th scope="col" class="number">
-            blocks
-          </th>
-          {controls !== null && <th scope="col">process</th>}
-        </tr>
-      </thead>
+      <Head names={['name', 'role', 'blocks', controls !== null && 'process']} />
       <tbody>
         {watch.members.map(({ name, role: memberRole }) => {
           const role = watch.roleOf(name);
@@ -218,7 +249,7 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
 
 const LOADS = [10, 200, 2_000];
 
-export function LoadButtons({ watch, controls }: ControlProps) {
+function LoadButtons({ watch, controls }: ControlProps) {
   const { channel } = watch.info;
   const { load } = controls.cluster;
   const now = load?.channel === channel ? load.perSecond : 0;
@@ -263,7 +294,7 @@ export function LoadButtons({ watch, controls }: ControlProps) {
   );
 }
 
-export function RecentEvents({ watch }: WatchProps) {
+function RecentEvents({ watch }: WatchProps) {
   return (
     <section class="happenings">
       <h2>Recent events</h2>

@@ -1,6 +1,7 @@
 /** Shows what a config block changes and who approved it. */
 import { type ConfigDocument, documentOf, orThrow } from '@cairn/ledger';
 import { changesBetween, signersOf } from './config-changes.ts';
+import { Head } from './fields.tsx';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { settingsHref } from './places.ts';
 import { namesText } from './text.ts';
@@ -26,13 +27,7 @@ export function ConfigSection({ watch, checked }: CheckedProps) {
         {({ document, changes }) => (
           <>
             <table class="changes" hidden={changes.length === 0}>
-              <thead>
-                <tr>
-                  <th scope="col">setting</th>
-                  {number > 0 && <th scope="col">before</th>}
-                  <th scope="col">{number > 0 ? 'after' : 'value'}</th>
-                </tr>
-              </thead>
+              <Head names={number > 0 ? ['setting', 'before', 'after'] : ['setting', 'value']} />
               <tbody>
                 {changes.map(({ setting, before, after }) => (
                   <tr key={setting}>

@@ -27,22 +27,6 @@ const SILENT_MS = 8_000;
 const parseEvent = (text: string): Readonly<Record<string, string>> =>
   Object.fromEntries(text.split('\n').map((line) => line.split(/: (.*)/, 2)));
 
-/**
- * Yields the events of a response. Stops after a period of silence, as the connection may be dead.
- */
-async function* readEvents(response: Response): AsyncGenerator<Readonly<Record<string, string>>> {
-  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = '';
-  for (;;) {
-    const silence = setTimeout(() => void reader.cancel(), SILENT_MS);
-    const { done, value = '' } = await reader.read().finally(() => clearTimeout(silence));
-    if (done) return;
-    const texts = (rest + value).split('\n\n');
-    rest = texts.pop() ?? '';
-    yield* texts.map(parseEvent);
-  }
-}
-
 /** Follows a channel from its current height. Returns a function that stops following. */
 export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => void {
   const ended = new AbortController();
@@ -67,34 +51,43 @@ export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => voi
   // The timeout doubles after each failure, in case the gateway is busy.
   let timeoutMs = LIVE_TIMEOUT_MS;
   const pollLoop = async (): Promise<void> => {
-    const error = await poll().then(
-      () => null,
-      (reason) => (reason instanceof ApiError ? reason : unreachable()),
-    );
-    if (ended.signal.aborted) return;
-    timeoutMs = error === null ? LIVE_TIMEOUT_MS : Math.min(2 * timeoutMs, LIVE_TIMEOUT_MAX_MS);
-    // The user has changed, or the name now belongs to a different ledger.
-    if (error !== null && resetCodes.has(error.code)) return resetApp();
-    if (error !== null) {
+    try {
+      await poll();
+      timeoutMs = LIVE_TIMEOUT_MS;
+    } catch (reason) {
+      if (ended.signal.aborted) return;
+      const error = reason instanceof ApiError ? reason : unreachable();
+      // The user has changed, or the name now belongs to a different ledger.
+      if (['NOT_AUTHENTICATED', 'CHANNEL_MISMATCH'].includes(error.code)) return resetApp();
+      timeoutMs = Math.min(2 * timeoutMs, LIVE_TIMEOUT_MAX_MS);
       isNew = true;
       handlers.interrupted(error);
     }
-    setTimeout(pollLoop, error === null ? POLL_INTERVAL_MS : RETRY_DELAY_MS);
+    if (!ended.signal.aborted) setTimeout(pollLoop, isNew ? RETRY_DELAY_MS : POLL_INTERVAL_MS);
   };
   void pollLoop();
   return () => ended.abort();
 }
 
-const resetCodes: ReadonlySet<string> = new Set(['NOT_AUTHENTICATED', 'CHANNEL_MISMATCH']);
-
-/** Yields block headers starting at `number`. The genesis block is not available as an event. */
+/**
+ * Yields block headers starting at `number`. The genesis block is not available as an event. Stops
+ * after a period of silence, because the connection may be dead.
+ */
 export async function* headersFrom(channel: string, number: number): AsyncGenerator<HeaderJson> {
   const ended = new AbortController();
   const headers = { 'Last-Event-ID': String(number - 1) };
   const response = await ask(`${channelPath(channel)}/events`, { headers, signal: ended.signal });
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
-    for await (const { data } of readEvents(response)) {
-      if (data !== undefined) yield (JSON.parse(data) as { block: HeaderJson }).block;
+    for (let rest = ''; ; ) {
+      const silence = setTimeout(() => void reader.cancel(), SILENT_MS);
+      const { done, value = '' } = await reader.read().finally(() => clearTimeout(silence));
+      if (done) return;
+      const texts = (rest + value).split('\n\n');
+      rest = texts.pop() ?? '';
+      for (const { data } of texts.map(parseEvent)) {
+        if (data !== undefined) yield (JSON.parse(data) as { block: HeaderJson }).block;
+      }
     }
   } finally {
     ended.abort();

@@ -1,4 +1,4 @@
-/** A table of fields, each with a name, a value and an optional explanation. */
+/** Parts of tables: a header row, and fields with a name, a value and an optional explanation. */
 import type { ComponentChildren } from 'preact';
 
 export type Field = readonly [name: string, value: ComponentChildren, meaning?: ComponentChildren];
@@ -20,4 +20,17 @@ export const Fields = ({ fields }: { readonly fields: readonly (Field | false)[]
         ))}
     </tbody>
   </table>
+);
+
+/** Renders column names, omitting any entry that is `false`. Block counts are right-aligned. */
+export const Head = ({ names }: { readonly names: readonly (string | false)[] }) => (
+  <thead>
+    <tr>
+      {names.filter(Boolean).map((name) => (
+        <th key={name} scope="col" class={name === 'blocks' ? 'number' : undefined}>
+          {name}
+        </th>
+      ))}
+    </tr>
+  </thead>
 );

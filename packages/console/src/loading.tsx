@@ -12,6 +12,11 @@ const RETRY_DELAY_MS = 2_000;
 /** Errors that need user action, so retrying is pointless. */
 const permanentCodes: ReadonlySet<string> = new Set(['NOT_AUTHENTICATED', 'NOT_ALLOWED']);
 
+function failureOf(error: Error) {
+  const code = error instanceof ApiError ? error.code : error.name;
+  return { state: 'failed', code, message: error.message } as const;
+}
+
 /**
  * Loads a value, and reloads it when `key` changes, after a failure, and for as long as `mayChange`
  * returns true. Outdated results are dropped.
@@ -26,22 +31,15 @@ export function useLoaded<T>(
   useEffect(() => {
     let isWanted = true;
     let timer: ReturnType<typeof setTimeout>;
-    const attempt = (): void => {
-      load().then(
-        (value) => {
-          if (!isWanted) return;
-          setLoaded({ state: 'loaded', value, key });
-          if (mayChange(value)) timer = setTimeout(attempt, intervalMs);
-        },
-        (error: Error) => {
-          if (!isWanted) return;
-          const code = error instanceof ApiError ? error.code : error.name;
-          setLoaded({ state: 'failed', code, message: error.message, key });
-          if (!permanentCodes.has(code)) timer = setTimeout(attempt, RETRY_DELAY_MS);
-        },
-      );
+    const attempt = async (): Promise<void> => {
+      const result = await load().then((value) => ({ state: 'loaded', value }) as const, failureOf);
+      if (!isWanted) return;
+      setLoaded({ ...result, key });
+      const isLoaded = result.state === 'loaded';
+      if (isLoaded ? !mayChange(result.value) : permanentCodes.has(result.code)) return;
+      timer = setTimeout(attempt, isLoaded ? intervalMs : RETRY_DELAY_MS);
     };
-    attempt();
+    void attempt();
     return () => {
       isWanted = false;
       clearTimeout(timer);

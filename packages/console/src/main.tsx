@@ -1,38 +1,23 @@
 /** The console's entry point: routing, the top bar and the current page. */
 import { type ComponentChildren, render } from 'preact';
-import {
-  useEffect,
-  useErrorBoundary,
-  useLayoutEffect,
-  useMemo,
-  useRef,
-  useState,
-} from 'preact/hooks';
+import { useEffect, useErrorBoundary, useMemo, useRef, useState } from 'preact/hooks';
 import {
   ApiError,
   type ChannelInfo,
   type ChannelSummary,
   channelInfo,
   hasToken,
-  type LocalCluster,
   listChannels,
-  localCluster,
   storeControlsKey,
 } from './api.ts';
 import { BlockPage } from './block-page.tsx';
-import { CertifiedFault, Chain } from './chain.tsx';
+import { CertifiedFault } from './chain.tsx';
 import { ChannelsPage } from './channels-page.tsx';
-import {
-  type ClusterControls,
-  healthOf,
-  LoadButtons,
-  MemberTable,
-  RecentEvents,
-  Ring,
-} from './cluster.tsx';
+import { ClusterPage, healthOf } from './cluster.tsx';
 import { findIgnoredFilter } from './ignored-filter.ts';
 import { KeyPage } from './key-page.tsx';
-import { type Loaded, useLoaded, usePolling, WhenLoaded } from './loading.tsx';
+import { useListener } from './listener.ts';
+import { type Loaded, useLoaded, WhenLoaded } from './loading.tsx';
 import { Account, Login } from './login.tsx';
 import { go, resetApp, useAddress } from './navigation.ts';
 import { supportPageTranslation } from './page-translation.ts';
@@ -143,7 +128,7 @@ function useTitle(title: string): void {
   }, [title]);
 }
 
-function AllChannels({ channels }: { readonly channels: readonly ChannelSummary[] }) {
+function AllChannels({ channels }: ChannelList) {
   useTitle('Channels');
   return (
     <Layout bar={<ChannelSelector name={null} channels={channels} />}>
@@ -159,10 +144,8 @@ function longestOf(channels: readonly ChannelSummary[]): string {
   return channels.toSorted((one, other) => other.height - one.height)[0]!.channel;
 }
 
-interface ChannelProps {
-  readonly channels: readonly ChannelSummary[];
-  readonly place: Place;
-}
+type ChannelList = { readonly channels: readonly ChannelSummary[] };
+type ChannelProps = ChannelList & { readonly place: Place };
 
 function WithChannel({ name, ...props }: ChannelProps & { readonly name: string }) {
   const info = useLoaded(name, () => channelInfo(name));
@@ -171,12 +154,8 @@ function WithChannel({ name, ...props }: ChannelProps & { readonly name: string 
   return <Layout bar={choice}>{waitingFor(info)}</Layout>;
 }
 
-function ChannelSelector(props: {
-  /** Null if no channel is selected. */
-  readonly name: string | null;
-  readonly channels: readonly ChannelSummary[];
-}) {
-  const { name, channels } = props;
+/** `name` is null if no channel is selected. */
+function ChannelSelector({ name, channels }: ChannelList & { readonly name: string | null }) {
   const names = channels.map(({ channel }) => channel);
   return (
     <span class="choice">
@@ -247,10 +226,9 @@ function titleOf(place: Place, channel: string): string {
 function Page({ place, watch, channels }: ChannelProps & WatchProps) {
   switch (place.page) {
     case 'home':
+      return <TransactionsPage watch={watch} start={{ kind: 'live' }} />;
     case 'channel':
-      return (
-        <TransactionsPage watch={watch} start={'start' in place ? place.start : { kind: 'live' }} />
-      );
+      return <TransactionsPage watch={watch} start={place.start} />;
     case 'key':
       return <KeyPage watch={watch} name={place.name} start={place.start} />;
     case 'search':
@@ -274,58 +252,14 @@ function Page({ place, watch, channels }: ChannelProps & WatchProps) {
   }
 }
 
-function ClusterPage({ watch }: WatchProps) {
-  const { channel } = watch.info;
-  const controls = useControls();
-  return (
-    <div class="channel">
-      <h1 class="unseen">Cluster of {channel}</h1>
-      <section class="cluster">
-        <Ring watch={watch} />
-        <p class="scene" aria-hidden="true">
-          {watch.scene?.text ?? ''}
-        </p>
-      </section>
-      <section class="beside">
-        <MemberTable watch={watch} controls={controls} />
-        {controls !== null && <LoadButtons watch={watch} controls={controls} />}
-        <RecentEvents watch={watch} />
-      </section>
-      <Chain watch={watch} />
-    </div>
-  );
-}
-
-/** Returns null unless this page is allowed to stop and start orderers. */
-function useControls(): ClusterControls | null {
-  const [cluster, setCluster] = useState<LocalCluster | null>(null);
-  const [fault, setFault] = useState('');
-  usePolling(async () => setCluster(await localCluster()));
-  if (cluster === null) return null;
-  const settle = async (change: Promise<LocalCluster>): Promise<void> => {
-    try {
-      setCluster(await change);
-      setFault('');
-    } catch (error) {
-      setFault((error as Error).message);
-    }
-  };
-  return { cluster, fault, settle };
-}
-
 function Search({ channel }: { readonly channel: string }) {
   const input = useRef<HTMLInputElement>(null);
-  // Attach the listener before the first paint, so that an immediate keypress is not missed.
-  useLayoutEffect(() => {
-    const focus = (event: KeyboardEvent): void => {
-      const isTyping = event.target instanceof Element && event.target.closest('input, select');
-      if (event.key !== '/' || isTyping) return;
-      event.preventDefault();
-      input.current?.focus();
-    };
-    document.addEventListener('keydown', focus);
-    return () => document.removeEventListener('keydown', focus);
-  }, []);
+  useListener('keydown', (event) => {
+    const isTyping = event.target instanceof Element && event.target.closest('input, select');
+    if (event.key !== '/' || isTyping) return;
+    event.preventDefault();
+    input.current?.focus();
+  });
   const search = (event: Event): void => {
     event.preventDefault();
     const text = input.current!.value.trim();

@@ -2,17 +2,15 @@
  * Client-side navigation. The page is never reloaded, because in-memory state would be lost in a
  * browser that blocks storage. Uses only APIs that every browser supports.
  */
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { storeControlsKey } from './api.ts';
+import { useListener } from './listener.ts';
 import { placeOf } from './places.ts';
 
-const listeners = new Set<(isFresh: boolean) => void>();
+/** Renders the current address. `useAddress` sets this function. */
+let notify: (isFresh: boolean) => void = () => {};
 
 const currentPath = (): string => location.pathname + location.search;
-
-const notify = (isFresh: boolean): void => {
-  for (const listener of listeners) listener(isFresh);
-};
 
 export function go(href: string, method: 'pushState' | 'replaceState' = 'pushState'): void {
   history[method](null, '', href);
@@ -38,29 +36,18 @@ function hrefOf(event: MouseEvent): string | null {
 /** Returns the current path and query. `starts` counts the calls to `resetApp`. */
 export function useAddress(): { readonly path: string; readonly starts: number } {
   const [address, setAddress] = useState({ path: currentPath(), starts: 0 });
-  // Attach listeners before the first paint. A regular effect could miss a very early click.
-  useLayoutEffect(() => {
-    const show = (isFresh: boolean): void =>
-      setAddress(({ starts }) => ({ path: currentPath(), starts: starts + Number(isFresh) }));
-    const follow = (event: MouseEvent): void => {
-      const href = hrefOf(event);
-      if (href === null) return;
-      event.preventDefault();
-      go(href);
-    };
-    const moved = (): void => {
-      // Opening the URL from `cairn up` in an existing console tab changes only the fragment.
-      storeControlsKey();
-      show(false);
-    };
-    listeners.add(show);
-    document.addEventListener('click', follow);
-    addEventListener('popstate', moved);
-    return () => {
-      listeners.delete(show);
-      document.removeEventListener('click', follow);
-      removeEventListener('popstate', moved);
-    };
-  }, []);
+  notify = (isFresh) =>
+    setAddress(({ starts }) => ({ path: currentPath(), starts: starts + Number(isFresh) }));
+  useListener('click', (event) => {
+    const href = hrefOf(event);
+    if (href === null) return;
+    event.preventDefault();
+    go(href);
+  });
+  useListener('popstate', () => {
+    // Opening the URL from `cairn up` in an existing console tab changes only the fragment.
+    storeControlsKey();
+    notify(false);
+  });
   return address;
 }

@@ -97,21 +97,17 @@ export function checkProofFile(text: string, anchors: TrustAnchors): ProofVerdic
   let channelId: string | null = null;
   try {
     channelId = toHex(trustIn(nobleCrypto, genesis).channelId);
-    const options = {
-      genesis,
-      witnesses,
+    const optional = {
       ...(state !== undefined && { state }),
       ...(policy !== undefined && { policy }),
     };
-    return { kind: 'valid', proof: verifyProof(text, options) };
+    return { kind: 'valid', proof: verifyProof(text, { genesis, witnesses, ...optional }) };
   } catch (error) {
     const { cause, message } = error as Error;
     const code = cause instanceof LedgerError ? cause.code : null;
     if (channelId === null || code === 'BAD_STATE' || code === 'BAD_POLICY') {
-      return {
-        kind: 'unchecked',
-        why: cause instanceof Error && channelId ? sentence(cause.message) : message,
-      };
+      const why = cause instanceof Error && channelId ? sentence(cause.message) : message;
+      return { kind: 'unchecked', why };
     }
     if (code === 'POLICY_NOT_MET')
       return { kind: 'unwitnessed', why: sentence((cause as Error).message) };

@@ -2,7 +2,8 @@
  * The files and keys that the user has given to the proof verifier. They are module state, so that
  * they survive a switch to another page or channel.
  */
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
+import { useListener } from './listener.ts';
 import { type FileKind, kindOf, PROOF_BYTES_MAX } from './proof-file.ts';
 
 export interface OpenedFile {
@@ -52,17 +53,11 @@ export async function openFiles(chosen: Iterable<File>, expected: FileKind): Pro
 
 /** Handles dropped files. By default, the browser would leave the page to display them. */
 export function useDroppedFiles(show?: () => void): void {
-  useLayoutEffect(() => {
-    const handle = (event: DragEvent): void => {
-      if (!event.dataTransfer?.types.includes('Files')) return;
-      event.preventDefault();
-      if (event.type === 'drop') void openFiles(event.dataTransfer.files, 'proof').then(show);
-    };
-    addEventListener('dragover', handle);
-    addEventListener('drop', handle);
-    return () => {
-      removeEventListener('dragover', handle);
-      removeEventListener('drop', handle);
-    };
-  }, []);
+  const handle = (event: DragEvent): void => {
+    if (!event.dataTransfer?.types.includes('Files')) return;
+    event.preventDefault();
+    if (event.type === 'drop') void openFiles(event.dataTransfer.files, 'proof').then(show);
+  };
+  useListener('dragover', handle);
+  useListener('drop', handle);
 }

@@ -1,7 +1,16 @@
 /** Buttons that download the files that an auditor needs. */
 import { useState } from 'preact/hooks';
-import { saveFile } from './save-file.ts';
 import type { WatchProps } from './watch.ts';
+
+/** Saves a blob as a browser download. */
+function saveFile(name: string, content: Blob): void {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(content);
+  link.download = name;
+  link.click();
+  // The download will have started by the time the URL is revoked.
+  setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
+}
 
 export function SaveButton(props: {
   readonly label: string;

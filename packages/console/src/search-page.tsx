@@ -46,12 +46,8 @@ export function SearchPage(props: SearchProps) {
 }
 
 /** Searches the other channels, in case the user has the wrong one selected. */
-export function NotFound({
-  watch,
-  query,
-  channels,
-  text,
-}: SearchProps & { readonly text: string }) {
+export function NotFound(props: SearchProps & { readonly text: string }) {
+  const { watch, query, channels, text } = props;
   const { channel } = watch.info;
   const others = channels.filter((other) => other.channel !== channel);
   const loaded = useLoaded(query, () => findElsewhere(others, query));

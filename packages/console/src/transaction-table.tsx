@@ -1,6 +1,7 @@
 /** The table of transactions that the channel, key and block pages share. */
 import { authorsOf, encodeKey, nobleCrypto } from '@cairn/ledger';
 import { useMemo } from 'preact/hooks';
+import { Head } from './fields.tsx';
 import { useLoaded } from './loading.tsx';
 import { blockHref, transactionHref } from './places.ts';
 import { countText, numberText, zoneText } from './text.ts';
@@ -20,16 +21,9 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
   const hasAuthors = rows.some(({ transaction }) => transaction?.author !== undefined);
   return (
     <table class={hasOneZone ? 'transactions one-zone' : 'transactions'}>
-      <thead>
-        <tr>
-          {[time, 'Id', 'Payload preview', 'Block', 'Verification'].map((name) => (
-            <th key={name} scope="col">
-              {name}
-            </th>
-          ))}
-          {hasAuthors && <th scope="col">Author</th>}
-        </tr>
-      </thead>
+      <Head
+        names={[time, 'Id', 'Payload preview', 'Block', 'Verification', hasAuthors && 'Author']}
+      />
       <tbody>
         {rows.map((row) => (
           <tr key={`${row.block}-${row.index}-${row.id}`}>

@@ -17,13 +17,11 @@ import {
   jsonOfHeader,
   nobleCrypto,
   nodeNameOf,
-  orThrow,
-  parseBlockNumber,
   parseChannelName,
   toHex,
   transactionAt,
 } from '@cairn/ledger';
-import { blockBytes, blockRange, type ChannelInfo } from './api.ts';
+import { ApiError, blockBytes, blockRange, type ChannelInfo } from './api.ts';
 import { type BlockCertificate, Certification } from './certification.ts';
 
 export interface Check {
@@ -66,12 +64,10 @@ export function transactionIn(checked: CheckedBlock, index: number, id: string) 
 
 const CACHE_SIZE_MAX = 100;
 
+type Cache<T> = Map<number, Promise<T>>;
+
 /** Caches a result, but not a failure. Evicts the oldest entry when the cache is full. */
-function cached<T>(
-  cache: Map<number, Promise<T>>,
-  number: number,
-  load: () => Promise<T>,
-): Promise<T> {
+function cached<T>(cache: Cache<T>, number: number, load: () => Promise<T>): Promise<T> {
   const known = cache.get(number);
   if (known !== undefined) return known;
   const loading = load();
@@ -161,51 +157,43 @@ export class ChannelVerification {
     // Prefetch the block for the link check, which reports any failure.
     if (number > 0) this.#fetch(number - 1).catch(() => {});
     const bytes = await fetching;
-    const found: { block: Block | null; state: ChainState | null } = { block: null, state: null };
-    const steps: readonly (readonly [Check['name'], () => unknown])[] = [
-      ['bytes', () => (found.block = this.#verifier.read(bytes, number))],
-      ['transactions', () => this.#verifier.checkRoot(found.block!)],
-      ['signature', async () => (found.state = await this.#verifier.verify(found.block!))],
-      ['link', () => this.#checkLink(found.block!)],
-    ];
     const checks: Check[] = [];
-    for (const [name, step] of steps) {
-      const fault = await attempt(step);
-      checks.push({ name, fault });
-      if (fault !== null) break;
-    }
-    const { block, state } = found;
-    const header = block === null ? null : this.#headerOf(block, state);
+    /** Returns null if this check or an earlier check fails. */
+    const run = async <T>(name: Check['name'], check: () => T | Promise<T>): Promise<T | null> => {
+      if (checks.some(({ fault }) => fault !== null)) return null;
+      try {
+        const result = await check();
+        checks.push({ name, fault: null });
+        return result;
+      } catch (error) {
+        // An `ApiError` is not a verification failure. The caller reports it as a fetch error.
+        if (error instanceof ApiError) throw error;
+        checks.push({ name, fault: error instanceof Error ? error.message : String(error) });
+        return null;
+      }
+    };
+    const block = await run('bytes', () => this.#verifier.read(bytes, number));
+    await run('transactions', () => this.#verifier.checkRoot(block!));
+    const state = await run('signature', () => this.#verifier.verify(block!));
+    await run('link', () => this.#checkLink(block!));
+    const header = block && this.#headerOf(block, state);
     return { header, block, byteCount: bytes.length, checks };
   }
 
   async #checkLink({ header }: Block): Promise<void> {
     if (header.number === 0) return;
-    const number = parseBlockNumber(header.number - 1);
+    const number = header.number - 1;
     const before = this.#verifier.read(await this.#fetch(number), number);
     if (equalBytes(before.hash, header.previousHash)) return;
-    const [found, wanted] = [toHex(before.hash), toHex(header.previousHash)];
-    throw new Error(
-      `Block ${number} has the hash ${found}, but this block's previous hash is ${wanted}.`,
-    );
+    const found = `Block ${number} has the hash ${toHex(before.hash)}`;
+    throw new Error(`${found}, but this block's previous hash is ${toHex(header.previousHash)}.`);
   }
 
   #headerOf(block: Block, state: ChainState | null): HeaderJson {
     return jsonOfHeader(block, {
       channel: parseChannelName(this.#channel.channel),
-      channelId: asHash(orThrow(fromHex(this.#channel.channelId))),
+      channelId: asHash(fromHex(this.#channel.channelId)),
       nameOf: (id) => (state === null ? null : nodeNameOf(state.config.config, id)),
     });
-  }
-}
-
-async function attempt(check: () => unknown): Promise<string | null> {
-  try {
-    await check();
-    return null;
-  } catch (error) {
-    // An `ApiError` is not a verification failure. The caller reports it as a fetch error.
-    if (error instanceof Error && error.name === 'ApiError') throw error;
-    return error instanceof Error ? error.message : String(error);
   }
 }
