@@ -12,12 +12,9 @@ export type Separator = '\t' | ';' | ',';
 const SEPARATORS: readonly Separator[] = ['\t', ';', ','];
 
 const QUOTED = /"[^"]*(?:""[^"]*)*"/g;
-const cellIn = Object.fromEntries(
-  SEPARATORS.map((separator) => [
-    separator,
-    new RegExp(`${separator}( *"[^"]*(?:""[^"]*)*" *(?=${separator}|$)|[^${separator}]*)`, 'g'),
-  ]),
-) as Record<Separator, RegExp>;
+const cellPattern = (separator: Separator): RegExp =>
+  new RegExp(`${separator}( *"[^"]*(?:""[^"]*)*" *(?=${separator}|$)|[^${separator}]*)`, 'g');
+const cellIn = { '\t': cellPattern('\t'), ';': cellPattern(';'), ',': cellPattern(',') };
 
 /** Returns the most common cell count under this separator, and how many rows have that count. */
 function fitOf(separator: Separator, rows: readonly string[]) {
@@ -37,10 +34,8 @@ const hasOtherCommas = (rows: readonly string[]): boolean =>
 /** Detects the cell separator. Returns null if the rows do not form a table. */
 export function separatorIn(rows: readonly string[]): Separator | null {
   const bare = rows.filter((row) => row.trim() !== '').map((row) => row.replace(QUOTED, '""'));
-  const fits = SEPARATORS.map((separator) => fitOf(separator, bare)).filter(
-    ({ count }) => count > 0,
-  );
-  const most = Math.max(...fits.map(({ count }) => count));
+  const fits = SEPARATORS.map((separator) => fitOf(separator, bare));
+  const most = Math.max(1, ...fits.map(({ count }) => count));
   const [first, second] = fits.filter(({ count }) => count === most);
   if (first?.separator !== ';' || second === undefined) return first?.separator ?? null;
   return second.cells > first.cells && hasOtherCommas(bare) ? ',' : ';';
@@ -137,42 +132,35 @@ const JSON_TOKENS = /"(?:[^"\\]|\\.)*"|[[\]{}:,]|[^\s"[\]{}:,]+/g;
 /** A value nested more deeply than this is not normalized as JSON. */
 const DEPTH_MAX = 100;
 
-/** Normalizes a tokenized JSON value. Applications reorder properties and put numbers in quotes. */
-class JsonValue {
-  readonly #tokens: readonly string[];
-  #at = 0;
-
-  constructor(tokens: readonly string[]) {
-    this.#tokens = tokens;
-  }
-
-  /** Returns the normalized value, or null if the tokens do not form a value. */
-  read(depth = 0): string | null {
-    const token = this.#tokens[this.#at++];
-    if (token === undefined || depth > DEPTH_MAX) return null;
-    if (token !== '{' && token !== '[')
-      return /^[\]}:,]$/.test(token) ? null : normalizeToken(token);
+/**
+ * Normalizes a JSON value, because applications reorder properties and put numbers in quotes.
+ * Returns null unless the tokens form exactly one value.
+ */
+function normalizeJson(tokens: readonly string[]): string | null {
+  let at = 0;
+  const read = (depth: number): string | null => {
+    const token = tokens[at++];
+    if (token === undefined || depth > DEPTH_MAX || /^[\]}:,]$/.test(token)) return null;
+    if (token !== '{' && token !== '[') return normalizeToken(token);
     const end = token === '{' ? '}' : ']';
     const items: string[] = [];
-    while (this.#tokens[this.#at] !== end) {
-      const item = this.read(depth + 1);
+    while (tokens[at] !== end) {
+      const item = read(depth + 1);
       if (item === null) return null;
-      if (this.#tokens[this.#at] === ':') {
-        this.#at++;
-        const value = this.read(depth + 1);
+      if (tokens[at] === ':') {
+        at++;
+        const value = read(depth + 1);
         if (value === null) return null;
         items.push(`${item}\u001e${value}`);
       } else items.push(item);
-      if (this.#tokens[this.#at] === ',') this.#at++;
+      if (tokens[at] === ',') at++;
     }
-    this.#at++;
+    at++;
     if (token === '{') items.sort();
     return `${token}${items.join('\u001f')}${end}`;
-  }
-
-  get isRead(): boolean {
-    return this.#at === this.#tokens.length;
-  }
+  };
+  const value = read(0);
+  return at === tokens.length ? value : null;
 }
 
 /** Normalizes a token. The same character can be written literally or as an escape sequence. */
@@ -209,11 +197,8 @@ export function decimalMarksOf(record: Uint8Array): string {
 /** Returns the text from which a content id is derived. */
 export function normalizeRecord(record: Uint8Array): string {
   const text = Buffer.from(record).toString('utf8');
-  if (isJson(text)) {
-    const value = new JsonValue(text.match(JSON_TOKENS) ?? []);
-    const same = value.read();
-    if (same !== null && value.isRead) return same;
-  }
+  const json = isJson(text) ? normalizeJson(text.match(JSON_TOKENS) ?? []) : null;
+  if (json !== null) return json;
   const cells = cellsOf(text, separatorIn([text])).map(normalizeCell);
   // Spreadsheets pad short rows with empty cells.
   while (cells.at(-1) === '') cells.pop();

@@ -5,14 +5,13 @@
  * import, so all ids are checked before the first record is sent.
  */
 
-import { type ChannelClient, transactionIdOf } from '@cairn/client';
+import { transactionIdOf } from '@cairn/client';
 import { trimmed } from '@cairn/platform';
 import { formatCount, type Line, usageError } from '@cairn/toolkit';
 import { cellsOf, isJson, type Separator, separatorIn } from './cells.ts';
-import type { ImportIds } from './import-ids.ts';
 import { InputError } from './input-error.ts';
 import { parseTagged } from './json-records.ts';
-import { filterKnown, type LookupOptions } from './ledger-lookup.ts';
+import { filterKnown, type LookupOptions, type Transactions } from './ledger-lookup.ts';
 import type { LineInput } from './line-input.ts';
 import { matchesColumnName } from './records.ts';
 
@@ -89,7 +88,7 @@ const digitsOf = (text: string): string | null =>
 /** The number of significant digits that spreadsheets preserve. */
 const DIGITS_MAX = 15;
 
-export class ColumnIds implements ImportIds {
+export class ColumnIds {
   readonly #read: Reader;
   readonly #idPrefix: string;
   /**
@@ -128,10 +127,8 @@ export class ColumnIds implements ImportIds {
       }
     }
     if (faults.length === 0) return ids;
-    const more =
-      faults.length > SHOWN_MAX
-        ? `, and ${formatCount(faults.length - SHOWN_MAX, 'more error')}`
-        : '';
+    const omitted = faults.length - SHOWN_MAX;
+    const more = omitted > 0 ? `, and ${formatCount(omitted, 'more error')}` : '';
     throw usageError(
       `Nothing was submitted, because each record needs a unique id in column "${column}": ${faults.slice(0, SHOWN_MAX).join('; ')}${more}.`,
     );
@@ -141,18 +138,13 @@ export class ColumnIds implements ImportIds {
    * Throws a usage error if the channel has the ids in a different spelling. For example, Excel
    * saves 00123 as 123.
    */
-  async rejectReformatted(
-    channel: Pick<ChannelClient, 'transaction'>,
-    options: LookupOptions,
-  ): Promise<void> {
+  async rejectReformatted(channel: Transactions, options: LookupOptions): Promise<void> {
     if (this.#lowest === null) return;
     const { text, value, line } = this.#lowest;
     const padded = Array.from({ length: DIGITS_MAX }, (_, at) => `${value}`.padStart(at + 1, '0'));
-    const spellings = [...new Set([text, ...padded])].map((each) => ({
-      id: this.#idFor(each),
-      text: each,
-    }));
-    for await (const known of filterKnown(channel, spellings, options)) {
+    const spellings = [...new Set([text, ...padded])];
+    const lookups = spellings.map((each) => ({ id: this.#idFor(each), text: each }));
+    for await (const known of filterKnown(channel, lookups, options)) {
       if (known.text === text) return;
       throw usageError(
         `Nothing was submitted: line ${line} has the id "${text}", but the ledger has "${known.text}". If a spreadsheet reformatted the column, restore the ids and save the column as text. If these are different transactions, add a new --id-prefix.`,

@@ -74,7 +74,7 @@ function stringsOf(record: Uint8Array): string[] {
  * Returns whether two records with different exact values may be two spellings of the same data,
  * such as 1.10 and 1.1, or 03/11/2026 and 2026-11-03. Only the user can decide such a case.
  */
-export function isSimilar(record: Uint8Array, earlier: Uint8Array): boolean {
+export function isSimilar(record: Buffer, earlier: Buffer): boolean {
   const readings = [record, withDayFirst(record)].map(normalizeRecord);
   if (!readings.includes(normalizeRecord(earlier))) return false;
   // Records with different decimal marks are different records, because no application turns

@@ -1,7 +1,7 @@
 /** Splits CSV text into records. A quoted cell can span several lines. */
 import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
-import { CommandError, type Line } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
+import type { Line } from '@cairn/toolkit';
+import { malformed } from './input-error.ts';
 
 /**
  * Matches a quoted cell, in which quotes are doubled, or a cell that does not start with a quote.
@@ -57,17 +57,12 @@ const LINE_END = Buffer.from('\n');
  * Yields the records of a CSV text. Line endings within a cell become line feeds. `source` names
  * the input in errors.
  */
-export async function* recordsOf(
-  lines: AsyncIterable<Line>,
-  source: string,
-): AsyncGenerator<Line, void, undefined> {
+export async function* recordsOf(lines: AsyncIterable<Line>, source: string): AsyncGenerator<Line> {
   let open: Buffer[] = [];
   let size = 0;
   let number = 1;
-  const invalidCsv = (why: string) => {
-    const message = `${source} is not valid CSV: the record that starts on line ${number} ${why}. Fix it, or use --records lines to submit each line separately.`;
-    return new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
-  };
+  const invalidCsv = (why: string) =>
+    malformed(source, 'CSV', `the record that starts on line ${number} ${why}`);
   for await (const line of lines) {
     const end = endOf(line.bytes, open.length > 0);
     if (open.length === 0) number = line.number;

@@ -18,29 +18,19 @@ import { Counter } from './counter.ts';
 export const lineId = (idPrefix: string, line: number): string =>
   `${idPrefix}-${String(line).padStart(9, '0')}`;
 
-/** Assigns ids during one pass over the input. Call `idOf` once for each record, in order. */
-export interface ImportIds {
-  idOf(record: Line): string;
-}
+/** Assigns ids during one pass over the input. Call it once for each record, in order. */
+export type IdOf = (record: Line) => string;
 
-export class PrefixIds implements ImportIds {
-  readonly #idPrefix: string;
-  #line = 0;
-  #recordsOnLine = 0;
-
-  constructor(idPrefix: string) {
-    this.#idPrefix = idPrefix;
-  }
-
-  /**
-   * Several JSON records can start on one line. The ids of all but the first record get a suffix.
-   */
-  idOf({ number }: Line): string {
-    this.#recordsOnLine = number === this.#line ? this.#recordsOnLine + 1 : 1;
-    this.#line = number;
-    const id = lineId(this.#idPrefix, number);
-    return this.#recordsOnLine === 1 ? id : transactionIdOf(`${id}.${this.#recordsOnLine}`);
-  }
+/** Several JSON records can start on one line. The ids of all but the first record get a suffix. */
+export function prefixIds(idPrefix: string): IdOf {
+  let line = 0;
+  let recordsOnLine = 0;
+  return ({ number }) => {
+    recordsOnLine = number === line ? recordsOnLine + 1 : 1;
+    line = number;
+    const id = lineId(idPrefix, number);
+    return recordsOnLine === 1 ? id : transactionIdOf(`${id}.${recordsOnLine}`);
+  };
 }
 
 /** 128 bits, which makes it infeasible to find two records with the same key. */
@@ -51,13 +41,12 @@ export const keyOf = (text: string): Buffer =>
 
 const contentSeries = (key: Buffer): string => `line-${key.toString('base64url')}`;
 
-export class ContentIds implements ImportIds {
-  readonly #occurrences = new Counter();
-
-  idOf({ bytes }: Line): string {
+export function contentIds(): IdOf {
+  const occurrences = new Counter();
+  return ({ bytes }) => {
     const key = keyOf(normalizeRecord(bytes));
-    return `${contentSeries(key)}-${this.#occurrences.add(key)}`;
-  }
+    return `${contentSeries(key)}-${occurrences.add(key)}`;
+  };
 }
 
 /** Returns null for an id that is not derived from content. */

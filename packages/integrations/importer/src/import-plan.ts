@@ -18,7 +18,7 @@ import {
   dayFirstSeries,
   decimalMarkSeries,
   exactSeries,
-  type ImportIds,
+  type IdOf,
   keyOf,
   parseContentId,
 } from './import-ids.ts';
@@ -63,7 +63,7 @@ const idsOf = ({ depth, idsAt }: Group): string[] => [
 
 export class ImportPlan {
   readonly #input: LineInput;
-  readonly #createIds: () => ImportIds;
+  readonly #createIds: () => IdOf;
   readonly similar: SimilarChoice;
   /**
    * A set of hashed facts: which series exist in the ledger, which payload each id has, and which
@@ -84,7 +84,7 @@ export class ImportPlan {
   readonly importedIn = new Map<number, number>();
 
   /** Until `match` is called, every record counts as new. A pipe cannot be matched in advance. */
-  constructor(input: LineInput, createIds: () => ImportIds, similar: SimilarChoice) {
+  constructor(input: LineInput, createIds: () => IdOf, similar: SimilarChoice) {
     this.#input = input;
     this.#createIds = createIds;
     this.similar = similar;
@@ -102,9 +102,9 @@ export class ImportPlan {
 
   /** Reads the input again, and yields each record with its id and action. */
   async *steps(): AsyncGenerator<Step, void, undefined> {
-    const ids = this.#createIds();
+    const idOf = this.#createIds();
     for await (const record of this.#input.records()) {
-      const id = ids.idOf(record);
+      const id = idOf(record);
       const resolved = this.#resolved.get(id);
       // The bytes differ if the file was overwritten after it was matched.
       if (resolved?.bytes.equals(record.bytes)) yield resolved;
@@ -148,9 +148,9 @@ export class ImportPlan {
   }
 
   async *#usualIds(): AsyncGenerator<{ readonly id: string }, void, undefined> {
-    const ids = this.#createIds();
+    const idOf = this.#createIds();
     for await (const record of this.#input.records()) {
-      const id = ids.idOf(record);
+      const id = idOf(record);
       yield { id };
       const dayFirst = dayFirstSeries(record.bytes);
       if (dayFirst !== null && parseContentId(id) !== null) yield { id: `${dayFirst}-1` };
@@ -209,21 +209,19 @@ export class ImportPlan {
   }
 
   /** Pairs the records of a group with the unmatched transactions for which `matches` is true. */
-  #pair(
-    group: Group,
-    action: Step['action'],
-    matches: (record: Buffer, earlier: Buffer) => boolean,
-  ): void {
+  #pair(group: Group, action: Step['action'], matches: typeof isSimilar): void {
     let count = 0;
     for (const id of idsOf(group)) {
       const [record, earlier] = [group.records[count], this.#payloads.get(id)];
       if (record === undefined) break;
       if (!earlier || this.#has(`matched ${id}`) || !matches(record.bytes, earlier)) continue;
       this.#add(`matched ${id}`);
-      const step = { ...record, id, earlier };
+      const isSame = earlier.equals(record.bytes);
       this.#resolved.set(record.id, {
-        ...step,
-        action: earlier.equals(record.bytes) ? 'duplicate' : action,
+        ...record,
+        id,
+        earlier,
+        action: isSame ? 'duplicate' : action,
       });
       count++;
     }

@@ -1,4 +1,4 @@
-/** The error for input that the importer rejects. */
+/** The errors for input that the importer rejects. */
 import { CommandError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 
@@ -11,3 +11,12 @@ export class InputError extends CommandError {
     this.withoutGuarantee = `${fault}. ${advice}`;
   }
 }
+
+export const unreadable = (message: string): CommandError =>
+  new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
+
+/** `fault` describes the record, and is worded to follow "is not valid CSV:". */
+export const malformed = (source: string, format: 'CSV' | 'JSON', fault: string): CommandError =>
+  unreadable(
+    `${source} is not valid ${format}: ${fault}. Fix it, or use --records lines to submit each line separately.`,
+  );

@@ -1,10 +1,13 @@
 /** Looks up the transactions that a channel has under given ids. */
 import type { ChannelClient, VerifiedBlock } from '@cairn/client';
+import { getOrCreate } from '@cairn/platform';
 import type { TransactionReply } from '@cairn/transport';
 
 export interface LookupOptions {
   readonly signal?: AbortSignal;
 }
+
+export type Transactions = Pick<ChannelClient, 'transaction'>;
 
 type Items<Item> = AsyncIterable<Item> | Iterable<Item>;
 
@@ -12,7 +15,7 @@ const CONCURRENT_LOOKUPS = 1_000;
 
 /** Yields the items whose id is pending or committed, each with the channel's reply. */
 export async function* filterKnown<Item extends { readonly id: string }>(
-  channel: Pick<ChannelClient, 'transaction'>,
+  channel: Transactions,
   items: Items<Item>,
   options: LookupOptions,
 ): AsyncGenerator<Item & { readonly reply: TransactionReply }, void, undefined> {
@@ -49,17 +52,15 @@ export class LedgerLookup {
     for await (const { reply } of filterKnown(this.#channel, items, this.#options)) {
       const { block, index } = reply;
       if (block === undefined || index === undefined) continue;
-      if (!indexesIn.has(block)) indexesIn.set(block, []);
-      indexesIn.get(block)!.push(index);
+      getOrCreate(indexesIn, block, () => []).push(index);
     }
     for (const [number, indexes] of indexesIn) {
       if (this.#block?.number !== number) {
         this.#block = await this.#channel.block(number, this.#options);
       }
       const block = this.#block;
-      const { transactions } = block;
       for (const index of indexes) {
-        const { id, payload } = transactions[index]!;
+        const { id, payload } = block.transactions[index]!;
         yield { id: id as string, payload: Buffer.from(payload), block };
       }
     }

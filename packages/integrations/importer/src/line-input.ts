@@ -6,22 +6,20 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { createReadStream, fstatSync, read } from 'node:fs';
+import { createReadStream, fstatSync, type ReadStream, read } from 'node:fs';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
 import { openInput } from '@cairn/platform/files';
 import { CommandError, readError } from '@cairn/toolkit';
-import { exitCodes } from '@cairn/transport';
 import { isJson, separatorIn } from './cells.ts';
-import { InputError } from './input-error.ts';
+import { InputError, unreadable } from './input-error.ts';
 import {
   AmbiguousInput,
   explainAmbiguity,
   type Format,
   RecordReader,
   type Rows,
-  type Source,
   type Texts,
 } from './records.ts';
 import { TotalsDetector } from './totals.ts';
@@ -83,11 +81,8 @@ async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
   } catch (error) {
     if (!(error instanceof CommandError) || last === 0) throw error;
     const advice = `Lines up to ${last} may already be in a block. Fix the later lines, then submit the whole input again with --id-prefix ${idPrefix}.`;
-    throw new CommandError(
-      'FILE_UNREADABLE',
-      error.exitCode,
-      `${error instanceof InputError ? error.withoutGuarantee : error.message} ${advice}`,
-    );
+    const fault = error instanceof InputError ? error.withoutGuarantee : error.message;
+    throw new CommandError('FILE_UNREADABLE', error.exitCode, `${fault} ${advice}`);
   }
 }
 
@@ -100,39 +95,6 @@ function openOrFail(path: string): number {
   }
 }
 
-/** Reads records. If the input is ambiguous, the error suggests options that were tested on it. */
-class Input {
-  readonly #source: Source;
-  readonly #options: LineOptions;
-  reader: RecordReader;
-  endsWithLineFeed = true;
-
-  constructor(source: Source, options: LineOptions) {
-    this.#source = source;
-    this.#options = options;
-    this.reader = new RecordReader(source, options);
-  }
-
-  async *records(texts: Texts, again: (() => Texts) | null): Rows {
-    this.reader = new RecordReader(this.#source, this.#options);
-    let sample: Buffer | null = null;
-    async function* observed(input: Input) {
-      for await (const text of texts) {
-        sample ??= text;
-        input.endsWithLineFeed = text.at(-1) === 0x0a;
-        yield text;
-      }
-    }
-    try {
-      yield* this.reader.records(observed(this));
-    } catch (error) {
-      if (!(error instanceof AmbiguousInput)) throw error;
-      const open = again ?? (() => (sample === null ? [] : [sample]));
-      throw await explainAmbiguity(error, open, again !== null, this.#source, this.#options);
-    }
-  }
-}
-
 /**
  * Opens the input exactly once, because a path such as `<(...)` cannot be reopened. Throws if a
  * file is unreadable, or if its lines may not correspond to its records.
@@ -140,11 +102,28 @@ class Input {
 export async function openLines(path: string, options: LineOptions): Promise<LineInput> {
   const fd = openOrFail(path);
   const name = path === '-' ? 'Standard input' : path;
-  const input = new Input(
-    { name, isTable: isTableName(path), columnName: options.columnName },
-    options,
-  );
-  const reader = () => input.reader;
+  const source = { name, isTable: isTableName(path), columnName: options.columnName };
+  let latest = new RecordReader(source, options);
+  const reader = () => latest;
+  let endsWithLineFeed = true;
+  /** If the input is ambiguous, the error suggests options that were tested on it. */
+  async function* recordsIn(texts: Texts, again: (() => Texts) | null): Rows {
+    latest = new RecordReader(source, options);
+    const sample: Buffer[] = [];
+    async function* observed() {
+      for await (const text of texts) {
+        sample[0] ??= text;
+        endsWithLineFeed = text.at(-1) === 0x0a;
+        yield text;
+      }
+    }
+    try {
+      yield* latest.records(observed());
+    } catch (error) {
+      if (!(error instanceof AmbiguousInput)) throw error;
+      throw await explainAmbiguity(error, again ?? (() => sample), again !== null, source, options);
+    }
+  }
   const stream = () => createReadStream('', { fd, autoClose: false });
   const { idPrefix = null } = options;
   const isVerbatim = options.records === 'lines' || options.records === 'json';
@@ -152,14 +131,14 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   if (!stat.isFile()) {
     const prefix = idPrefix ?? randomBytes(PREFIX_BYTES).toString('hex');
     const chunks = path === '-' ? process.stdin : stream();
-    const records = () => withProgressInErrors(input.records(textOf(chunks, name), null), prefix);
+    const records = () => withProgressInErrors(recordsIn(textOf(chunks, name), null), prefix);
     const unknown = { lineCount: null, recordCount: 0, texts: null };
     return { name, idPrefix: prefix, isVerbatim, notes: [], records, reader, ...unknown };
   }
   const { size } = stat;
   const start = path === '-' ? await unreadFrom(stream(), size) : 0;
   const texts = () => textOf(chunksOf(fd, start, size), name);
-  const records = () => input.records(texts(), texts);
+  const records = () => recordsIn(texts(), texts);
   let lineCount = 0;
   let recordCount = 0;
   let last = '';
@@ -168,8 +147,8 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
     lineCount = number;
     recordCount++;
     last = bytes.toString('utf8');
-    if (!input.reader.hasCells) continue;
-    totals ??= new TotalsDetector(separatorIn(input.reader.sample));
+    if (!latest.hasCells) continue;
+    totals ??= new TotalsDetector(separatorIn(latest.sample));
     totals.see(last);
   }
   if (totals?.isTotal) {
@@ -180,7 +159,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   }
   // If a file was truncated within a line of plain text or within the last cell of a row, the
   // missing line ending is the only sign.
-  const mayBeCut = recordCount > 0 && !input.endsWithLineFeed && !isJson(last);
+  const mayBeCut = recordCount > 0 && !endsWithLineFeed && !isJson(last);
   const note = `Line ${lineCount} has no line ending. If ${name} is still being written, that record may be incomplete.`;
   const notes = mayBeCut ? [note] : [];
   return { name, idPrefix, lineCount, recordCount, isVerbatim, notes, texts, records, reader };
@@ -189,11 +168,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
 const CHUNK_BYTES = 64 * 1024;
 
 /** Avoids a stream, which would close the file when its consumer stops early. */
-async function* chunksOf(
-  fd: number,
-  start: number,
-  end: number,
-): AsyncGenerator<Buffer, void, undefined> {
+async function* chunksOf(fd: number, start: number, end: number): AsyncGenerator<Buffer> {
   for (let position = start; position < end; ) {
     const buffer = Buffer.alloc(Math.min(CHUNK_BYTES, end - position));
     const { bytesRead } = await promisify(read)(fd, buffer, 0, buffer.length, position);
@@ -207,13 +182,10 @@ async function* chunksOf(
  * Returns the current offset of standard input. The shell may have consumed part of the file, so
  * the offset is computed from the length of the rest.
  */
-async function unreadFrom(
-  unread: ReturnType<typeof createReadStream>,
-  size: number,
-): Promise<number> {
+async function unreadFrom(unread: ReadStream, size: number): Promise<number> {
   for await (const _ of unread);
   if (fstatSync(STANDARD_INPUT).size === size) return size - unread.bytesRead;
-  const message =
-    'Standard input is a file that is still growing. Pass its name to --lines instead.';
-  throw new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
+  throw unreadable(
+    'Standard input is a file that is still growing. Pass its name to --lines instead.',
+  );
 }

@@ -66,11 +66,7 @@ export class LineRun {
     channel: ChannelClient,
     idleTimeoutMs: number,
     { unordered = false }: { readonly unordered?: boolean } = {},
-  ): AsyncGenerator<
-    { readonly line: number; readonly outcome: Outcome | Skipped },
-    void,
-    undefined
-  > {
+  ): AsyncGenerator<{ readonly line: number; readonly outcome: Outcome | Skipped }> {
     const options = { timeoutMs: LINE_TIMEOUT_MS, ordered: !unordered };
     const outcomes = channel.submitMany(this.#submissions(), options);
     const ledger = new LedgerLookup(channel);
@@ -91,13 +87,9 @@ export class LineRun {
         this.duplicateLines.see(line.number, isReceipt(given) && given.duplicate);
         this.skippedLines.see(line.number, outcome === null);
         this.open.shift();
-        const skipped = {
-          skipped: true,
-          channel: channel.name,
-          id: line.id,
-          line: line.number,
-        } as const;
-        yield { line: line.number, outcome: outcome ?? skipped };
+        const { id, number } = line;
+        const skipped: Skipped = { skipped: true, channel: channel.name, id, line: number };
+        yield { line: number, outcome: outcome ?? skipped };
       }
       while (this.open.length > 0) {
         const { number: line, id } = this.open.shift()!;

@@ -12,9 +12,9 @@ import { normalizeRecord } from './cells.ts';
 import { ColumnIds } from './column-ids.ts';
 import { recordsOf } from './csv-records.ts';
 import { rejectDifferentFile } from './different-file.ts';
-import { ContinuedIds, earlierLinesOf } from './earlier-imports.ts';
+import { continuedIds, earlierLinesOf } from './earlier-imports.ts';
 import { bothSpellings } from './excerpts.ts';
-import { ContentIds, type ImportIds, lineId, PrefixIds } from './import-ids.ts';
+import { contentIds, type IdOf, lineId, prefixIds } from './import-ids.ts';
 import { ImportPlan, type SimilarChoice } from './import-plan.ts';
 import { LedgerLookup } from './ledger-lookup.ts';
 import type { LineInput } from './line-input.ts';
@@ -73,34 +73,26 @@ async function chooseIds(
   channel: ChannelClient,
   input: LineInput,
   options: ImportOptions,
-): Promise<{ readonly createIds: () => ImportIds; readonly notes: readonly string[] }> {
+): Promise<{ readonly createIds: () => IdOf; readonly notes: readonly string[] }> {
   const { idPrefix, texts, records } = input;
   const { idColumn, signal } = options;
   if (idColumn !== undefined) {
     const ids = await ColumnIds.of(idColumn, input);
     await ids.rejectReformatted(channel, { signal });
-    return { createIds: () => ids, notes: [] };
+    return { createIds: () => (record) => ids.idOf(record), notes: [] };
   }
   if (idPrefix !== null) {
     await rejectOtherFormat(channel, input, options, (line) => lineId(idPrefix, line));
-    const notes = notesOnPrefix(idPrefix, options.idPrefix);
-    return { createIds: () => new PrefixIds(idPrefix), notes };
+    const notes = [`The ids of the lines begin with ${idPrefix}-.`];
+    const warning = `A pipe gets new ids on each run, so submitting the same input again creates duplicates. To rerun safely, add --id-prefix ${idPrefix}`;
+    if (options.idPrefix === undefined) notes.push(warning);
+    return { createIds: () => prefixIds(idPrefix), notes };
   }
   if (texts === null) throw new Error('a pipe without a prefix');
   const earlier = await earlierLinesOf(channel, { texts, records }, { signal });
   await rejectOtherFormat(channel, input, options, (line) => earlier.idOf(line));
   const note = `${formatCount(earlier.count, 'record')} of this file ${earlier.count === 1 ? 'was' : 'were'} ordered by an earlier release of Cairn. They are recognized only as long as the lines up to ${formatNumber(earlier.lastLine)} stay unchanged.`;
-  return { createIds: () => new ContinuedIds(earlier), notes: earlier.count === 0 ? [] : [note] };
-}
-
-/** `given` is the prefix that the user specified, if any. */
-function notesOnPrefix(idPrefix: string, given: string | undefined): string[] {
-  const ids = `The ids of the lines begin with ${idPrefix}-.`;
-  if (given !== undefined) return [ids];
-  return [
-    ids,
-    `A pipe gets new ids on each run, so submitting the same input again creates duplicates. To rerun safely, add --id-prefix ${idPrefix}`,
-  ];
+  return { createIds: () => continuedIds(earlier), notes: earlier.count === 0 ? [] : [note] };
 }
 
 /** Returns the first multi-line record, or null if there is none or the text is not CSV. */
@@ -132,7 +124,7 @@ async function rejectOtherFormat(
   const { number, bytes } = multiline;
   const other = records === 'lines' ? bytes : bytes.subarray(0, bytes.indexOf(0x0a));
   const ledger = new LedgerLookup(channel, { signal });
-  for (const id of [idIn(number), new ContentIds().idOf({ number, bytes: other })]) {
+  for (const id of [idIn(number), contentIds()({ number, bytes: other })]) {
     const known = id === null ? null : await ledger.payloadOf(id);
     if (known === null || normalizeRecord(known) !== normalizeRecord(other)) continue;
     const earlier = records === 'lines' ? 'csv' : 'lines';

@@ -17,7 +17,7 @@ import { InputError } from './input-error.ts';
 import { classifyJson, jsonRecordsOf } from './json-records.ts';
 import { TableShape } from './table-shape.ts';
 
-export type Rows = AsyncGenerator<Line, void, undefined>;
+export type Rows = AsyncGenerator<Line>;
 export type Texts = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 /**
@@ -88,67 +88,52 @@ async function* unfenced(lines: AsyncIterable<Line>, fence: RegExp): Rows {
   yield* end < 0 ? held : held.slice(0, end);
 }
 
-/** Detects lines that are not complete records, when the user has not specified a format. */
-class FormatDetector {
-  readonly #csv = new MultilineDetector();
-  #filled = 0;
-  #isFirstJson = false;
-  /** Whether the first line is a JSON record, in which case every line must be JSON. */
-  #isJsonLines = false;
-  /** A line with an array of records is ambiguous if it is the only line. */
-  #array: number | null = null;
-
-  /** Whether the last line may continue on the next line. */
-  get isOpen(): boolean {
-    return this.#csv.isOpen || this.#array !== null;
-  }
-
-  see(line: Line): void {
-    if (isBlank(line)) return this.#csv.see(line);
-    this.#filled++;
-    const json = classifyJson(line.bytes);
-    // True if JSON records start on the second line, so that the first line is a comment or a
-    // marker.
-    const isBelowOther = this.#filled === 2 && !this.#isFirstJson && startsJsonRecord(line);
-    if (this.#filled === 1) {
-      this.#isFirstJson = startsJsonRecord(line);
-      this.#isJsonLines = json !== 'text' && /^\s*(?:\{|\[.*[,{])/.test(line.bytes.toString());
-    }
-    if (json === 'part' || isBelowOther || (json === 'text' && this.#isJsonLines)) {
-      const description = `is JSON that does not have one value per line (see line ${line.number})`;
-      throw new AmbiguousInput(description, { records: 'json' });
-    }
-    // Detect a line that is not an object or array, such as the null that `jq` prints for a missing
-    // record.
-    if (this.#isJsonLines && !/^\s*[[{]/.test(line.bytes.toString())) {
-      const description = `has a line that is not a JSON object or array (see line ${line.number})`;
-      throw new AmbiguousInput(description, { records: 'json' });
-    }
-    this.#array = json === 'array' && this.#filled === 1 ? line.number : null;
-    this.#csv.see(line);
-    if (this.#csv.found === null) return;
-    const what = `has a multi-line record that starts on line ${this.#csv.found}`;
-    throw new AmbiguousInput(what, { records: 'csv' });
-  }
-
-  end(): void {
-    if (this.#array !== null) throw new AmbiguousInput('is one JSON array', { records: 'json' });
-  }
-}
-
 /** Returns whether the line starts an object or an array of records. */
 const startsJsonRecord = ({ bytes }: Line): boolean =>
   /^\s*(?:\{\s*"|\[\s*[{[])/.test(bytes.toString('latin1', 0, 100));
 
+/** Throws at a line that is not a complete record. Applies if the user has specified no format. */
 async function* checkedLines(lines: AsyncIterable<Line>): Rows {
-  const detector = new FormatDetector();
+  const notJsonLines = (description: string) =>
+    new AmbiguousInput(description, { records: 'json' });
+  const csv = new MultilineDetector();
+  // The lines that may continue on the next line.
   const held: Line[] = [];
+  let filled = 0;
+  let isFirstJson = false;
+  // If the first line is a JSON record, every line must be JSON.
+  let isJsonLines = false;
+  // A line with an array of records is ambiguous if it is the only line.
+  let isOnlyArray = false;
+  const checkJson = (line: Line): void => {
+    const { number, bytes } = line;
+    const json = classifyJson(bytes);
+    // If JSON records start on the second line, the first line is a comment or a marker.
+    const isBelowOther = ++filled === 2 && !isFirstJson && startsJsonRecord(line);
+    if (filled === 1) {
+      isFirstJson = startsJsonRecord(line);
+      isJsonLines = json !== 'text' && /^\s*(?:\{|\[.*[,{])/.test(bytes.toString());
+    }
+    if (json === 'part' || isBelowOther || (json === 'text' && isJsonLines)) {
+      throw notJsonLines(`is JSON that does not have one value per line (see line ${number})`);
+    }
+    // For example, `jq` prints null for a missing record.
+    if (isJsonLines && !isJson(bytes.toString())) {
+      throw notJsonLines(`has a line that is not a JSON object or array (see line ${number})`);
+    }
+    isOnlyArray = json === 'array' && filled === 1;
+  };
   for await (const line of lines) {
     held.push(line);
-    detector.see(line);
-    if (!detector.isOpen) yield* held.splice(0);
+    if (!isBlank(line)) checkJson(line);
+    csv.see(line);
+    if (csv.found !== null) {
+      const description = `has a multi-line record that starts on line ${csv.found}`;
+      throw new AmbiguousInput(description, { records: 'csv' });
+    }
+    if (!csv.isOpen && !isOnlyArray) yield* held.splice(0);
   }
-  detector.end();
+  if (isOnlyArray) throw notJsonLines('is one JSON array');
   yield* held;
 }
 
@@ -157,24 +142,6 @@ const lineReaders = {
   csv: recordsOf,
   json: jsonRecordsOf,
 };
-
-/** Returns the first complete rows in a prefix of the input. */
-async function firstRows(
-  lines: AsyncIterable<Line>,
-  records: Format['records'],
-  name: string,
-): Promise<string[]> {
-  const rows: string[] = [];
-  try {
-    for await (const { bytes } of lineReaders[records ?? 'lines'](lines, name)) {
-      if (rows.push(bytes.toString('utf8')) === SAMPLE_ROWS) break;
-    }
-  } catch (error) {
-    // The last record is truncated, or the input is invalid. The full pass reports any real error.
-    if (!(error instanceof CommandError)) throw error;
-  }
-  return rows;
-}
 
 /** Compares column names, ignoring case, surrounding whitespace and Unicode variants. */
 export const matchesColumnName = (cell: string, name: string): boolean =>
@@ -203,7 +170,9 @@ export class RecordReader {
    * ambiguous record.
    */
   async *records(texts: Texts): Rows {
-    const rows = this.#rowsOf(this.#linesOf(this.#inspected(texts)));
+    const { records } = this.#format;
+    const readRows = records === undefined ? checkedLines : lineReaders[records];
+    const rows = readRows(this.#linesOf(this.#inspected(texts)), this.#source.name);
     let left: number | null = null;
     let shape: TableShape | null = null;
     for await (const row of rows) {
@@ -264,13 +233,6 @@ export class RecordReader {
     return unfenced(linesOf(texts), isData ? FENCE : DATA_FENCE);
   }
 
-  #rowsOf(lines: AsyncIterable<Line>): AsyncIterable<Line> {
-    const { records } = this.#format;
-    return records === undefined
-      ? checkedLines(lines)
-      : lineReaders[records](lines, this.#source.name);
-  }
-
   async *#inspected(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
     let isFirst = true;
     this.headerRows = this.#format.headerRows ?? 0;
@@ -283,33 +245,43 @@ export class RecordReader {
 
   /** Throws if the first row contains a code fence or mixed line endings. */
   #rejectMarkup(first: string): void {
-    const found = first.startsWith('```')
-      ? 'starts with a code fence (```): delete the opening and closing fences'
-      : this.#isDeclaredTable && /\r(?!\n)/.test(first)
-        ? 'mixes carriage returns and line feeds as line endings: save it with only one kind'
-        : null;
-    if (found === null) return;
-    throw new InputError(
-      `${this.#source.name} ${found}`,
-      `To submit each line as is, add --records lines.`,
-    );
+    const { name } = this.#source;
+    const advice = 'To submit each line as is, add --records lines.';
+    const fence = 'starts with a code fence (```): delete the opening and closing fences';
+    if (first.startsWith('```')) throw new InputError(`${name} ${fence}`, advice);
+    const mixed =
+      'mixes carriage returns and line feeds as line endings: save it with only one kind';
+    if (this.#isDeclaredTable && /\r(?!\n)/.test(first))
+      throw new InputError(`${name} ${mixed}`, advice);
+  }
+
+  /** Returns the first complete rows in a prefix of the input. */
+  async #firstRows(start: Buffer): Promise<string[]> {
+    const readRows = lineReaders[this.#format.records ?? 'lines'];
+    const rows: string[] = [];
+    try {
+      for await (const { bytes } of readRows(this.#linesOf([start]), this.#source.name)) {
+        if (rows.push(bytes.toString('utf8')) === SAMPLE_ROWS) break;
+      }
+    } catch (error) {
+      // The last record is truncated, or the input is invalid. The full pass reports any real error.
+      if (!(error instanceof CommandError)) throw error;
+    }
+    return rows;
   }
 
   async #inspectStart(text: Buffer): Promise<void> {
     const { records, headerRows } = this.#format;
     const { isTable, columnName } = this.#source;
-    const sample = [text.subarray(0, SAMPLE_BYTES)];
-    this.sample = await firstRows(this.#linesOf(sample), records, this.#source.name);
+    this.sample = await this.#firstRows(text.subarray(0, SAMPLE_BYTES));
     if (records !== 'lines') this.#rejectMarkup(this.sample[0] ?? '');
     if (records === 'json' || headerRows === 0) return;
     if (headerRows === undefined && columnName !== undefined) {
       this.headerRows = this.sample.findIndex((row) => hasCell(row, columnName)) + 1;
     }
     if (isJson(this.sample[0] ?? '') || (records === 'lines' && this.headerRows > 0)) return;
-    const count = countHeaderRows(
-      this.sample,
-      isTable || (records === 'csv' && this.headerRows > 0),
-    );
+    const isKnownTable = isTable || (records === 'csv' && this.headerRows > 0);
+    const count = countHeaderRows(this.sample, isKnownTable);
     if (count <= this.headerRows) return;
     const rows = count === 1 ? 'a header row' : `${count} header rows, including titles and units`;
     throw new AmbiguousInput(`appears to start with ${rows}`, { headerRows: count });
@@ -342,10 +314,8 @@ export async function explainAmbiguity(
   while (next instanceof AmbiguousInput) {
     found.add(next.message);
     // A change of record format invalidates the number of header rows.
-    suggestion =
-      next.suggestion.records === undefined
-        ? { ...suggestion, ...next.suggestion }
-        : next.suggestion;
+    const kept = next.suggestion.records === undefined ? suggestion : {};
+    suggestion = { ...kept, ...next.suggestion };
     [next, count, first] = [null, 0, ''];
     const reader = new RecordReader(source, { ...given, ...suggestion });
     try {

@@ -3,8 +3,8 @@ import { Readable } from 'node:stream';
 import { textParts } from '@cairn/platform';
 import type { TransactionReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { ContinuedIds, earlierLinesOf } from '../src/earlier-imports.ts';
-import { ContentIds, lineId } from '../src/import-ids.ts';
+import { continuedIds, earlierLinesOf } from '../src/earlier-imports.ts';
+import { contentIds, lineId } from '../src/import-ids.ts';
 import { RecordReader } from '../src/records.ts';
 
 const hashOf = (content: string | Buffer): string =>
@@ -46,10 +46,10 @@ async function newLinesOf(ledger: Ledger, file: string): Promise<number[]> {
     new RecordReader({ name: 'x', isTable: false }, { headerRows: 0 }).records(texts());
   const { signal } = new AbortController();
   const earlier = await earlierLinesOf(ledger, { texts, records }, { signal });
-  const ids = new ContinuedIds(earlier);
+  const idOf = continuedIds(earlier);
   const found: number[] = [];
   for await (const record of records()) {
-    if (!ledger.ids.has(ids.idOf(record))) found.push(record.number);
+    if (!ledger.ids.has(idOf(record))) found.push(record.number);
   }
   return found;
 }
@@ -99,9 +99,9 @@ test('checking a file that no earlier release imported takes about one id lookup
   expect(await newLinesOf(ledger, file)).toHaveLength(3_000);
   expect(ledger.asked).toBeLessThan(3_100);
   // Once this release has ordered the file, a few lookups are enough, even if it has grown.
-  const ids = new ContentIds();
+  const idOf = contentIds();
   for (const [at, line] of file.trim().split('\n').entries())
-    ledger.ids.add(ids.idOf({ number: at + 1, bytes: Buffer.from(line) }));
+    ledger.ids.add(idOf({ number: at + 1, bytes: Buffer.from(line) }));
   ledger.asked = 0;
   expect(await newLinesOf(ledger, `${file}pay once more\n`)).toEqual([3_001]);
   expect(ledger.asked).toBe(20);

@@ -2,16 +2,15 @@
 import { expect, test } from 'vitest';
 import { exactValuesOf } from '../src/compare.ts';
 import {
-  ContentIds,
+  contentIds,
   dayFirstSeries,
   decimalMarkSeries,
   exactSeries,
-  PrefixIds,
   parseContentId,
+  prefixIds,
 } from '../src/import-ids.ts';
 
-const contentId = (text: string): string =>
-  new ContentIds().idOf({ number: 1, bytes: Buffer.from(text) });
+const contentId = (text: string): string => contentIds()({ number: 1, bytes: Buffer.from(text) });
 const seriesOf = (text: string): string => parseContentId(contentId(text))!.series;
 
 // Computed by release 0.5.
@@ -39,8 +38,8 @@ test('the ids derived for alternative date and decimal formats are the same as i
 });
 
 test('with an id prefix, an id ends in the line number, plus a suffix for further records on that line', () => {
-  const ids = new PrefixIds('may');
-  expect([1, 1, 1, 12].map((number) => ids.idOf({ number, bytes: Buffer.from('x') }))).toEqual([
+  const prefixed = prefixIds('may');
+  expect([1, 1, 1, 12].map((number) => prefixed({ number, bytes: Buffer.from('x') }))).toEqual([
     'may-000000001',
     'may-000000001.2',
     'may-000000001.3',

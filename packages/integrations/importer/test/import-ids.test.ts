@@ -3,7 +3,7 @@ import { textParts } from '@cairn/platform';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { normalizeRecord } from '../src/cells.ts';
-import { ContentIds, lineId } from '../src/import-ids.ts';
+import { contentIds, lineId } from '../src/import-ids.ts';
 import { RecordReader } from '../src/records.ts';
 
 type Row = readonly [customer: string, amount: string, note: string];
@@ -38,10 +38,10 @@ const saves: Readonly<Record<string, (rows: readonly Row[]) => Buffer>> = {
 
 async function idsIn(file: Buffer): Promise<Map<string, string>> {
   const reader = new RecordReader({ name: 'x', isTable: false }, { records: 'csv', headerRows: 0 });
-  const ids = new ContentIds();
+  const idOf = contentIds();
   const found = new Map<string, string>();
   for await (const record of reader.records(textParts(Readable.from([file]), 'x'))) {
-    found.set(ids.idOf(record), normalizeRecord(record.bytes));
+    found.set(idOf(record), normalizeRecord(record.bytes));
   }
   return found;
 }
@@ -156,10 +156,10 @@ test('ids with a user-supplied prefix ascend with the line numbers', () => {
 });
 
 test('ids stay valid however often a record repeats', () => {
-  const ids = new ContentIds();
+  const idOf = contentIds();
   const record = { number: 1, bytes: Buffer.from('open') };
-  const all = Array.from({ length: 5_000 }, () => ids.idOf(record));
-  for (let at = 0; at < 5_000; at++) ids.idOf({ number: 1, bytes: Buffer.from(`other ${at}`) });
+  const all = Array.from({ length: 5_000 }, () => idOf(record));
+  for (let at = 0; at < 5_000; at++) idOf({ number: 1, bytes: Buffer.from(`other ${at}`) });
   expect(new Set(all).size).toBe(5_000);
   expect(all.at(-1)).toMatch(/^line-[\w-]{22}-5000$/);
 });

@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { describe, expect, test } from 'vitest';
-import { ContentIds } from '../src/import-ids.ts';
+import { contentIds } from '../src/import-ids.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 
 const open = (path: string, options: LineOptions = {}) => openLines(path, options);
@@ -15,9 +15,9 @@ async function textsOf(input: Awaited<ReturnType<typeof openLines>>): Promise<st
 }
 
 async function idsOf(input: Awaited<ReturnType<typeof openLines>>): Promise<string[]> {
-  const ids = new ContentIds();
+  const idOf = contentIds();
   const found: string[] = [];
-  for await (const record of input.records()) found.push(ids.idOf(record));
+  for await (const record of input.records()) found.push(idOf(record));
   return found;
 }
 

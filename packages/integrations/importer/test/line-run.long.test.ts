@@ -6,7 +6,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { refusal } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ContentIds } from '../src/import-ids.ts';
+import { contentIds } from '../src/import-ids.ts';
 import { openLines } from '../src/line-input.ts';
 import { LineRun } from '../src/line-run.ts';
 import { type ImportOptions, prepareImport } from '../src/prepare-import.ts';
@@ -157,8 +157,8 @@ test('with an id prefix, all JSON records on the same line are ordered', async (
 
 test('a record is found under every id that release 0.5 could have given it', async () => {
   const ledger = new Ledger();
-  const ids = new ContentIds();
-  const idOf = (text: string) => ids.idOf({ number: 1, bytes: Buffer.from(text) });
+  const contentIdOf = contentIds();
+  const idOf = (text: string) => contentIdOf({ number: 1, bytes: Buffer.from(text) });
   const versions = Array.from({ length: 9 }, (_, zeros) => `{"v":"1.1${'0'.repeat(zeros)}"}`);
   for (const payload of [...versions, 'a,1300.00']) ledger.submit({ id: idOf(payload), payload });
   ledger.submit({ id: ledger.ids.at(-1)!.replace(/-1$/, ',-1'), payload: 'a;1300,00' });
