@@ -20,13 +20,10 @@ export function dataHashOf(transactions: readonly Buffer[]): Buffer {
   return all.digest();
 }
 
-const headerBytes = ({ number, previousHash, dataHash }: BlockHeader): Buffer =>
-  write(
-    tags.sequence,
-    writeInteger(number),
-    write(tags.octetString, previousHash),
-    write(tags.octetString, dataHash),
-  );
+function headerBytes({ number, previousHash, dataHash }: BlockHeader): Buffer {
+  const hashes = [previousHash, dataHash].map((hash) => write(tags.octetString, hash));
+  return write(tags.sequence, writeInteger(number), ...hashes);
+}
 
 export const hashOf = (header: BlockHeader): Buffer => sha256(headerBytes(header));
 
@@ -59,13 +56,8 @@ export function signedBlock(derived: DerivedBlock, signer: BlockSigner): Buffer 
   const signed = signatureHeader.write({ creator: signer.creator, nonce: signer.nonce() });
   const signature = signer.sign(Buffer.concat([value, signed, headerBytes(header)]));
   const signatures = [{ signatureHeader: signed, signature }];
-  const slots = [
-    metadata.write({ value, signatures }),
-    metadata.write({ value: lastConfig.write(last) }),
-    empty,
-    empty,
-    empty,
-  ];
+  const first = metadata.write({ value, signatures });
+  const slots = [first, metadata.write({ value: lastConfig.write(last) }), empty, empty, empty];
   return block.write({ header, data: { items: transactions }, metadata: { items: slots } });
 }
 

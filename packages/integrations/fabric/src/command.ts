@@ -109,7 +109,6 @@ interface Identity {
   readonly key: Buffer;
   /** The certificate of the key that signs blocks. */
   readonly signingCert: Buffer;
-  readonly servername?: string;
   /** The public key of --author. */
   readonly authorKey: string | undefined;
 }
@@ -189,9 +188,8 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
   }
   const signingKey = keyOf(signingCert, filesIn(join(mspDir, 'keystore')), mspDir);
   const signer = createSigner(input.mspId, signingCert, signingKey);
-  const { fromName: servername } = input;
   const authorKey = author ? publicKeyOf(author) : undefined;
-  const identity = { cert, key, signingCert, signer, authorKey, ...(servername && { servername }) };
+  const identity = { cert, key, signingCert, signer, authorKey };
   return withConnection(input, session, async ({ client, cluster }) => {
     const cairn: Cairn = {
       async info(name) {
@@ -208,11 +206,7 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
     };
     const work = input.action === 'copy' ? copy : serve;
     const lock = await lockBlocks(input);
-    try {
-      return await work(input, session, identity, cairn);
-    } finally {
-      await lock.release();
-    }
+    return await work(input, session, identity, cairn).finally(() => lock.release());
   });
 }
 
@@ -253,18 +247,18 @@ async function lockBlocks(input: Input): Promise<FolderLock> {
 async function copy(
   input: Input,
   { signal }: Session,
-  { signer, authorKey: _key, ...tls }: Identity,
+  { signer, cert, key }: Identity,
   cairn: Cairn,
 ): Promise<Result> {
-  const { channel, from: source, fromCa } = input;
+  const { channel, from: source, fromCa, fromName: servername } = input;
   if (channel === undefined || source === undefined || fromCa === undefined) {
     throw usageError('copy requires --channel, --from and --from-ca.');
   }
   const { Adapter } = await import('./index.ts');
   const log = { info: () => {}, warn: () => {}, error: () => {} };
   const adapter = new Adapter({ directory: blocksIn(input), signer, cairn, logOf: () => log });
-  const from = { source, signal, tls: { ...tls, ca: readFileOrFail(fromCa) } };
-  const height = await adapter.copy(channel, from).catch((error: unknown) => {
+  const tls = { cert, key, ca: readFileOrFail(fromCa), ...(servername && { servername }) };
+  const height = await adapter.copy(channel, { source, signal, tls }).catch((error: unknown) => {
     const { cause, text } = classifyError(error);
     if (cause === 'other' || error instanceof CairnError) throw error;
     throw cairnError('NO_ANSWER', { message: `${source} cannot be read: ${text}.` }, error);
@@ -286,11 +280,9 @@ async function serve(
     tls: certificatesExpireMs(`${cert}`),
     signing: certificatesExpireMs(`${signingCert}`),
   };
-  const [{ serveAdapter }, { createLog }, { tuneEngine }] = await Promise.all([
-    import('./index.ts'),
-    import('@cairn/daemon/log'),
-    import('@cairn/daemon/engine'),
-  ]);
+  const { serveAdapter } = await import('./index.ts');
+  const { createLog } = await import('@cairn/daemon/log');
+  const { tuneEngine } = await import('@cairn/daemon/engine');
   // Use an orderer's V8 settings, because the adapter is also long-running and handles large
   // buffers.
   tuneEngine();
@@ -330,6 +322,7 @@ async function serve(
 
 /** The port also names the default directory for blocks. */
 const adapter = ['mspId', 'mspDir', 'tlsDir', 'blocksDir', 'port', 'author'] as const;
+const listeners = ['clientCa', 'host', 'adminPort', 'adminCa', 'operationsPort', 'hosts'] as const;
 
 export const fabricCommand = defineCommand({
   name: 'fabric',
@@ -355,17 +348,7 @@ export const fabricCommand = defineCommand({
   handlesInterrupt: true,
   schema,
   modes: {
-    serve: [
-      ...adapter,
-      'clientCa',
-      'host',
-      'adminPort',
-      'adminCa',
-      'operationsPort',
-      'hosts',
-      'join',
-      'logLevel',
-    ],
+    serve: [...adapter, ...listeners, 'join', 'logLevel'],
     copy: [...adapter, 'channel', 'from', 'fromCa', 'fromName'],
     upgrade: ['channel', 'yes', 'signWith', 'out'],
   },

@@ -19,7 +19,7 @@ import { ChannelConfiguration } from './configuration/channel.ts';
 import { applyUpdate, parseUpdatedConfiguration } from './configuration/update.ts';
 import { type ReadEnvelope, readEnvelope } from './envelopes.ts';
 import { Rejected, require, UnsupportedInput } from './errors.ts';
-import { channelHeader, configEnvelope, envelope, headerTypes, payload } from './messages.ts';
+import { configEnvelope, envelope, headerOf, headerTypes, payload } from './messages.ts';
 
 /** The newest rule that this adapter implements, and the first release that implemented it. */
 export const newestRule = { rule: 2, release: '0.6.0' } as const;
@@ -74,8 +74,8 @@ function isCut(bytes: Buffer, next: bigint): boolean {
 
 /** Parses the configuration in a CONFIG envelope. The envelope of a new network is unsigned. */
 export function configurationIn(bytes: Buffer): ChannelConfiguration {
-  const { header, data } = payload.read(envelope.read(bytes).payload);
-  const { type, channelId } = channelHeader.read(header?.channelHeader ?? Buffer.alloc(0));
+  const { type, channelId } = headerOf(bytes);
+  const { data } = payload.read(envelope.read(bytes).payload);
   require(type === headerTypes.config, 'The block is not a config block.');
   return new ChannelConfiguration(channelId, configEnvelope.read(data).config);
 }
@@ -95,9 +95,20 @@ export function readStartRecord(first: Buffer): StartRecord {
  * Returns the initial state. Throws unless the start record describes a supported Fabric channel.
  */
 export function begin(first: Buffer, rule = 1): Derivation {
-  const { channel, config, next, previous } = readStartRecord(first);
+  const record = readStartRecord(first);
   const configuration = configurationIn(first.subarray(first.indexOf('\n') + 1));
-  require(configuration.channelId === channel, 'The configuration belongs to another channel.');
+  const isOwn = configuration.channelId === record.channel;
+  require(isOwn, 'The configuration belongs to another channel.');
+  return stateAt(record, configuration, rule);
+}
+
+/** Returns the state at the start of a Fabric block. */
+export function stateAt(
+  point: StartRecord,
+  configuration: ChannelConfiguration,
+  rule: number,
+): Derivation {
+  const { config, next, previous } = point;
   return {
     rule,
     configuration,
@@ -124,11 +135,8 @@ export interface Step {
 }
 
 function emit(state: Derivation, transactions: readonly Buffer[]): DerivedBlock {
-  const header = {
-    number: state.next,
-    previousHash: state.previousHash,
-    dataHash: dataHashOf(transactions),
-  };
+  const { next: number, previousHash } = state;
+  const header = { number, previousHash, dataHash: dataHashOf(transactions) };
   state.next += 1n;
   state.previousHash = hashOf(header);
   return { header, transactions, lastConfig: state.lastConfig };
@@ -175,9 +183,7 @@ export function derive(state: Derivation, id: string, bytes: Buffer, known?: Rea
       return skip('The transaction id does not match the envelope.');
     return append(state, size, bytes);
   } catch (error) {
-    if (error instanceof Rejected) {
-      return skip(error.message);
-    }
+    if (error instanceof Rejected) return skip(error.message);
     throw error;
   }
 }

@@ -43,6 +43,12 @@ export const signatureHeader = message({ creator: [1, bytes], nonce: [2, bytes] 
 const header = message({ channelHeader: [1, bytes], signatureHeader: [2, bytes] });
 export const payload = message({ header: [1, one(header)], data: [2, bytes] });
 
+/** Returns the channel header of an envelope. Its fields have default values if it is missing. */
+export function headerOf(bytes: Buffer): Decoded<typeof channelHeader> {
+  const { header } = payload.read(envelope.read(bytes).payload);
+  return channelHeader.read(header?.channelHeader ?? Buffer.alloc(0));
+}
+
 const endorsedAction = message({ proposal: [1, bytes], endorsed: [2, bytes] });
 const action = message({ header: [1, bytes], payload: [2, one(endorsedAction)] });
 /** Fabric declares `action` as a repeated field, but peers reject more than one action. */
@@ -80,15 +86,19 @@ const position = message({
   specified: [3, one(specified)],
   nextCommit: [4, one(nothing)],
 });
-export type SeekPosition = Decoded<typeof position>;
+/** Exactly one of the fields is set. */
+export type SeekPosition = Partial<Decoded<typeof position>>;
 /** Field 5 asks newer orderers for blocks without data. Fabric 2.5 ignores it. */
 export const seekInfo = message({
-  start: [1, one(position)],
-  stop: [2, one(position)],
+  start: [1, one<SeekPosition>(position)],
+  stop: [2, one<SeekPosition>(position)],
   behaviour: [3, int32],
   errorResponse: [4, int32],
   contentType: [5, int32],
 });
+
+/** The values of `behaviour` and `errorResponse`. Best effort delivers even if ordering is down. */
+export const seekModes = { failIfNotReady: 1, bestEffort: 1 } as const;
 
 export const broadcastResponse = message({ status: [1, int32], info: [2, string] });
 export const deliverResponse = message({ status: [1, int32], block: [2, bytes] });

@@ -39,6 +39,8 @@ export interface Codec<T> {
   write(message: Partial<T>): Buffer;
 }
 
+type ItemCodec<T> = Pick<Codec<T>, 'read'> & { write(item: NoInfer<T>): Buffer };
+
 /**
  * The nesting limit. All adapters must reject the same messages, so it cannot depend on the stack
  * size.
@@ -231,33 +233,20 @@ export const string: Field<string> = {
  */
 export const one = <T>(codec: Codec<T>): Field<T | undefined> => ({
   wireType: 2,
-  read(raw, depth) {
-    const [bytes] = raw as readonly Buffer[];
-    return bytes === undefined ? undefined : codec.read(bytes, depth);
-  },
+  read: (raw, depth) => (raw.length === 0 ? undefined : codec.read(raw[0] as Buffer, depth)),
   write: (value) => (value === undefined ? [] : [codec.write(value)]),
 });
 
-export const listOf = <T>(codec: Codec<T>): Field<readonly T[]> => ({
+export const listOf = <T>(codec: ItemCodec<T>): Field<readonly T[]> => ({
   wireType: 2,
   repeats: true,
   read: (raw, depth) => raw.map((bytes) => codec.read(bytes as Buffer, depth)),
   write: (values) => values.map((value) => codec.write(value)),
 });
 
-export const listOfBytes: Field<readonly Buffer[]> = {
-  wireType: 2,
-  repeats: true,
-  read: (raw) => raw as readonly Buffer[],
-  write: (values) => values,
-};
+export const listOfBytes = listOf<Buffer>({ read: (raw) => raw, write: (value) => value });
 
-export const listOfStrings: Field<readonly string[]> = {
-  wireType: 2,
-  repeats: true,
-  read: (raw) => raw.map(textOf),
-  write: (values) => values.map((value) => Buffer.from(value)),
-};
+export const listOfStrings = listOf<string>({ read: textOf, write: (text) => Buffer.from(text) });
 
 /**
  * A map with string keys, encoded in bytewise key order. Duplicate keys are rejected, whereas Go

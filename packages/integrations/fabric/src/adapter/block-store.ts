@@ -198,20 +198,13 @@ export class BlockStore {
   #entry(number: number) {
     const entry = Buffer.alloc(ENTRY_BYTES);
     readSync(this.#index.descriptor, entry, 0, ENTRY_BYTES, number * ENTRY_BYTES);
-    const block = entry.readUIntBE(22, 6);
+    const [block, index] = [entry.readUIntBE(22, 6), entry.readUInt32BE(28)];
     return {
       offset: Number(entry.readBigUInt64BE(0)),
       length: entry.readUInt32BE(8),
       checksum: entry.readUInt32BE(12),
       lastConfig: entry.readUIntBE(16, 6),
-      place:
-        block === 0
-          ? null
-          : {
-              block,
-              index: entry.readUInt32BE(28),
-              previousHash: entry.subarray(32).toString('hex'),
-            },
+      place: block === 0 ? null : { block, index, previousHash: entry.toString('hex', 32) },
     };
   }
 }

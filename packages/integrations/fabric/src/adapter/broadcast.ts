@@ -1,11 +1,11 @@
 /** Implements Fabric's Broadcast RPC, which accepts transactions and config updates. */
 import { CairnError } from '@cairn/client';
-import { type BlockSigner, sha256 } from '../blocks.ts';
+import { sha256 } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import { requireTransition } from '../configuration/maintenance.ts';
 import { applyUpdate, parseUpdatedConfiguration } from '../configuration/update.ts';
 import { inOrder, type ReadEnvelope, readEnvelope, signEnvelope } from '../envelopes.ts';
-import { Rejected } from '../errors.ts';
+import { Rejected, require } from '../errors.ts';
 import {
   broadcastResponse,
   configEnvelope,
@@ -15,30 +15,22 @@ import {
 } from '../messages.ts';
 import { ContactLost, type FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
-import type { Log } from './log.ts';
-import type { Metrics } from './metrics.ts';
+import { type Log, logFailure } from './log.ts';
 import {
-  type Channels,
   type Denial,
   denialOf,
   expiryOf,
+  type Service,
   type Status,
   statuses,
-  statusNames,
 } from './requests.ts';
-
-export interface BroadcastOptions {
-  readonly channels: Channels;
-  readonly signer: BlockSigner;
-  readonly metrics: Metrics;
-  readonly log: Log;
-}
 
 /** The most messages of one stream that are ordered concurrently. Responses are sent in order. */
 const IN_FLIGHT_MAX = 500;
 /** The most attempts to compute a config update when concurrent updates are committed first. */
 const ATTEMPTS_MAX = 5;
 
+/** A rejection with a status other than BAD_REQUEST. */
 class Rejection extends Error {
   readonly status: Status;
   readonly denial: Denial | null;
@@ -50,21 +42,15 @@ class Rejection extends Error {
   }
 }
 
-interface Answer {
-  readonly status: Status;
-  readonly info: string;
-}
+type Answer = { readonly status: Status; readonly info: string };
 
-export async function broadcast(
-  options: BroadcastOptions,
-  { messages, send }: Call,
-): Promise<void> {
+export async function broadcast(options: Service, { messages, send }: Call): Promise<void> {
   const open: Promise<Answer>[] = [];
   /** Sends the oldest pending response. Returns false if the stream must be closed. */
   const answerFirst = async (): Promise<boolean> => {
     const { status, info } = (await open.shift())!;
-    await send(broadcastResponse.write({ status, info }));
-    return status === statuses.success;
+    await send(broadcastResponse.write({ status: statuses[status], info }));
+    return status === 'SUCCESS';
   };
   const reader = messages[Symbol.asyncIterator]();
   const readNext = () => {
@@ -91,13 +77,13 @@ export async function broadcast(
   }
 }
 
-async function answerTo(options: BroadcastOptions, message: Buffer): Promise<Answer> {
+async function answerTo(options: Service, message: Buffer): Promise<Answer> {
   const { metrics, log } = options;
   const labels = { channel: 'unknown', type: 'unknown' };
   let transaction = '';
   const beganMs = performance.now();
   let checkedMs: number | null = null;
-  let answer: Answer = { status: statuses.success, info: '' };
+  let answer: Answer = { status: 'SUCCESS', info: '' };
   try {
     const bytes = inOrder(message);
     const read = readEnvelope(bytes);
@@ -109,11 +95,11 @@ async function answerTo(options: BroadcastOptions, message: Buffer): Promise<Ans
     await order();
   } catch (error) {
     answer = answerFor(error, log);
-    const { status, info: reason } = answer;
+    const [status, reason] = [statuses[answer.status], answer.info];
     const denial = error instanceof Rejection ? error.denial : null;
     log.warn({ ...labels, transaction, status, reason, ...denial }, 'Rejected a transaction');
   }
-  const all = { channel: labels.channel, type: labels.type, status: statusNames[answer.status] };
+  const all = { channel: labels.channel, type: labels.type, status: answer.status };
   const endedMs = performance.now();
   metrics.add('broadcast_processed_count', all);
   metrics.add('broadcast_validate_duration', all, ((checkedMs ?? endedMs) - beganMs) / 1_000);
@@ -131,65 +117,48 @@ const typeNames = new Map<bigint, string>([
 
 function answerFor(error: unknown, log: Log): Answer {
   if (error instanceof Rejection) return { status: error.status, info: error.message };
-  if (error instanceof Rejected) return { status: statuses.badRequest, info: error.message };
+  if (error instanceof Rejected) return { status: 'BAD_REQUEST', info: error.message };
   if (error instanceof CairnError) {
     // BAD_REQUEST is reserved for faults in the transaction, which no retry on any adapter can fix.
     const isClientError = error.status === 400 || error.status === 413;
-    const status = isClientError ? statuses.badRequest : statuses.unavailable;
+    const status = isClientError ? 'BAD_REQUEST' : 'SERVICE_UNAVAILABLE';
     return { status, info: `${error.code}: ${error.message}` };
   }
-  if (error instanceof ContactLost) return { status: statuses.unavailable, info: error.message };
-  log.error({ reason: error instanceof Error ? error.stack : String(error) }, 'A request failed');
-  return { status: statuses.internalError, info: 'The request failed.' };
+  if (error instanceof ContactLost) return { status: 'SERVICE_UNAVAILABLE', info: error.message };
+  logFailure(log, error);
+  return { status: 'INTERNAL_SERVER_ERROR', info: 'The request failed.' };
 }
 
 /** Validates a message, and returns a function that orders it. */
-function check(
-  options: BroadcastOptions,
-  read: ReadEnvelope,
-  message: Buffer,
-): () => Promise<void> {
+function check(options: Service, read: ReadEnvelope, message: Buffer): () => Promise<void> {
   const channel = options.channels.get(read.channelId);
-  if (channel === undefined) {
-    throw new Rejection(statuses.badRequest, `This orderer has no channel "${read.channelId}".`);
-  }
+  if (channel === undefined) throw new Rejected(`This orderer has no channel "${read.channelId}".`);
   const { configuration } = channel;
   const reason =
     channel.failure ?? (channel.isFrozen ? 'The Cairn channel is frozen.' : channel.authorProblem);
   if (!channel.isServing || reason !== null || configuration === null) {
-    throw new Rejection(statuses.unavailable, reason ?? 'The channel is temporarily unavailable.');
+    throw new Rejection('SERVICE_UNAVAILABLE', reason ?? 'The channel is temporarily unavailable.');
   }
   if (read.type === headerTypes.configUpdate) {
     requireWriteAccess(configuration, read);
     return () => orderUpdate(options, channel, read, message);
   }
-  if (read.type !== headerTypes.endorserTransaction) {
-    throw new Rejection(
-      statuses.badRequest,
-      'Only endorsed transactions and config updates can be submitted.',
-    );
-  }
+  const isEndorsed = read.type === headerTypes.endorserTransaction;
+  require(isEndorsed, 'Only endorsed transactions and config updates can be submitted.');
   if (configuration.isInMaintenance) {
-    throw new Rejection(statuses.unavailable, 'The channel is in maintenance mode.');
+    throw new Rejection('SERVICE_UNAVAILABLE', 'The channel is in maintenance mode.');
   }
   requireWriteAccess(configuration, read);
   read.requireEndorsed();
-  if (!read.hasOwnId)
-    throw new Rejection(
-      statuses.badRequest,
-      'The transaction id is not the hash of the nonce and the creator.',
-    );
+  require(read.hasOwnId, 'The transaction id is not the hash of the nonce and the creator.');
   return async () => {
     const outcome = await channel.order(read.transactionId, message, read);
     if (outcome !== null) throw exclusionError(outcome);
   };
 }
 
-const exclusionError = (outcome: string): Rejection =>
-  new Rejection(
-    statuses.badRequest,
-    `Ordered by Cairn but excluded from the Fabric chain: ${outcome}`,
-  );
+const exclusionError = (outcome: string): Rejected =>
+  new Rejected(`Ordered by Cairn but excluded from the Fabric chain: ${outcome}`);
 
 function requireWriteAccess(
   configuration: ChannelConfiguration,
@@ -198,16 +167,15 @@ function requireWriteAccess(
   const { absoluteMaxBytes } = configuration.batchSize;
   if (size > absoluteMaxBytes) {
     const message = `The transaction is ${size} bytes, which exceeds the channel's limit of ${absoluteMaxBytes}.`;
-    throw new Rejection(statuses.badRequest, message);
+    throw new Rejected(message);
   }
   const expiry = expiryOf(configuration, signed.creator);
-  if (expiry !== null && expiry.getTime() <= Date.now()) {
-    throw new Rejection(statuses.badRequest, 'The client certificate has expired.');
-  }
+  const isCurrent = expiry === null || expiry.getTime() > Date.now();
+  require(isCurrent, 'The client certificate has expired.');
   const denial = denialOf(configuration, 'Writers', signed);
   if (denial === null) return;
   const message = `${denial.policy}: ${denial.reason} permission denied`;
-  throw new Rejection(statuses.forbidden, message, denial);
+  throw new Rejection('FORBIDDEN', message, denial);
 }
 
 /**
@@ -215,7 +183,7 @@ function requireWriteAccess(
  * signed by an orderer.
  */
 async function orderUpdate(
-  { signer }: BroadcastOptions,
+  { signer }: Service,
   channel: FollowedChannel,
   { channelId, data }: ReadEnvelope,
   message: Buffer,

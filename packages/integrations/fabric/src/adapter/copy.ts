@@ -11,16 +11,7 @@ import type { PeerCertificate } from 'node:tls';
 import { type BlockSigner, dataHashOf, hashOf, sha256 } from '../blocks.ts';
 import { signEnvelope } from '../envelopes.ts';
 import { Rejected, UnsupportedInput } from '../errors.ts';
-import {
-  type BlockHeader,
-  block,
-  channelHeader,
-  deliverResponse,
-  envelope,
-  headerTypes,
-  payload,
-  seekInfo,
-} from '../messages.ts';
+import { block, deliverResponse, headerOf, headerTypes, seekInfo, seekModes } from '../messages.ts';
 import { fromPem } from '../x509/certificate.ts';
 import type { BlockStore } from './block-store.ts';
 import { framed, messagesIn } from './grpc.ts';
@@ -46,37 +37,21 @@ export interface CopyOptions {
 
 /** The header type of a Deliver request. */
 const SEEK = 5n;
-const FAIL_IF_NOT_READY = 1;
-/** Asks the source to deliver blocks even if it cannot currently order transactions. */
-const BEST_EFFORT = 1;
 const BLOCK_BYTES_MAX = 128 * 2 ** 20;
 const SILENCE_MS_MAX = 60_000;
 
 /** Builds a request for all blocks that the source currently has, beginning at `start`. */
 function requestFor(options: CopyOptions, start: number): Buffer {
   const { signer, channelId, tls, end } = options;
-  const none = {
-    newest: undefined,
-    oldest: undefined,
-    specified: undefined,
-    nextCommit: undefined,
-  };
-  const at = (number: number) => ({ ...none, specified: { number: BigInt(number) } });
+  const at = (number: number) => ({ specified: { number: BigInt(number) } });
   const data = seekInfo.write({
     start: at(start),
-    stop: end === null ? { ...none, newest: {} } : at(end - 1),
-    behaviour: FAIL_IF_NOT_READY,
-    errorResponse: BEST_EFFORT,
+    stop: end === null ? { newest: {} } : at(end - 1),
+    behaviour: seekModes.failIfNotReady,
+    errorResponse: seekModes.bestEffort,
   });
   const tlsCertificateHash = sha256(fromPem(tls.cert));
   return signEnvelope(signer, { type: SEEK, channelId, tlsCertificateHash }, data);
-}
-
-function isConfiguration(bytes: Buffer): boolean {
-  const { header } = payload.read(envelope.read(bytes).payload);
-  return (
-    header !== undefined && channelHeader.read(header.channelHeader).type === headerTypes.config
-  );
 }
 
 /** Explains a TLS name mismatch. Orderer certificates usually list only a host name. */
@@ -95,7 +70,7 @@ export async function copyBlocks(options: CopyOptions): Promise<number> {
   signal?.throwIfAborted();
   if (end !== null && store.height >= end) return store.height;
   let last = store.height === 0 ? null : store.read(store.height - 1);
-  let previous: BlockHeader | null = last && (block.read(last.bytes).header ?? null);
+  let previous = last && (block.read(last.bytes).header ?? null);
   const session = connect(`https://${source}`, { ...tls });
   const failed = new Promise<never>((_, reject) => {
     session.once('error', (error) => reject(nameMismatchError(source, error) ?? error));
@@ -113,8 +88,8 @@ export async function copyBlocks(options: CopyOptions): Promise<number> {
     for await (const message of messagesIn(stream, BLOCK_BYTES_MAX)) {
       const { status, block: bytes } = deliverResponse.read(message);
       if (bytes.length === 0) {
-        const isComplete = status === statuses.notFound && end === null && store.height > 0;
-        if (status === statuses.success || isComplete) return;
+        const isComplete = status === statuses.NOT_FOUND && end === null && store.height > 0;
+        if (status === statuses.SUCCESS || isComplete) return;
         throw new UnsupportedInput(`${source} responded with status ${status}.`);
       }
       const { header, data } = block.read(bytes);
@@ -127,7 +102,7 @@ export async function copyBlocks(options: CopyOptions): Promise<number> {
         throw new UnsupportedInput(
           `${source} sent a block that does not follow block ${store.height - 1}.`,
         );
-      const isConfig = items.length === 1 && isConfiguration(items[0]!);
+      const isConfig = items.length === 1 && headerOf(items[0]!).type === headerTypes.config;
       last = { bytes, lastConfig: isConfig ? store.height : (last?.lastConfig ?? 0), place: null };
       store.append(last);
       previous = header;

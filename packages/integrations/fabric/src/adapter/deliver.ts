@@ -2,78 +2,56 @@
  * Implements Fabric's Deliver RPC, which streams blocks to peers and applications. It performs the
  * same checks as Fabric's orderers, in the same order.
  */
-import { inOrder, readEnvelope } from '../envelopes.ts';
+import { inOrder, type ReadEnvelope, readEnvelope } from '../envelopes.ts';
 import { UnsupportedInput } from '../errors.ts';
-import {
-  channelHeader,
-  deliverResponse,
-  envelope,
-  payload,
-  type SeekPosition,
-  seekInfo,
-} from '../messages.ts';
+import { deliverResponse, headerOf, type SeekPosition, seekInfo, seekModes } from '../messages.ts';
 import type { FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
-import type { Log } from './log.ts';
-import type { Metrics } from './metrics.ts';
-import { type Channels, denialOf, expiryOf, statuses } from './requests.ts';
-
-export interface DeliverOptions {
-  readonly channels: Channels;
-  /** If true, each request must contain the hash of the client's TLS certificate. */
-  readonly needsCertificates: boolean;
-  readonly metrics: Metrics;
-  readonly log: Log;
-}
+import { denialOf, expiryOf, type Service, type Status, statuses } from './requests.ts';
 
 const TIME_WINDOW_MS = 15 * 60_000;
-const FAIL_IF_NOT_READY = 1;
-const BEST_EFFORT = 1;
 
 /** The extra labels exist because peers export the same metrics and can send filtered blocks. */
 const labelsOf = (channel: string) => ({ channel, filtered: 'false', data_type: 'block' });
 
 /** Serves requests on one stream until a request fails. */
-export async function deliver(options: DeliverOptions, call: Call): Promise<void> {
+export async function deliver(options: Service, call: Call): Promise<void> {
   const { metrics } = options;
   metrics.add('deliver_streams_opened');
   try {
     for await (const message of call.messages) {
       const status = await answer(options, call, message);
       if (call.signal.aborted) return;
-      await call.send(deliverResponse.write({ status }));
-      if (status !== statuses.success) return;
+      await call.send(deliverResponse.write({ status: statuses[status] }));
+      if (status !== 'SUCCESS') return;
     }
   } finally {
     metrics.add('deliver_streams_closed');
   }
 }
 
-async function answer(options: DeliverOptions, call: Call, message: Buffer): Promise<number> {
+async function answer(options: Service, call: Call, message: Buffer): Promise<Status> {
   try {
     const request = readEnvelope(inOrder(message));
     requireFresh(options, call, message);
     const channel = options.channels.get(request.channelId);
-    if (channel === undefined) return statuses.notFound;
+    if (channel === undefined) return 'NOT_FOUND';
     const labels = labelsOf(request.channelId);
     options.metrics.add('deliver_requests_received', labels);
     const status = await sendBlocks(options, call, channel, request);
-    const success = String(status === statuses.success);
+    const success = String(status === 'SUCCESS');
     options.metrics.add('deliver_requests_completed', { ...labels, success });
     return status;
   } catch (error) {
     if (!(error instanceof UnsupportedInput)) throw error;
-    options.log.warn(
-      { address: call.address, reason: error.message },
-      'Rejected a request for blocks',
-    );
-    return statuses.badRequest;
+    const fields = { address: call.address, reason: error.message };
+    options.log.warn(fields, 'Rejected a request for blocks');
+    return 'BAD_REQUEST';
   }
 }
 
-function requireFresh(options: DeliverOptions, { certificateHash }: Call, message: Buffer): void {
-  const { header } = payload.read(envelope.read(message).payload);
-  const { timestamp, tlsCertificateHash } = channelHeader.read(header!.channelHeader);
+function requireFresh(options: Service, { certificateHash }: Call, message: Buffer): void {
+  const { timestamp, tlsCertificateHash } = headerOf(message);
   const distanceMs = Math.abs(Number(timestamp?.seconds ?? 0n) * 1_000 - Date.now());
   if (distanceMs > TIME_WINDOW_MS)
     throw new UnsupportedInput(
@@ -109,47 +87,45 @@ function endOf(start: SeekPosition, stop: SeekPosition, first: number, height: n
 }
 
 async function sendBlocks(
-  options: DeliverOptions,
+  options: Service,
   { send, signal, address }: Call,
   channel: FollowedChannel,
-  { channelId, data, signed }: ReturnType<typeof readEnvelope>,
-): Promise<number> {
+  { channelId, data, signed }: ReadEnvelope,
+): Promise<Status> {
   const { start, stop, behaviour, errorResponse } = seekInfo.read(data);
   const labels = labelsOf(channelId);
-  const isUnavailable = (): boolean => errorResponse !== BEST_EFFORT && !channel.isServing;
+  const isUnavailable = (): boolean => errorResponse !== seekModes.bestEffort && !channel.isServing;
   let allowedBy = channel.configuration;
-  if (isUnavailable() || allowedBy === null) return statuses.unavailable;
+  if (isUnavailable() || allowedBy === null) return 'SERVICE_UNAVAILABLE';
   const expiry = expiryOf(allowedBy, signed.creator);
   const isExpired = (): boolean => expiry !== null && expiry.getTime() < Date.now();
   const isAllowed = (): boolean => {
     const denial = denialOf(allowedBy!, 'Readers', signed);
-    if (denial !== null) {
-      options.log.warn({ channel: channelId, address, ...denial }, 'Denied read access');
-    }
+    if (denial) options.log.warn({ channel: channelId, address, ...denial }, 'Denied read access');
     return denial === null;
   };
-  if (isExpired() || !isAllowed()) return statuses.forbidden;
-  if (start === undefined || stop === undefined) return statuses.badRequest;
+  if (isExpired() || !isAllowed()) return 'FORBIDDEN';
+  if (start === undefined || stop === undefined) return 'BAD_REQUEST';
   const first = numberAt(start, channel.height);
-  if (first === null) return statuses.notFound;
+  if (first === null) return 'NOT_FOUND';
   const last = endOf(start, stop, first, channel.height);
-  if (last === null) return statuses.badRequest;
+  if (last === null) return 'BAD_REQUEST';
   for (let number = first; ; number++) {
     while (number >= channel.height) {
-      if (behaviour === FAIL_IF_NOT_READY) return statuses.notFound;
-      if (isUnavailable()) return statuses.unavailable;
+      if (behaviour === seekModes.failIfNotReady) return 'NOT_FOUND';
+      if (isUnavailable()) return 'SERVICE_UNAVAILABLE';
       await channel.changed(signal);
-      if (signal.aborted) return statuses.internalError;
+      if (signal.aborted) return 'INTERNAL_SERVER_ERROR';
     }
-    if (isUnavailable()) return statuses.unavailable;
+    if (isUnavailable()) return 'SERVICE_UNAVAILABLE';
     if (channel.configuration !== allowedBy) {
       allowedBy = channel.configuration;
-      if (!isAllowed()) return statuses.forbidden;
+      if (!isAllowed()) return 'FORBIDDEN';
     }
-    if (isExpired()) return statuses.forbidden;
+    if (isExpired()) return 'FORBIDDEN';
     await send(deliverResponse.write({ block: channel.read(number) }));
-    if (signal.aborted) return statuses.internalError;
+    if (signal.aborted) return 'INTERNAL_SERVER_ERROR';
     options.metrics.add('deliver_blocks_sent', labels);
-    if (BigInt(number) === last) return statuses.success;
+    if (BigInt(number) === last) return 'SUCCESS';
   }
 }

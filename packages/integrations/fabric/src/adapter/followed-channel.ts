@@ -26,7 +26,8 @@ import {
   processConfigBlock,
   requireRule,
   START_RECORD_ID,
-  type Step,
+  type StartRecord,
+  stateAt,
   writeCut,
   writeStartRecord,
 } from '../derivation.ts';
@@ -39,17 +40,12 @@ import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
 import { Pacer } from './pacer.ts';
 
-export type Orders = Pick<
-  ChannelClient,
-  'submit' | 'follow' | 'height' | 'transaction' | 'block' | 'info'
->;
-
 export interface FollowedChannelOptions {
   readonly channelId: string;
   /** The label that distinguishes Cairn channels of the same name in the orderers' metrics. */
   readonly ledger: string;
   readonly store: BlockStore;
-  readonly orders: Orders;
+  readonly orders: ChannelClient;
   readonly signer: BlockSigner;
   readonly authorKey: string | undefined;
   readonly log: Log;
@@ -254,9 +250,10 @@ export class FollowedChannel {
     const { orders, store } = this.#options;
     const signal = AbortSignal.any([this.#stop.signal, this.#round.signal]);
     const place = store.placeAfter(store.height - 1);
-    const first = place === null ? this.#buildStartRecord() : null;
+    const { point, config } = this.#storedEnd();
+    const first = place === null ? writeStartRecord(point, config) : null;
     if (first !== null) await this.#submitStartRecord(first);
-    this.#state = place === null ? null : this.#restoreState();
+    this.#state = place === null ? null : stateAt(point, configurationIn(config), this.#rule);
     this.#checkSigner();
     const height = await orders.height({ signal });
     this.#cairnHeightAtStart = height;
@@ -323,35 +320,15 @@ export class FollowedChannel {
   }
 
   /**
-   * Builds the start record that the Cairn channel must begin with. Adapters with the same
-   * pre-migration blocks produce the same bytes.
+   * Returns the point after the last stored block, and the latest config envelope. Adapters with the
+   * same pre-migration blocks therefore build the same start record.
    */
-  #buildStartRecord(): Buffer {
-    const { store, channelId } = this.#options;
-    const next = store.height;
-    const { bytes, lastConfig } = store.read(next - 1);
-    const configuration = block.read(this.read(lastConfig)).data!.items[0]!;
-    const previous = hashOf(block.read(bytes).header!).toString('hex');
-    return writeStartRecord(
-      { channel: channelId, config: lastConfig, next, previous },
-      configuration,
-    );
-  }
-
-  #restoreState(): Derivation {
-    const { store } = this.#options;
+  #storedEnd(): { readonly point: StartRecord; readonly config: Buffer } {
+    const { store, channelId: channel } = this.#options;
     const { bytes, lastConfig } = store.read(store.height - 1);
-    const configuration = configurationIn(block.read(this.read(lastConfig)).data!.items[0]!);
-    return {
-      rule: this.#rule,
-      configuration,
-      lastConfig: BigInt(lastConfig),
-      next: BigInt(store.height),
-      previousHash: hashOf(block.read(bytes).header!),
-      pending: [],
-      pendingBytes: 0,
-      hasEnded: false,
-    };
+    const config = block.read(this.read(lastConfig)).data!.items[0]!;
+    const previous = hashOf(block.read(bytes).header!).toString('hex');
+    return { point: { channel, config: lastConfig, next: store.height, previous }, config };
   }
 
   #processBlock(cairn: VerifiedBlock, start: number, first: Buffer | null): void {
@@ -361,12 +338,8 @@ export class FollowedChannel {
       const isRecovered = this.#applySettings(cairn).recovered === true;
       if (this.#state !== null)
         this.#storeBlocks(processConfigBlock(this.#state, isRecovered), place(1));
-      if (isRecovered) {
-        this.#options.log.warn(
-          {},
-          'Cairn has lost blocks: the Fabric chain must continue in another Cairn channel',
-        );
-      }
+      const loss = 'Cairn has lost blocks: the Fabric chain must continue in another Cairn channel';
+      if (isRecovered) this.#options.log.warn({}, loss);
       return;
     }
     const nowMs = performance.now();
@@ -385,7 +358,7 @@ export class FollowedChannel {
       }
       const order = this.#orders.get(id);
       const known = order?.bytes.equals(bytes) === true ? order.read : undefined;
-      const step: Step = derive(this.#state, id, bytes, known);
+      const step = derive(this.#state, id, bytes, known);
       this.#storeBlocks(step.before, place(index));
       this.#storeBlocks(step.after, place(index + 1));
       if (order !== undefined) order.outcome = step.refusal;
@@ -395,10 +368,8 @@ export class FollowedChannel {
         this.#times.lastAtMs = nowMs;
         if (!id.startsWith('cut-')) this.#pacer.record(cairn.timestampMs);
       } else if (!id.startsWith('cut-')) {
-        this.#options.log.warn(
-          { transaction: id, reason: step.refusal },
-          'Ordered by Cairn but excluded from the Fabric chain',
-        );
+        const fields = { transaction: id, reason: step.refusal };
+        this.#options.log.warn(fields, 'Ordered by Cairn but excluded from the Fabric chain');
       }
     }
   }
@@ -433,9 +404,11 @@ export class FollowedChannel {
     clearTimeout(this.#cut);
     const state = this.#state;
     if (state === null || this.#isCutting || !this.#isPending(state.next)) return;
-    const { previousAtMs, firstAtMs, lastAtMs } = this.#times;
-    const [transactions, pacedRate] = [state.pending.length, this.#pacedRate];
-    const block = { transactions, previousAtMs, firstAtMs, lastAtMs, pacedRate };
+    const block = {
+      ...this.#times,
+      transactions: state.pending.length,
+      pacedRate: this.#pacedRate,
+    };
     const leftMs = blockEndMs(block, state.configuration.batchTimeoutMs) - performance.now();
     this.#cut = setTimeout(() => this.#submitCut(0), Math.max(0, leftMs));
   }
@@ -486,10 +459,7 @@ export class FollowedChannel {
     const { store } = this.#options;
     const isAfter = (number: number): boolean => {
       const place = store.placeAfter(number);
-      return (
-        place !== null &&
-        (place.block > at.block || (place.block === at.block && place.index > at.index))
-      );
+      return place !== null && (place.block - at.block || place.index - at.index) > 0;
     };
     let [low, high] = [0, store.height];
     while (low < high) {

@@ -169,25 +169,19 @@ export function createGrpcServer(
   methods: Readonly<Record<string, Method>>,
   { channelAuthorities, onError, onHandshakeError, signal }: ServerHooks,
 ): Http2SecureServer {
-  const needed = clientAuthorities && {
-    ca: [...clientAuthorities],
-    requestCert: true,
-    rejectUnauthorized: true,
-  };
+  const ca = clientAuthorities && [...clientAuthorities];
+  const needed = ca && { ca, requestCert: true, rejectUnauthorized: true };
   // TCP keepalive detects hosts that disappear without closing their connections.
   const alive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
   const server = createSecureServer({ cert, key, ...needed, ...alive });
   let known = '';
-  const refreshAuthorities = (own: readonly Buffer[]): void => {
-    const others = channelAuthorities();
-    if (others === known) return;
-    known = others;
-    server.setSecureContext({ cert, key, ca: [...own, others].join('\n') });
-  };
   // This listener runs before the TLS handshake.
   server.prependListener('connection', () => {
     try {
-      if (clientAuthorities) refreshAuthorities(clientAuthorities);
+      const others = ca ? channelAuthorities() : known;
+      if (others === known) return;
+      known = others;
+      server.setSecureContext({ cert, key, ca: [...ca!, others].join('\n') });
     } catch (error) {
       onError(error);
     }

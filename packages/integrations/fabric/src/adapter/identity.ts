@@ -7,18 +7,13 @@ import { require, within } from '../errors.ts';
 const POLICY = '/Channel/Orderer/BlockValidation';
 
 /** Throws `Rejected` unless `signer` may sign the blocks that follow `configuration`. */
-export function requireBlockSigner(
-  configuration: ChannelConfiguration,
-  { creator }: BlockSigner,
-): void {
-  const { mspId } = serializedIdentity.read(creator);
-  within(
-    `Peers would reject blocks signed by this adapter's certificate, with MSP id ${mspId}`,
-    () => {
-      const identity = configuration.identify(creator);
-      const isAccepted =
-        identity !== null && configuration.policies.find(POLICY)?.([identity]) === true;
-      require(isAccepted, `It does not satisfy ${POLICY}. Check the certificate and the MSP id.`);
-    },
-  );
+export function requireBlockSigner(configuration: ChannelConfiguration, signer: BlockSigner): void {
+  const { mspId } = serializedIdentity.read(signer.creator);
+  const fault = `Peers would reject blocks signed by this adapter's certificate, with MSP id ${mspId}`;
+  within(fault, () => {
+    const identity = configuration.identify(signer.creator);
+    const isAccepted =
+      identity !== null && configuration.policies.find(POLICY)?.([identity]) === true;
+    require(isAccepted, `It does not satisfy ${POLICY}. Check the certificate and the MSP id.`);
+  });
 }

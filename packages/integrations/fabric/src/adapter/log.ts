@@ -2,8 +2,9 @@
  * The adapter's logger. The fields of a line may include a channel, transaction, organization and
  * policy.
  */
-export interface Log {
-  info(fields: Readonly<Record<string, unknown>>, message: string): void;
-  warn(fields: Readonly<Record<string, unknown>>, message: string): void;
-  error(fields: Readonly<Record<string, unknown>>, message: string): void;
-}
+export type Log = Record<'info' | 'warn' | 'error', (fields: Fields, message: string) => void>;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export const logFailure = (log: Log, error: unknown): void =>
+  log.error({ reason: error instanceof Error ? error.stack : String(error) }, 'A request failed');

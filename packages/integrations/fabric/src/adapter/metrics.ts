@@ -1,5 +1,5 @@
 /** The adapter's Prometheus metrics. Those with an equivalent in Fabric's orderer use its names. */
-import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { Counter, Histogram, Registry } from 'prom-client';
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -58,18 +58,16 @@ export class Metrics {
     return new Metrics(registry);
   }
 
-  /** Increments a counter, or records an observation in a histogram. */
+  /** Increments a counter or a gauge, or records an observation in a histogram. */
   add(name: Name, labels: Labels = {}, value = 1): void {
     const metric = this.#registry.getSingleMetric(name) as Counter | Histogram;
     if ('observe' in metric) metric.observe(labels, value);
     else metric.inc(labels, value);
   }
 
-  /** Replaces all series of a gauge. */
-  set(name: Name, values: readonly (readonly [Labels, number])[]): void {
-    const gauge = this.#registry.getSingleMetric(name) as Gauge;
-    gauge.reset();
-    for (const [labels, value] of values) gauge.set(labels, value);
+  /** Removes all series of these metrics. */
+  reset(...names: readonly Name[]): void {
+    for (const name of names) this.#registry.getSingleMetric(name)!.reset();
   }
 
   text(): Promise<string> {

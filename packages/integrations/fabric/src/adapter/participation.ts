@@ -33,21 +33,15 @@ const infoOf = (name: string, { height, failure, isServing }: FollowedChannel): 
   height,
 });
 
-async function blockIn(request: IncomingMessage): Promise<Buffer | string> {
-  const body = await readAtMost(request, BODY_BYTES_MAX);
-  if (body === null) return 'The request is too large.';
-  const headers = { 'content-type': request.headers['content-type'] ?? '' };
-  const form = await new Response(body, { headers }).formData().catch(() => null);
-  const part = form?.get('config-block');
-  if (!(part instanceof Blob)) return 'The form has no config-block part.';
-  return Buffer.from(await part.arrayBuffer());
-}
-
 async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> {
-  const bytes = await blockIn(request);
-  if (typeof bytes === 'string') return failed(400, bytes);
+  const body = await readAtMost(request, BODY_BYTES_MAX);
+  if (body === null) return failed(400, 'The request is too large.');
+  const type = { 'content-type': request.headers['content-type'] ?? '' };
+  const form = await new Response(body, { headers: type }).formData().catch(() => null);
+  const part = form?.get('config-block');
+  if (!(part instanceof Blob)) return failed(400, 'The form has no config-block part.');
   try {
-    const name = await adapter.join(bytes);
+    const name = await adapter.join(Buffer.from(await part.arrayBuffer()));
     const headers = { Location: `${ROOT}/${name}` };
     return { status: 201, body: infoOf(name, adapter.channels.get(name)!), headers };
   } catch (error) {
@@ -60,17 +54,15 @@ async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> 
   }
 }
 
-function answer(adapter: Adapter, request: IncomingMessage): Reply | Promise<Reply> {
+async function answer(adapter: Adapter, request: IncomingMessage): Promise<Reply> {
   const { method } = request;
   const [url = ''] = (request.url ?? '').split('?');
   if (url === ROOT) {
     if (method === 'POST') return join(adapter, request);
     if (method !== 'GET') return failed(405, `invalid request method: ${method}`, 'GET, POST');
     const channels = [...adapter.channels.keys()].map((name) => ({ name, url: `${ROOT}/${name}` }));
-    return {
-      status: 200,
-      body: { systemChannel: null, channels: channels.length ? channels : null },
-    };
+    const body = { systemChannel: null, channels: channels.length ? channels : null };
+    return { status: 200, body };
   }
   const [, name] = /^\/([^/]+)$/.exec(url.startsWith(ROOT) ? url.slice(ROOT.length) : '') ?? [];
   if (name === undefined) return failed(404, 'Not found.');
@@ -98,18 +90,12 @@ export function createParticipationServer(
   const ca = clientAuthorities && [...clientAuthorities];
   const tls = { cert, key, ca, requestCert: true, rejectUnauthorized: true };
   return createServer(tls, async (request, response) => {
-    let reply = failed(500, 'The request failed.');
-    try {
-      reply = await answer(adapter, request);
-    } catch (error) {
+    const { status, body, headers } = await answer(adapter, request).catch((error: unknown) => {
       onError(error);
-    }
-    const { status, body, headers } = reply;
-    response.writeHead(status, {
-      'Content-Type': 'application/json',
-      'Cache-Control': 'no-store',
-      ...headers,
+      return failed(500, 'The request failed.');
     });
+    const standard = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' };
+    response.writeHead(status, { ...standard, ...headers });
     response.end(body && `${JSON.stringify(body)}\n`);
   });
 }

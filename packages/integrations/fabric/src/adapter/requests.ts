@@ -1,32 +1,33 @@
 /** Status codes and access control shared by the Broadcast and Deliver RPCs. */
+import type { BlockSigner } from '../blocks.ts';
 import type { ChannelConfiguration, SignedData } from '../configuration/channel.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { UnsupportedInput } from '../errors.ts';
 import type { FollowedChannel } from './followed-channel.ts';
+import type { Log } from './log.ts';
+import type { Metrics } from './metrics.ts';
 
+/** The status codes by Fabric's names, which are also metric labels. */
 export const statuses = {
-  success: 200,
-  badRequest: 400,
-  forbidden: 403,
-  notFound: 404,
-  internalError: 500,
-  unavailable: 503,
+  SUCCESS: 200,
+  BAD_REQUEST: 400,
+  FORBIDDEN: 403,
+  NOT_FOUND: 404,
+  INTERNAL_SERVER_ERROR: 500,
+  SERVICE_UNAVAILABLE: 503,
 } as const;
 
-export type Status = (typeof statuses)[keyof typeof statuses];
+export type Status = keyof typeof statuses;
 
-/** Fabric's names for the status codes, used as metric labels. */
-export const statusNames: Readonly<Record<Status, string>> = {
-  200: 'SUCCESS',
-  400: 'BAD_REQUEST',
-  403: 'FORBIDDEN',
-  404: 'NOT_FOUND',
-  500: 'INTERNAL_SERVER_ERROR',
-  503: 'SERVICE_UNAVAILABLE',
-};
-
-/** The channels of an adapter, keyed by name. */
-export type Channels = ReadonlyMap<string, FollowedChannel>;
+export interface Service {
+  /** The channels of the adapter, keyed by name. */
+  readonly channels: ReadonlyMap<string, FollowedChannel>;
+  readonly signer: BlockSigner;
+  /** If true, each Deliver request must contain the hash of the client's TLS certificate. */
+  readonly needsCertificates?: boolean;
+  readonly metrics: Metrics;
+  readonly log: Log;
+}
 
 export interface Denial {
   readonly policy: string;
@@ -66,7 +67,7 @@ export function denialOf(
 ): Denial | null {
   const place = configuration.isInMaintenance ? '/Channel/Orderer' : '/Channel';
   const policy = `${place}/${right}`;
-  const denied = (reason: string): Denial => ({
+  const denied = (reason: string) => ({
     policy,
     organization: organizationOf(signed.creator),
     reason,

@@ -9,13 +9,11 @@ import { Adapter, type AdapterOptions, ChannelExists } from './adapter.ts';
 import { broadcast } from './broadcast.ts';
 import { deliver } from './deliver.ts';
 import { createGrpcServer, type TlsFiles } from './grpc.ts';
+import { logFailure } from './log.ts';
 import { Metrics } from './metrics.ts';
 import { createParticipationServer } from './participation.ts';
 
-export interface Address {
-  readonly host: string;
-  readonly port: number;
-}
+type Address = Pick<OperationsAddress, 'host' | 'port'>;
 
 export interface ServeOptions extends AdapterOptions {
   /** The config blocks of the channels to join. Channels that are already joined are skipped. */
@@ -40,13 +38,13 @@ export interface RunningAdapter {
 
 /** Builds the `/healthz` response in Fabric's format, plus a `failing` list of channel names. */
 function healthOf(adapter: Adapter): Response {
-  const unhealthy = [...adapter.channels].filter(
-    ([, { isServing, authorProblem }]) => !isServing || authorProblem !== null,
-  );
-  const failed = unhealthy.map(([component, { failure, authorProblem }]) => ({
-    component,
-    reason: failure ?? authorProblem ?? 'The adapter cannot reach Cairn or has not caught up yet.',
-  }));
+  const failed = [...adapter.channels].flatMap(([component, channel]) => {
+    const delay = channel.isServing
+      ? null
+      : 'The adapter cannot reach Cairn or has not caught up yet.';
+    const reason = channel.failure ?? channel.authorProblem ?? delay;
+    return reason === null ? [] : { component, reason };
+  });
   for (const [component, reason] of adapter.lost) failed.push({ component, reason });
   const isHealthy = failed.length === 0;
   const health = {
@@ -60,15 +58,11 @@ function healthOf(adapter: Adapter): Response {
 }
 
 async function metricsOf(adapter: Adapter, metrics: Metrics): Promise<Response> {
-  const channels = [...adapter.channels].map(([channel, state]) => [{ channel }, state] as const);
-  metrics.set(
-    'ledger_blockchain_height',
-    channels.map(([labels, { height }]) => [labels, height]),
-  );
-  metrics.set(
-    'front_channel_is_serving',
-    channels.map(([labels, { isServing, ledger }]) => [{ ...labels, ledger }, Number(isServing)]),
-  );
+  metrics.reset('ledger_blockchain_height', 'front_channel_is_serving');
+  for (const [channel, { height, isServing, ledger }] of adapter.channels) {
+    metrics.add('ledger_blockchain_height', { channel }, height);
+    metrics.add('front_channel_is_serving', { channel, ledger }, Number(isServing));
+  }
   const headers = { 'Content-Type': 'text/plain; version=0.0.4' };
   return new Response(await metrics.text(), { headers });
 }
@@ -79,10 +73,10 @@ async function metricsOf(adapter: Adapter, metrics: Metrics): Promise<Response> 
  */
 async function startOperations(
   address: OperationsAddress,
-  { cert }: TlsFiles,
+  cert: Buffer,
   adapter: Adapter,
   metrics: Metrics,
-): Promise<RunningServer> {
+) {
   // Loaded on demand, because the other Fabric commands do not need an HTTP server.
   const { serveOperations } = await import('@cairn/http');
   const certified = new X509Certificate(cert).subjectAltName?.match(/(?<=DNS:)[^,]+/g) ?? [];
@@ -97,16 +91,12 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
   const { tls, admin, operations, signer, logOf } = options;
   const log = logOf(null);
   const metrics = await Metrics.create();
-  const { tls: tlsMs, signing: signingMs } = options.expiresMs;
-  metrics.set('front_certificate_expire_timestamp_seconds', [
-    [{ certificate: 'tls' }, tlsMs / 1000],
-    [{ certificate: 'signing' }, signingMs / 1000],
-  ]);
+  for (const [certificate, expiresMs] of Object.entries(options.expiresMs)) {
+    metrics.add('front_certificate_expire_timestamp_seconds', { certificate }, expiresMs / 1000);
+  }
   const adapter = new Adapter(options);
   const { channels } = adapter;
-  const onError = (error: unknown): void => {
-    log.error({ reason: error instanceof Error ? error.stack : String(error) }, 'A request failed');
-  };
+  const onError = (error: unknown): void => logFailure(log, error);
   const onHandshakeError = (reason: string, address: string | undefined): void => {
     log.warn({ address, reason }, 'TLS handshake failed');
   };
@@ -115,14 +105,10 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
     const all = [...channels.values()].flatMap((each) => each.configuration?.tlsAuthorities ?? []);
     return all.map(({ raw }) => new X509Certificate(raw)).join('');
   };
+  const service = { channels, signer, needsCertificates, metrics, log };
   const methods = {
-    '/orderer.AtomicBroadcast/Broadcast': broadcast.bind(null, { channels, signer, metrics, log }),
-    '/orderer.AtomicBroadcast/Deliver': deliver.bind(null, {
-      channels,
-      needsCertificates,
-      metrics,
-      log,
-    }),
+    '/orderer.AtomicBroadcast/Broadcast': broadcast.bind(null, service),
+    '/orderer.AtomicBroadcast/Deliver': deliver.bind(null, service),
   };
   const stop = new AbortController();
   const { signal } = stop;
@@ -157,7 +143,8 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
     const participation =
       admin && createParticipationServer({ ...tls, ...admin }, adapter, onError);
     const adminPort = participation && (await listen(participation, admin));
-    operationsServer = operations && (await startOperations(operations, tls, adapter, metrics));
+    operationsServer =
+      operations && (await startOperations(operations, tls.cert, adapter, metrics));
     return { adapter, port, close, adminPort, operationsPort: operationsServer?.port ?? null };
   } catch (error) {
     await close();

@@ -5,7 +5,7 @@
  * the adapter does not, joining the channel fails with an error that names the feature.
  */
 
-import { InvalidConfiguration, require, UnsupportedInput, within } from '../errors.ts';
+import { require, UnsupportedInput, within } from '../errors.ts';
 import type { Codec, Decoded } from '../protobuf.ts';
 import type { Certificate, Features } from '../x509/certificate.ts';
 import type { Authorities } from '../x509/chains.ts';
@@ -14,7 +14,6 @@ import { type Identity, Msp } from './msp.ts';
 import { Policies } from './policies.ts';
 import {
   type BatchSize,
-  type Config,
   type ConfigGroup,
   config,
   organization,
@@ -107,7 +106,7 @@ export const isChannelId = (text: string): boolean => /^[a-z][a-z0-9.-]{0,248}$/
 export class ChannelConfiguration implements Features {
   readonly channelId: string;
   readonly isV3: boolean;
-  readonly config: Config & { readonly group: ConfigGroup };
+  readonly config: { readonly sequence: bigint; readonly group: ConfigGroup };
   readonly policies: Policies;
   readonly batchSize: BatchSize;
   readonly batchTimeoutMs: number;
@@ -134,7 +133,7 @@ export class ChannelConfiguration implements Features {
     requireNames(group);
     this.channelId = channelId;
     this.config = { sequence, group };
-    this.isV3 = this.#readChannel(group).isV3;
+    this.isV3 = this.#readChannel(group);
     const { ConsensusType: consensus, BatchSize: batch, timeout } = this.#readOrderer(group);
     this.isInMaintenance = consensus.state !== 0;
     this.consensusMetadata = consensus.metadata;
@@ -190,7 +189,8 @@ export class ChannelConfiguration implements Features {
     return [...signers.values()];
   }
 
-  #readChannel(group: ConfigGroup): Features {
+  /** Returns true if the capability V3_0 is enabled. */
+  #readChannel(group: ConfigGroup): boolean {
     const channel = read('The channel', group, values.channel);
     if (channel.HashingAlgorithm?.name === 'SHA3_256') {
       throw new UnsupportedInput('SHA-3 is not supported. HashingAlgorithm must be SHA256.');
@@ -205,12 +205,9 @@ export class ChannelConfiguration implements Features {
       throw new UnsupportedInput('Only application channels are supported, not system channels.');
     require(other === undefined, `The channel has the unknown group ${other}.`);
     const isV3 = channel.Capabilities?.capabilities.has('V3_0') === true;
-    if (isV3 && (channel.OrdererAddresses?.addresses.length ?? 0) > 0) {
-      throw new InvalidConfiguration(
-        'The capability V3_0 forbids global OrdererAddresses. Use the Endpoints of each orderer organization.',
-      );
-    }
-    return { isV3 };
+    const isAllowed = !isV3 || (channel.OrdererAddresses?.addresses.length ?? 0) === 0;
+    require(isAllowed, 'The capability V3_0 forbids global OrdererAddresses. Use the Endpoints of each orderer organization.');
+    return isV3;
   }
 
   #readOrderer({ groups }: ConfigGroup) {
@@ -236,9 +233,8 @@ export class ChannelConfiguration implements Features {
     require(BatchSize !== undefined &&
       isSize, 'BatchSize is invalid: all limits must be positive, and PreferredMaxBytes must not exceed AbsoluteMaxBytes.');
     const timeout = BatchTimeout?.timeout ?? '';
-    require(isPositiveDuration(
-      timeout,
-    ), `BatchTimeout must be a positive duration, not "${timeout}".`);
+    const isTimeout = isPositiveDuration(timeout);
+    require(isTimeout, `BatchTimeout must be a positive duration, not "${timeout}".`);
     for (const [name, below] of group.groups) {
       this.#addOrganization(`Orderer/${name}`, below, values.ordererOrganization);
       const { Endpoints } = read(name, below, values.ordererOrganization);

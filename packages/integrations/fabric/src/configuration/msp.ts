@@ -18,7 +18,7 @@ import {
 } from '../x509/certificate.ts';
 import { type Authorities, type Chain, onlyChain } from '../x509/chains.ts';
 import type { Principal } from './principals.ts';
-import { type Organization, roles, type Unit } from './values.ts';
+import { type Organization, roles } from './values.ts';
 
 /** A certificate that the organization can evaluate. Only `isValid` establishes membership. */
 export interface Identity {
@@ -40,10 +40,10 @@ const isEqual =
 const distinct = (certificates: readonly Certificate[]): Certificate[] =>
   certificates.filter((each, index) => certificates.findIndex(isEqual(each)) === index);
 
-const isSelfSigned = (certificate: Certificate): boolean =>
-  certificate.basicConstraints?.isAuthority === true &&
-  certificate.maySignCertificates &&
-  isSignedBy(certificate, certificate);
+const isAuthority = (each: Certificate): boolean => each.basicConstraints?.isAuthority === true;
+
+const isSelfSigned = (each: Certificate): boolean =>
+  isAuthority(each) && each.maySignCertificates && isSignedBy(each, each);
 
 /**
  * Returns the canonical form in which certificates are compared. Computing that form for an ECDSA
@@ -72,7 +72,7 @@ export class Msp {
   readonly #authorities: Authorities;
   readonly #revocationLists: readonly RevocationList[];
   /** The CAs that have subordinate CAs. They may not issue member certificates. */
-  readonly #parentAuthorities: ReadonlySet<string>;
+  readonly #parentAuthorities: readonly Certificate[];
   readonly #units: readonly { readonly name: string; readonly certifiers: Buffer }[];
   /** The OU of each role, or null if the organization does not use node OUs. */
   readonly #nodeUnits: ReadonlyMap<number, NodeUnit> | null;
@@ -85,17 +85,17 @@ export class Msp {
     this.id = organization.mspId;
     this.#read = (pem) => readCertificate(pem, features);
     this.#requireKnownHashes(organization);
-    this.#authorities = this.#authoritiesOf(organization.roots, organization.intermediates);
+    this.#authorities = this.#authoritiesOf(organization);
     this.#revocationLists = organization.revocationLists.map((each) =>
       readRevocationList(each, features),
     );
-    const { roots, intermediates } = this.#authorities;
-    for (const each of [...roots, ...intermediates]) {
-      this.#requireAuthority(each, this.#authorities);
-    }
-    const above = intermediates.flatMap((each) => onlyChain(each, this.#authorities)!.slice(1));
-    this.#parentAuthorities = new Set(above.map(({ raw }) => raw.toString('latin1')));
-    this.tlsAuthorities = this.#tlsAuthoritiesOf(organization);
+    const { intermediates } = this.#authorities;
+    this.#requireAuthorities(this.#authorities);
+    this.#parentAuthorities = intermediates.flatMap((each) =>
+      onlyChain(each, this.#authorities)!.slice(1),
+    );
+    this.tlsAuthorities = this.#readAll(organization.tlsRoots, organization.tlsIntermediates);
+    this.#requireAuthorities(this.tlsAuthorities);
     this.#units = organization.units.map(({ name, certificate }) => ({
       name,
       certifiers: this.#certifiersOf(certificate),
@@ -132,11 +132,8 @@ export class Msp {
     if (this.#nodeUnits === null) return true;
     const byName = new Map([...this.#nodeUnits.values()].map((unit) => [unit.name, unit]));
     const [unit, ...others] = units.flatMap((name) => byName.get(name) ?? []);
-    return (
-      unit !== undefined &&
-      others.length === 0 &&
-      (unit.certifiers === null || unit.certifiers.equals(certifiers))
-    );
+    if (unit === undefined || others.length > 0) return false;
+    return unit.certifiers === null || unit.certifiers.equals(certifiers);
   }
 
   satisfies(certificate: Certificate, principal: Principal): boolean {
@@ -182,14 +179,14 @@ export class Msp {
   #chainOf(certificate: Certificate): Chain | null {
     const before = this.#chains.get(certificate);
     if (before !== undefined) return before;
-    const isAuthority = certificate.basicConstraints?.isAuthority === true;
-    const chain = isAuthority ? null : onlyChain(certificate, this.#authorities);
-    const parent = chain?.[1];
-    const isInner =
-      parent === undefined || this.#parentAuthorities.has(parent.raw.toString('latin1'));
-    const found = isInner ? null : chain;
+    const chain = isAuthority(certificate) ? null : onlyChain(certificate, this.#authorities);
+    const found = chain?.[1] === undefined || this.#isParent(chain[1]) ? null : chain;
     this.#chains.set(certificate, found);
     return found;
+  }
+
+  #isParent(authority: Certificate): boolean {
+    return this.#parentAuthorities.some(isEqual(authority));
   }
 
   #isRevoked({ serialNumber }: Certificate, [, parent]: Chain): boolean {
@@ -209,14 +206,18 @@ export class Msp {
     );
   }
 
-  #authoritiesOf(roots: readonly Buffer[], intermediates: readonly Buffer[]): Authorities {
-    require(roots.length > 0, `The organization ${this.id} has no root certificate.`);
+  #readAll(roots: readonly Buffer[], intermediates: readonly Buffer[]): Authorities {
     const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(this.#read));
-    const given = { roots: read(roots), intermediates: read(intermediates) };
+    return { roots: read(roots), intermediates: read(intermediates) };
+  }
+
+  #authoritiesOf({ roots, intermediates }: Organization): Authorities {
+    require(roots.length > 0, `The organization ${this.id} has no root certificate.`);
+    const given = this.#readAll(roots, intermediates);
     const ready = (certificate: Certificate): Certificate => {
       const result = normalize(certificate, given);
-      require(result !==
-        null, `A CA certificate of ${this.id} does not have exactly one chain to a root.`);
+      const hasChain = result !== null;
+      require(hasChain, `A CA certificate of ${this.id} does not have exactly one chain to a root.`);
       return result;
     };
     return {
@@ -225,28 +226,19 @@ export class Msp {
     };
   }
 
-  #requireAuthority(certificate: Certificate, authorities: Authorities): void {
-    if (certificate.hasNameConstraints) {
-      throw new UnsupportedInput(
-        `A CA certificate of ${this.id} has name constraints. Only CAs without name constraints are supported.`,
-      );
+  #requireAuthorities(authorities: Authorities): void {
+    for (const certificate of [...authorities.roots, ...authorities.intermediates]) {
+      if (certificate.hasNameConstraints) {
+        throw new UnsupportedInput(
+          `A CA certificate of ${this.id} has name constraints. Only CAs without name constraints are supported.`,
+        );
+      }
+      const isMarked = isAuthority(certificate) && certificate.subjectKeyId !== null;
+      require(isMarked, `${this.id} lists a CA certificate that is not marked as a CA or has no subject key identifier.`);
+      const chain = onlyChain(certificate, authorities);
+      const isGood = chain !== null && (chain.length === 1 || !this.#isRevoked(certificate, chain));
+      require(isGood, `A CA certificate of ${this.id} is revoked or does not have exactly one chain to a root.`);
     }
-    const isAuthority = certificate.basicConstraints?.isAuthority === true;
-    require(isAuthority &&
-      certificate.subjectKeyId !==
-        null, `${this.id} lists a CA certificate that is not marked as a CA or has no subject key identifier.`);
-    const chain = onlyChain(certificate, authorities);
-    const isGood = chain !== null && (chain.length === 1 || !this.#isRevoked(certificate, chain));
-    require(isGood, `A CA certificate of ${this.id} is revoked or does not have exactly one chain to a root.`);
-  }
-
-  #tlsAuthoritiesOf({ tlsRoots, tlsIntermediates }: Organization): Authorities {
-    const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(this.#read));
-    const authorities = { roots: read(tlsRoots), intermediates: read(tlsIntermediates) };
-    for (const each of [...authorities.roots, ...authorities.intermediates]) {
-      this.#requireAuthority(each, authorities);
-    }
-    return authorities;
   }
 
   /** Returns the hash that identifies a CA together with its ancestors. */
@@ -257,27 +249,21 @@ export class Msp {
     const isLowest =
       certificate !== null &&
       intermediates.some(isEqual(certificate)) &&
-      !this.#parentAuthorities.has(certificate.raw.toString('latin1'));
+      !this.#isParent(certificate);
     require(isLowest, `An organizational unit of ${this.id} refers to a certificate that is not one of its root or issuing CAs.`);
     return sha256(...onlyChain(certificate, this.#authorities)!.map(({ raw }) => raw));
   }
 
   #nodeUnitsOf({ nodeUnits }: Organization): ReadonlyMap<number, NodeUnit> | null {
     if (nodeUnits === undefined) return null;
-    const { client, peer, admin, orderer } = nodeUnits;
-    const given: readonly [number, Unit | undefined][] = [
-      [roles.client, client],
-      [roles.peer, peer],
-      [roles.admin, admin],
-      [roles.orderer, orderer],
-    ];
-    const units = given.flatMap(([role, unit]): [number, NodeUnit][] => {
-      if (unit === undefined) return [];
-      const { name, certificate } = unit;
+    const units = new Map<number, NodeUnit>();
+    for (const role of ['client', 'peer', 'admin', 'orderer'] as const) {
+      if (nodeUnits[role] === undefined) continue;
+      const { name, certificate } = nodeUnits[role];
       const certifiers = certificate.length === 0 ? null : this.#certifiersOf(certificate);
-      return [[role, { name, certifiers }]];
-    });
-    return nodeUnits.isEnabled === 0n || units.length === 0 ? null : new Map(units);
+      units.set(roles[role], { name, certifiers });
+    }
+    return nodeUnits.isEnabled === 0n || units.size === 0 ? null : units;
   }
 
   #adminsOf({ admins }: Organization): Certificate[] {

@@ -79,24 +79,18 @@ function implicitMeta(value: Buffer, groups: readonly Policies[]): Policy {
 export class Policies {
   readonly #path: string;
   readonly #groups: ReadonlyMap<string, Policies>;
-  readonly #policies: ReadonlyMap<string, Policy>;
+  readonly #policies = new Map<string, Policy>();
 
   constructor(path: string, { groups, policies }: ConfigGroup, features: Features) {
     this.#path = path;
     this.#groups = new Map(
       [...groups].map(([name, group]) => [name, new Policies(`${path}/${name}`, group, features)]),
     );
-    const below = [...this.#groups].flatMap(([group, inGroup]) =>
-      [...inGroup.#policies].map(([name, policy]): [string, Policy] => [
-        `${group}/${name}`,
-        policy,
-      ]),
-    );
-    const own = [...policies].map(([name, { policy }]): [string, Policy] => [
-      name,
-      this.#compile(name, policy, features),
-    ]);
-    this.#policies = new Map([...own, ...below]);
+    for (const [name, { policy }] of policies)
+      this.#policies.set(name, this.#compile(name, policy, features));
+    for (const [group, below] of this.#groups) {
+      for (const [name, policy] of below.#policies) this.#policies.set(`${group}/${name}`, policy);
+    }
   }
 
   /**

@@ -17,7 +17,6 @@ import {
 } from '../messages.ts';
 import { ChannelConfiguration, isName, requireNames } from './channel.ts';
 import type { Identity } from './msp.ts';
-import type { Policy } from './policies.ts';
 import {
   type ConfigGroup,
   type ConfigPolicy,
@@ -51,29 +50,16 @@ function elementsOf(root: ConfigGroup | undefined): Map<string, Placed> {
     const own = [...path, name];
     found.set(keyOf('group', path, name), { element: group, path, scope: own.slice(1) });
     for (const [key, below] of group.groups) visit(below, own, key);
-    const place = { path: own, scope: own.slice(1) };
-    for (const [key, element] of group.values) {
-      found.set(keyOf('value', own, key), { element, ...place });
-    }
-    for (const [key, element] of group.policies) {
-      found.set(keyOf('policy', own, key), { element, ...place });
-    }
+    const add = (kind: Kind, key: string, element: Element) =>
+      found.set(keyOf(kind, own, key), { element, path: own, scope: own.slice(1) });
+    for (const [key, element] of group.values) add('value', key, element);
+    for (const [key, element] of group.policies) add('policy', key, element);
   };
   if (root !== undefined) {
     requireNames(root);
     visit(root, [], ROOT);
   }
   return found;
-}
-
-function policyOf(
-  current: ChannelConfiguration,
-  { element, path, scope }: Placed,
-): Policy | undefined {
-  const { modPolicy } = element;
-  if (modPolicy === '') return undefined;
-  const isRelative = !modPolicy.startsWith('/') && path.length > 0;
-  return current.policies.at(isRelative ? scope : [])?.find(modPolicy);
 }
 
 const isPolicyName = (name: string): boolean => name.replace(/^\//, '').split('/').every(isName);
@@ -88,8 +74,9 @@ function requireChange(
   const next = existing === undefined ? 0n : BigInt.asUintN(64, existing.element.version + 1n);
   require(element.version === next, `${key} needs version ${next}, not ${element.version}.`);
   if (existing === undefined) return;
-  const policy = policyOf(current, existing);
   const name = existing.element.modPolicy;
+  const isRelative = !name.startsWith('/') && existing.path.length > 0;
+  const policy = current.policies.at(isRelative ? existing.scope : [])?.find(name);
   require(policy !== undefined, `${key} has the mod_policy ${name}, which does not exist.`);
   require(policy(signers), `The signatures do not satisfy ${name}, the mod_policy of ${key}.`);
 }

@@ -89,7 +89,6 @@ export const combinedPrincipal = message({ principals: [1, listOf(principal)] })
 export const serializedIdentity = message({ mspId: [1, string], certificate: [2, bytes] });
 
 const unit = message({ certificate: [1, bytes], name: [2, string] });
-export type Unit = Decoded<typeof unit>;
 const nodeUnits = message({
   isEnabled: [1, varint],
   client: [2, one(unit)],

@@ -105,10 +105,8 @@ function readTime({ tag, content }: Element): Date {
     throw new UnsupportedInput('Certificate times must be in UTC, with whole seconds.');
   }
   const century = Number(text.slice(0, 2)) >= 50 ? '19' : '20';
-  const [, year, month, day, hour, minute, second] = /^(....)(..)(..)(..)(..)(..)Z$/.exec(
-    isShort ? century + text : text,
-  )!;
-  const iso = `${year}-${month}-${day}T${hour}:${minute}:${second}.000Z`;
+  const digits = isShort ? century + text : text;
+  const iso = digits.replace(/^(....)(..)(..)(..)(..)(..)Z$/, '$1-$2-$3T$4:$5:$6.000Z');
   const time = new Date(iso);
   if (Number.isNaN(time.getTime()) || time.toISOString() !== iso) {
     throw new UnsupportedInput(`A certificate has the invalid time ${iso}.`);
@@ -161,14 +159,12 @@ function readPublicKey(info: Buffer, { isV3 }: Features): KeyObject {
   throw new UnsupportedInput(`Certificates must have P-256 or P-384 keys. ${ED25519_HINT}`);
 }
 
-type Extensions = ReadonlyMap<string, Buffer>;
-
 /** The extensions that Go handles. Only these may be marked critical. */
 const known = /^2\.5\.29\.(14|15|17|19|30|31|32|35|37)$|^1\.3\.6\.1\.5\.5\.7\.1\.1$/;
 
-function readExtensions(list: Elements): Extensions {
+function readExtensions(element: Element | null): ReadonlyMap<string, Buffer> {
   const extensions = new Map<string, Buffer>();
-  while (!list.isAtEnd) {
+  for (const list = element && elementsOf(element.content); list?.isAtEnd === false; ) {
     const parts = new Elements(list.next(tags.sequence).content);
     const id = identifierIn(parts.next(tags.objectIdentifier));
     const isCritical = booleanIn(parts.optional(tags.boolean));
@@ -250,9 +246,7 @@ export function readCertificate(pem: Buffer, features: Features): Certificate {
       'A certificate has unexpected fields, inconsistent algorithms or a negative serial number.',
     );
   }
-  const extensions = readExtensions(
-    list === null ? new Elements(Buffer.alloc(0)) : elementsOf(list.content),
-  );
+  const extensions = readExtensions(list);
   return {
     ...signed,
     raw,
@@ -289,7 +283,7 @@ export function readRevocationList(bytes: Buffer, features: Features): Revocatio
   }
   const list = tbs.optional(0xa0);
   tbs.end();
-  const authority = list && readExtensions(elementsOf(list.content)).get('2.5.29.35');
+  const authority = readExtensions(list).get('2.5.29.35');
   const keyId = authority && elementsOf(authority).optional(0x80);
   if (!keyId) throw new UnsupportedInput('A revocation list has no authority key identifier.');
   return { ...signed, serialNumbers, authorityKeyId: keyId.content };

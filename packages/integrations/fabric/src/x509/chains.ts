@@ -24,7 +24,8 @@ const SIGNATURES_MAX = 100;
 /** The object identifiers of the TLS extended key usages. */
 export const purposes = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
 
-const validFrom = ({ notBefore }: Certificate): number => notBefore.getTime() + 1_000;
+const isValidAt = ({ notBefore, notAfter }: Certificate, time: number): boolean =>
+  time >= notBefore.getTime() && time <= notAfter.getTime();
 
 /**
  * Returns null unless there is exactly one chain. With several chains, the owner of an identity is
@@ -41,7 +42,7 @@ export function chainsOf(
   certificate: Certificate,
   authorities: Authorities,
   purpose: string,
-  time = validFrom(certificate),
+  time = certificate.notBefore.getTime() + 1_000,
 ): readonly Chain[] {
   let signatures = 0;
 
@@ -55,29 +56,25 @@ export function chainsOf(
     if (isInChain) return false;
     if (++signatures > SIGNATURES_MAX)
       throw new UnsupportedInput('Too many CA certificates have the same subject.');
-    const { notBefore, notAfter, basicConstraints, maySignCertificates } = candidate;
+    const { basicConstraints, maySignCertificates } = candidate;
     if (basicConstraints?.isAuthority !== true || !maySignCertificates) return false;
-    if (time < notBefore.getTime() || time > notAfter.getTime()) return false;
     const { pathLength } = basicConstraints;
-    return (
-      (pathLength < 0n || BigInt(below.length - 1) <= pathLength) && isSignedBy(child, candidate)
-    );
+    if (pathLength >= 0n && BigInt(below.length - 1) > pathLength) return false;
+    return isValidAt(candidate, time) && isSignedBy(child, candidate);
   };
 
-  const chainsAbove = (below: Chain): Chain[] => [
-    ...authorities.roots
-      .filter((candidate) => isAbove(candidate, below))
-      .map((root): Chain => [...below, root]),
-    ...authorities.intermediates
-      .filter((candidate) => isAbove(candidate, below))
-      .flatMap((next) => chainsAbove([...below, next])),
-  ];
+  const chainsAbove = (below: Chain): Chain[] => {
+    const extend = (candidates: readonly Certificate[]) =>
+      candidates.filter((each) => isAbove(each, below)).map((each): Chain => [...below, each]);
+    return [
+      ...extend(authorities.roots),
+      ...extend(authorities.intermediates).flatMap(chainsAbove),
+    ];
+  };
 
-  const { notBefore, notAfter } = certificate;
-  if (time < notBefore.getTime() || time > notAfter.getTime()) return [];
-  const chains: Chain[] = authorities.roots.some(({ raw }) => raw.equals(certificate.raw))
-    ? [[certificate]]
-    : chainsAbove([certificate]);
+  if (!isValidAt(certificate, time)) return [];
+  const isRoot = authorities.roots.some(({ raw }) => raw.equals(certificate.raw));
+  const chains: Chain[] = isRoot ? [[certificate]] : chainsAbove([certificate]);
   return chains.filter((chain) =>
     chain.every((each) => each.purposes === null || each.purposes.includes(purpose)),
   );
