@@ -7,10 +7,18 @@
  * configured.
  */
 
+import { statSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
-import { allowMethods, refuseWith, type ServerEnvironment } from '@cairn/http';
+import {
+  AllowedHosts,
+  allowMethods,
+  refuseWith,
+  type ServerEnvironment,
+  startServer,
+} from '@cairn/http';
 import { errnoOf, FileError, resolveLinks } from '@cairn/platform/files';
+import { usageError } from '@cairn/toolkit';
 import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';
 
@@ -24,6 +32,20 @@ const TEXT = /\/(place|checkpoint|handover\/\d+)$/;
 /** The query parameter that carries the nonce, and the response header that echoes it. */
 const NONCE_NAME = 'x-cairn-question';
 const NONCE_PATTERN = /^[0-9a-f]{1,64}$/;
+
+/** Starts the server of `cairn archive --serve`. `at` is an address such as `0.0.0.0:8000`. */
+export function serveArchive(directory: string, at: string, hosts: readonly string[]) {
+  if (!statSync(directory, { throwIfNoEntry: false })?.isDirectory()) {
+    throw usageError(
+      `The directory ${directory} does not exist. Create the archive with "cairn archive -c CHANNEL --to ${directory}".`,
+    );
+  }
+  const colon = at.lastIndexOf(':');
+  const host = at.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
+  const port = Number(at.slice(colon + 1));
+  const address = { host, port, setting: '', hosts: new AllowedHosts(hosts) };
+  return startServer(archiveFiles(directory), address);
+}
 
 export function archiveFiles(directory: string): Hono<ServerEnvironment> {
   const app = new Hono<ServerEnvironment>();

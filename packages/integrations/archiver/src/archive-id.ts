@@ -10,9 +10,6 @@ import { join } from 'node:path';
 import { createFile, writeFile } from '@cairn/platform/files';
 import { isBlankFile, readFileOrFail, unavailable } from '@cairn/toolkit';
 
-const readArchiveId = (directory: string): Promise<string | null> =>
-  readFile(join(directory, 'place'), 'utf8').catch(() => null);
-
 export interface PinnedArchive {
   /** Whether the archive was just created. */
   readonly isNew: boolean;
@@ -28,26 +25,20 @@ export interface PinnedArchive {
  * new archive.
  */
 export async function pinArchiveDirectory(directory: string): Promise<PinnedArchive> {
-  const isGenerated = ensureArchiveId(directory);
-  const before = `${readFileOrFail(join(directory, 'place'))}`;
+  const path = join(directory, 'place');
+  const hadId = existsSync(path) && !isBlankFile(path);
+  const id = `${randomUUID()}\n`;
+  // If two archivers start at the same time, only one creates the file.
+  createFile(path, id);
+  // A full disk or a power failure can leave the file empty or zero-filled.
+  if (isBlankFile(path)) writeFile(path, id);
+  const before = `${readFileOrFail(path)}`;
   const requireSame = async (): Promise<void> => {
-    if ((await readArchiveId(directory)) === before) return;
+    if ((await readFile(path, 'utf8').catch(() => null)) === before) return;
     const message = `${directory} no longer holds the same archive: its "place" file is missing or has changed. Check that the file system is mounted.`;
     throw unavailable('FILE_UNWRITABLE', message);
   };
   const names = await readdir(directory);
-  const isIdReplaced = isGenerated && names.some((name) => /^[0-9a-f]{64}$/.test(name));
+  const isIdReplaced = !hadId && names.some((name) => /^[0-9a-f]{64}$/.test(name));
   return { isNew: names.length === 1, isIdReplaced, requireSame };
-}
-
-/** Returns false if the archive already has an id. */
-function ensureArchiveId(directory: string): boolean {
-  const path = join(directory, 'place');
-  const hasId = existsSync(path) && !isBlankFile(path);
-  const name = `${randomUUID()}\n`;
-  // If two archivers start at the same time, only one creates the file.
-  createFile(path, name);
-  // A full disk or a power failure can leave the file empty or zero-filled.
-  if (isBlankFile(path)) writeFile(path, name);
-  return !hasId;
 }

@@ -16,7 +16,6 @@ import {
   type Block,
   type BlockFile,
   blockFilePath,
-  type ChainState,
   decodeBlock,
   equalBytes,
   formatBlockLengths,
@@ -24,14 +23,12 @@ import {
   fromHex,
   LedgerError,
   orThrow,
-  parseBlockNumber,
   parseCheckpoint,
   type Root,
   type SignedCheckpoint,
   startChain,
   stepOver,
   TILE_WIDTH,
-  type TileFile,
   TileWriter,
   tilePath,
   tileWidthAt,
@@ -94,6 +91,7 @@ const STALLS_AFTER_MS = 5_000;
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #files: ArchiveSource;
+  /** The tree as the orderers serve it. */
   readonly #tree: TreeSource;
   /** The trust anchor from which readers of the archive start. */
   readonly #root: Root;
@@ -124,7 +122,7 @@ export class Archiver {
    * channel does not have.
    */
   async copy(withRest: boolean, progress: Progress = () => {}): Promise<CopyResult> {
-    const { directory } = this.#options;
+    const { directory, channel, isChecking } = this.#options;
     const height = withRest ? await this.#height() : 0;
     const checkpoint = await this.#checkpointCovering(height ?? 0);
     const { size } = checkpoint;
@@ -134,7 +132,7 @@ export class Archiver {
       return { ...same, blocks: this.#tiles.size };
     }
     const older = await this.#archivedSize(checkpoint);
-    this.#tiles ??= await this.#tilesAt(this.#options.isChecking ? 0 : older, checkpoint);
+    this.#tiles ??= await this.#tilesAt(isChecking ? 0 : older, checkpoint);
     const tiles = this.#tiles;
     if (!withRest && tiles.size >= complete) {
       return { ...same, blocks: Math.max(tiles.size, older - (older % TILE_WIDTH)) };
@@ -142,7 +140,7 @@ export class Archiver {
     while (tiles.size < complete) {
       const file = { index: tiles.size / TILE_WIDTH, width: TILE_WIDTH };
       const hashes = await this.#hashesOf(checkpoint, file.index);
-      this.#isRepairing = this.#options.isChecking && tiles.size + TILE_WIDTH <= older;
+      this.#isRepairing = isChecking && tiles.size + TILE_WIDTH <= older;
       if (this.#isRepairing) await this.#repairBlocks(file, hashes);
       else await this.#copyBlocks(file, hashes);
       await this.#append(tiles, hashes);
@@ -151,14 +149,16 @@ export class Archiver {
     this.#isRepairing = false;
     const newest = tiles.copy();
     if (complete < size) await this.#copyPartialFile(newest, checkpoint, withRest);
-    for (const tile of newest.rest()) await this.#writeTile(tile);
-    if (!equalBytes(newest.root(crypto), checkpoint.root)) {
-      throw treeMismatchError(this.#options.channel.name);
-    }
-    await this.#retryUntilVerified(() => this.#certifyFiles(checkpoint));
+    for (const { tile, bytes } of newest.rest()) await this.#write(tilePath(tile), bytes);
+    if (!equalBytes(newest.root(crypto), checkpoint.root)) throw treeMismatchError(channel.name);
+    await this.#retryUntilVerified(async () => {
+      await this.#copyHandovers();
+      return (await this.#isCertified(checkpoint)) || null;
+    });
     // Another archiver may have written a newer checkpoint.
     const archived = await this.#archivedSize(checkpoint);
-    if (archived < size || (archived === size && !(await this.#isCertified()))) {
+    const isCertified = async () => this.#isCertified(await this.#archivedCheckpoint());
+    if (archived < size || (archived === size && !(await isCertified()))) {
       await this.#write('checkpoint', utf8(formatNote(checkpoint)));
       await this.#removeReplaced(older, checkpoint, withRest);
     }
@@ -192,8 +192,7 @@ export class Archiver {
    * history.
    */
   async #archivedSize(newest: SignedCheckpoint): Promise<number> {
-    const note = await readSmallFile(this.#files, 'checkpoint');
-    const archived = parseCheckpoint((note && utf8Decode(note)) ?? '');
+    const archived = await this.#archivedCheckpoint();
     if (archived instanceof LedgerError) return 0;
     const isAhead = archived.size > newest.size;
     const [smaller, larger] = isAhead ? [newest, archived] : [archived, newest];
@@ -207,13 +206,16 @@ export class Archiver {
     return beginning !== null && equalBytes(beginning.root, smaller.root) ? archived.size : 0;
   }
 
-  /** Returns whether the archived checkpoint has valid signatures. */
-  async #isCertified(): Promise<boolean> {
+  async #archivedCheckpoint(): Promise<SignedCheckpoint | LedgerError> {
     const note = await readSmallFile(this.#files, 'checkpoint');
-    const archived = parseCheckpoint((note && utf8Decode(note)) ?? '');
+    return parseCheckpoint((note && utf8Decode(note)) ?? '');
+  }
+
+  /** Returns whether a reader can verify the checkpoint's signers from the archived files alone. */
+  async #isCertified(checkpoint: SignedCheckpoint | LedgerError): Promise<boolean> {
+    if (checkpoint instanceof LedgerError) return false;
     const files = new TreeSource(crypto, fetchFromArchive(this.#files));
-    if (archived instanceof LedgerError) return false;
-    return !((await files.certify(this.#root, archived)).found instanceof LedgerError);
+    return !((await files.certify(this.#root, checkpoint)).found instanceof LedgerError);
   }
 
   /**
@@ -257,7 +259,7 @@ export class Archiver {
       this.#lost.push(this.#files.nameOf(blockFilePath(file)));
       // Every member has block 0.
       this.#verifier = verifier ?? (await this.#verifierBefore(Math.max(from, 1)));
-      this.#verifier.skip(from + TILE_WIDTH - 1, hashes.at(-1)!);
+      this.#verifier.skipTo(from + TILE_WIDTH - 1, hashes.at(-1)!);
     }
   }
 
@@ -284,14 +286,12 @@ export class Archiver {
     const channelId = fromHex(this.#options.channelId);
     if (number === 0) return new ChainVerifier(channelId, null);
     const last = await this.#block(number - 1);
-    const begin = (genesis: Block): ChainState => orThrow(startChain(crypto, genesis));
-    const options = { crypto, begin, known: () => undefined };
-    const walk = walkConfigs(options, parseBlockNumber(number - 1), last);
+    const begin = (genesis: Block) => orThrow(startChain(crypto, genesis));
+    const walk = walkConfigs({ crypto, begin, known: () => undefined }, last.header.number, last);
     let step = walk.next();
     while (step.done !== true) step = walk.next(await this.#block(step.value));
-    const found = step.value;
-    if (!found.ok) throw new LedgerError('BAD_BLOCK_FILE', found.message);
-    const state = found.states.at(-1)!;
+    if (!step.value.ok) throw new LedgerError('BAD_BLOCK_FILE', step.value.message);
+    const state = step.value.states.at(-1)!;
     const isConfig = last.header.kind === 'config';
     return new ChainVerifier(channelId, isConfig ? state : stepOver(state, last));
   }
@@ -340,12 +340,9 @@ export class Archiver {
 
   async #append(tiles: TileWriter, hashes: readonly Uint8Array[]): Promise<void> {
     for (const hash of hashes) {
-      for (const tile of tiles.append(crypto, hash)) await this.#writeTile(tile);
+      for (const { tile, bytes } of tiles.append(crypto, hash))
+        await this.#write(tilePath(tile), bytes);
     }
-  }
-
-  #writeTile({ tile, bytes }: TileFile): Promise<void> {
-    return this.#write(tilePath(tile), bytes);
   }
 
   /** Writes a file unless it already has this content. */
@@ -381,14 +378,6 @@ export class Archiver {
     await this.#append(tiles, hashes);
   }
 
-  /** Checks that a reader can verify the checkpoint's signers from the archived files alone. */
-  async #certifyFiles(checkpoint: SignedCheckpoint): Promise<true | null> {
-    await this.#copyHandovers();
-    const files = new TreeSource(crypto, fetchFromArchive(this.#files));
-    const { found } = await files.certify(this.#root, checkpoint);
-    return found instanceof LedgerError ? null : true;
-  }
-
   /**
    * Writes the handovers, which prove changes of the voters. A light client requests `handover/N`
    * with N set to the number of a config block plus one, so a file is written for each config
@@ -409,7 +398,8 @@ export class Archiver {
       if (change === null || change < from) throw treeMismatchError(this.#options.channel.name);
       let config = change;
       do {
-        config = await this.#configAt(config - 1);
+        const { kind, configNumber } = (await this.#block(config - 1)).header;
+        config = kind === 'config' ? config - 1 : configNumber;
         await this.#writeHandover(config + 1, text);
       } while (config >= from);
       this.#handoverFrom = change + 1;
@@ -433,12 +423,6 @@ export class Archiver {
     if (proof instanceof LedgerError) return null;
     const block = await this.#block(proof.number);
     return checkHandover(proof, block.hash, votersBefore(block)) === null ? proof.number : null;
-  }
-
-  /** Returns the number of the config block that is in effect after this block. */
-  async #configAt(number: number): Promise<number> {
-    const { header } = await this.#block(number);
-    return header.kind === 'config' ? number : header.configNumber;
   }
 
   /**

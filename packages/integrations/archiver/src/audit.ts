@@ -67,11 +67,10 @@ export interface AuditOptions {
 
 export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit> {
   const { source, genesis, state, signal, progress } = options;
-  const tree = new TreeSource(crypto, fetchFromArchive(source));
   const first = trustIn(crypto, genesis.bytes);
   const root = state === undefined ? null : parseState(crypto, first, state);
   const checkpoint = await certifiedCheckpoint(source, root ?? { trust: first, checkpoint: null });
-  const files = new FilesAudit(source, tree, checkpoint, fromHex(genesis.channelId));
+  const files = new FilesAudit(source, checkpoint, fromHex(genesis.channelId));
   while (files.size < checkpoint.size) {
     signal.throwIfAborted();
     await files.next(() => progress(files.verified, checkpoint.size));
@@ -81,14 +80,8 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   const { verified, faults } = files;
   const trusted = root?.checkpoint?.size ?? 0;
   const certified = checkpoint.size;
-  return {
-    channel,
-    channelId,
-    certified,
-    verified,
-    ...(trusted > certified && { trusted }),
-    faults,
-  };
+  const behind = trusted > certified && { trusted };
+  return { channel, channelId, certified, verified, ...behind, faults };
 }
 
 /**
@@ -96,10 +89,10 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
  * verify that its signers are the channel's voters.
  */
 async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<SignedCheckpoint> {
+  const { channel } = root.trust.config;
   const name = source.nameOf('checkpoint');
   const note = await readSmallFile(source, 'checkpoint');
   if (note === null) {
-    const { channel } = root.trust.config;
     const why = source.whyMissing('checkpoint');
     if (why !== MISSING) throw cairnError('BAD_REPLY', { message: `${name}: ${why}.` });
     throw notFound(
@@ -118,31 +111,19 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
   });
   const { found } = await tree.certify(root, checkpoint);
   if (!(found instanceof LedgerError)) {
-    await requireExtends(tree, root.checkpoint, checkpoint, name);
-    return checkpoint;
+    // An archive that is older than the trusted state is verified by its signatures only.
+    const known = root.checkpoint;
+    if (known === null || known.size > checkpoint.size) return checkpoint;
+    const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
+    if (beginning === null || equalBytes(beginning.root, known.root)) return checkpoint;
+    throw verificationFailed(`${name} covers different blocks than the trusted state.`);
   }
   const handover = asked === '' ? '' : ` ${source.nameOf(asked.replace(' ', '/'))} was read last.`;
   const help =
     found.code === 'OTHER_HISTORY' || found.code === 'TOO_FEW_SIGNATURES'
-      ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${root.trust.config.channel} --state".`
+      ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${channel} --state".`
       : '';
   throw verificationFailed(`${name} failed verification: ${found.message}.${handover}${help}`);
-}
-
-/**
- * Checks that the archive extends the trusted state. An archive that is older than the state is
- * verified by its signatures only.
- */
-async function requireExtends(
-  tree: TreeSource,
-  known: Checkpoint | null,
-  checkpoint: Checkpoint,
-  name: string,
-): Promise<void> {
-  if (known === null || known.size > checkpoint.size) return;
-  const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
-  if (beginning === null || equalBytes(beginning.root, known.root)) return;
-  throw verificationFailed(`${name} covers different blocks than the trusted state.`);
 }
 
 function nullIfDamaged(error: unknown): null {
@@ -175,17 +156,12 @@ class FilesAudit {
    * For each config block since the last membership change, the number of the block that follows
    * it.
    */
-  #asked: number[] = [1];
-  #exchanges: MembershipChange[] = [];
+  readonly #asked: number[] = [1];
+  readonly #changes: MembershipChange[] = [];
 
-  constructor(
-    source: ArchiveSource,
-    tree: TreeSource,
-    checkpoint: Checkpoint,
-    channelId: Uint8Array,
-  ) {
+  constructor(source: ArchiveSource, checkpoint: Checkpoint, channelId: Uint8Array) {
     this.#source = source;
-    this.#tree = tree;
+    this.#tree = new TreeSource(crypto, fetchFromArchive(source));
     this.#checkpoint = checkpoint;
     this.#chain = new ChainVerifier(channelId, null);
   }
@@ -216,30 +192,24 @@ class FilesAudit {
       if (state !== null) this.#recordConfig(state);
       onBlock();
     });
-    for (const exchange of this.#exchanges) await this.#verifyHandovers(exchange);
-    this.#exchanges = [];
+    for (const change of this.#changes.splice(0)) await this.#verifyHandovers(change);
     if (verdict.kind === 'whole') return verdict.hashes;
     this.verified = before;
-    const isOpen = file.width < TILE_WIDTH;
     // The newest blocks may be missing: they are archived once their file is complete.
-    if (verdict.kind === 'missing' && isOpen) return null;
+    if (verdict.kind === 'missing' && file.width < TILE_WIDTH) return null;
     const path = blockFilePath(file);
-    this.#report(
-      path,
-      verdict.kind === 'missing' ? this.#source.whyMissing(path) : verdict.message,
-    );
+    const fault = verdict.kind === 'missing' ? this.#source.whyMissing(path) : verdict.message;
+    this.#report(path, fault);
     const last = file.index * TILE_WIDTH + file.width - 1;
-    this.#chain.skip(last, certified?.at(-1) ?? null);
+    this.#chain.skipTo(last, certified?.at(-1) ?? null);
     return null;
   }
 
   #recordConfig({ number, hash, config }: ChainState): void {
     if (number === 0 || config.number !== number) return;
     const before = leavingVoters(config.config);
-    if (before.length > 0) {
-      this.#exchanges.push({ number, hash, before, asked: this.#asked });
-      this.#asked = [];
-    }
+    if (before.length > 0)
+      this.#changes.push({ number, hash, before, asked: this.#asked.splice(0) });
     this.#asked.push(number + 1);
   }
 

@@ -5,7 +5,7 @@
  * Transient errors, such as unreachable orderers or an unmounted disk, are reported once and then
  * retried.
  */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { ChannelClient } from '@cairn/client';
 import { defineCommand, type Result, type Session } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
@@ -36,7 +36,8 @@ import {
 } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from './index.ts';
+import { pinArchiveDirectory } from './archive-id.ts';
+import { Archiver, type CopyResult } from './archiver.ts';
 
 const schema = z.object({
   channel: optionalChannelOption,
@@ -81,10 +82,9 @@ async function archive(
 ): Promise<Result> {
   const { signal, terminal } = session;
   const { name } = channel;
-  const root = resolve(input.to);
   const begin = async (isChecking: boolean): Promise<Archiver> => {
     const { channelId } = await channel.info({ signal });
-    const directory = join(root, channelId);
+    const directory = resolve(input.to, channelId);
     const light = await channel.light();
     const { timeoutMs } = input;
     return new Archiver({ channel, channelId, light, directory, isChecking, timeoutMs, signal });
@@ -163,11 +163,8 @@ function lostFiles(files: readonly string[]): CommandError {
 }
 
 function unsigned(first: number, last: number): CommandError {
-  const sentence = `A majority of the voters has not signed ${formatRange('block', first, last)} yet. All earlier blocks are archived.`;
-  return unavailable(
-    'INCOMPLETE',
-    `${sentence} Run "cairn status" to see which voters have not signed.`,
-  );
+  const message = `A majority of the voters has not signed ${formatRange('block', first, last)} yet. All earlier blocks are archived. Run "cairn status" to see which voters have not signed.`;
+  return unavailable('INCOMPLETE', message);
 }
 
 /** Returns true for unavailable orderers, missing certified blocks and file system errors. */
@@ -201,53 +198,51 @@ export const archiveCommand = defineCommand({
     '--serve': ['hosts'],
   },
   run: async (input, session) => {
-    const { channel, to, serve, hosts = [] } = input;
+    const { channel, serve, hosts = [] } = input;
+    const { terminal, signal } = session;
     if (channel === undefined && serve === undefined) {
       throw usageError(
         'Specify a channel to archive with -c, or use --serve to only serve the archive.',
       );
     }
+    const root = resolve(input.to);
     const state = stateIn(input.state);
-    const place = channel === undefined ? null : await pinArchiveDirectory(resolve(to));
+    const place = channel === undefined ? null : await pinArchiveDirectory(root);
     if (place?.isNew) {
       const advice = 'If you expected an existing archive, check that its file system is mounted.';
-      session.terminal.note(`${resolve(to)} is a new archive. ${advice}`);
+      terminal.note(`${root} is a new archive. ${advice}`);
     }
     if (place?.isIdReplaced) {
       const advice = 'If other files were lost too, "cairn archive --check" repairs them.';
-      const path = resolve(to, 'place');
-      session.terminal.note(
-        `! ${path} was missing or empty, so the archive has a new id. ${advice}`,
-      );
+      const path = resolve(root, 'place');
+      terminal.note(`! ${path} was missing or empty, so the archive has a new id. ${advice}`);
     }
-    const server = serve === undefined ? null : await serveArchive(resolve(to), serve, hosts);
-    if (server !== null) session.terminal.note(`Serving ${resolve(to)} on port ${server.port}.`);
+    // Imported lazily, because copying blocks does not need an HTTP server.
+    const files = serve === undefined ? null : await import('./archive-files.ts');
+    const server = await files?.serveArchive(root, serve!, hosts);
+    if (server) terminal.note(`Serving ${root} on port ${server.port}.`);
     try {
       if (channel === undefined || place === null) {
-        await untilInterrupted(session.signal);
+        await untilInterrupted(signal);
         return {};
       }
       const copy = (): Promise<Result> =>
-        withConnection(input, session, ({ client }) =>
-          archive(
-            client.channel(channel, { ...(state && { state }) }),
-            input,
-            session,
-            place.requireSame,
-          ),
-        );
-      if (server === null) return await copy();
+        withConnection(input, session, ({ client }) => {
+          const reader = client.channel(channel, { ...(state && { state }) });
+          return archive(reader, input, session, place.requireSame);
+        });
+      if (server === undefined) return await copy();
       return await retryTransient(session, copy).catch(async (error: unknown) => {
         // Keep serving, because orderers need the existing files even if archiving has failed.
         const { message } = describeFailure(withStateFileName(error, input.state));
-        session.terminal.note(
+        terminal.note(
           `cairn: ${message} Archiving has stopped, but the files are still being served.`,
         );
-        await untilInterrupted(session.signal);
+        await untilInterrupted(signal);
         throw error;
       });
     } catch (error) {
-      throw session.signal.aborted ? interrupted() : withStateFileName(error, input.state);
+      throw signal.aborted ? interrupted() : withStateFileName(error, input.state);
     } finally {
       await server?.close();
     }

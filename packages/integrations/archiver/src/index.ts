@@ -1,8 +1,5 @@
 /** Copies the blocks of a channel to an archive, and audits and serves archives. */
 
-export * from './archive-id.ts';
-export * from './archiver.ts';
-export * from './audit.ts';
-export * from './handover.ts';
-export * from './serve.ts';
-export * from './source.ts';
+export { auditArchive } from './audit.ts';
+export { checkHandover, parseHandover } from './handover.ts';
+export { directorySource, httpSource, readSmallFile } from './source.ts';

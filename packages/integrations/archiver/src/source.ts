@@ -21,7 +21,7 @@ import {
 } from '@cairn/platform';
 import { resolveLinks } from '@cairn/platform/files';
 import { readError } from '@cairn/toolkit';
-import { cairnError } from '@cairn/transport';
+import { CairnError, cairnError } from '@cairn/transport';
 
 export interface ArchiveSource {
   /** Returns the full path or URL of a file, for messages. */
@@ -81,12 +81,11 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
         throw unanswered(cause);
       });
       const { status, body, headers } = response;
-      if (status === 200) return filePieces(url, headers, piecesOf(body, unanswered));
+      if (status === 200) return filePieces(url, response, unanswered);
       await body?.cancel();
       const found = classifyStatus(status, headers.get('location'));
-      const { cause, text } = found;
-      if (cause === 'notAllowed') notAllowed.set(url, text);
-      if (cause === 'missing' || cause === 'notAllowed') return null;
+      if (found.cause === 'notAllowed') notAllowed.set(url, found.text);
+      if (found.cause === 'missing' || found.cause === 'notAllowed') return null;
       throw badReply(url, found);
     },
   };
@@ -99,25 +98,18 @@ const badReply = (url: string, { text }: NetworkFailure): Error =>
  * Throws if the server returned an HTML page instead of the file, which would otherwise be reported
  * as damaged.
  */
-async function* filePieces(url: string, headers: Headers, pieces: AsyncIterable<Uint8Array>) {
-  let type = headers.get('content-type');
-  for await (const piece of pieces) {
-    const page = classifyBody(type, piece);
-    if (page !== null) throw badReply(url, page);
-    // Check only the first chunk: a later chunk may start with a payload that contains HTML.
-    type = null;
-    yield piece;
-  }
-}
-
-async function* piecesOf(
-  body: AsyncIterable<Uint8Array> | null,
-  unanswered: (cause: unknown) => Error,
-): AsyncGenerator<Uint8Array> {
+async function* filePieces(url: string, response: Response, unanswered: (cause: unknown) => Error) {
+  let type = response.headers.get('content-type');
   try {
-    yield* body ?? [];
-  } catch (cause) {
-    throw unanswered(cause);
+    for await (const piece of response.body ?? []) {
+      const page = classifyBody(type, piece);
+      if (page !== null) throw badReply(url, page);
+      // Check only the first chunk: a later chunk may start with a payload that contains HTML.
+      type = null;
+      yield piece;
+    }
+  } catch (error) {
+    throw error instanceof CairnError ? error : unanswered(error);
   }
 }
 
@@ -148,54 +140,39 @@ export function fetchFromArchive(source: ArchiveSource): LightFetch {
   };
 }
 
-/** Reads exact byte counts from a stream of chunks. */
-class ByteReader {
-  readonly #pieces: AsyncIterator<Uint8Array>;
-  #rest: Uint8Array = new Uint8Array(0);
-
-  constructor(pieces: AsyncIterable<Uint8Array>) {
-    this.#pieces = pieces[Symbol.asyncIterator]();
-  }
-
-  /** Returns the next `count` bytes, or fewer at the end of the stream. */
-  async take(count: number): Promise<Uint8Array> {
-    const taken: Uint8Array[] = [];
-    let missing = count;
-    while (missing > 0) {
-      if (this.#rest.length === 0) {
-        const next = await this.#pieces.next();
-        if (next.done === true) break;
-        this.#rest = next.value;
-      }
-      const part = this.#rest.subarray(0, missing);
-      this.#rest = this.#rest.subarray(part.length);
-      missing -= part.length;
-      taken.push(part);
-    }
-    return Buffer.concat(taken);
-  }
-
-  async close(): Promise<void> {
-    await this.#pieces.return?.();
-  }
-}
-
 /** Yields the blocks of a block file. Throws a `LedgerError` if the file is damaged. */
 export async function* readBlockFile(
   pieces: AsyncIterable<Uint8Array>,
   width: number,
 ): AsyncGenerator<Uint8Array> {
-  const reader = new ByteReader(pieces);
+  const chunks = pieces[Symbol.asyncIterator]();
+  let rest: Uint8Array = new Uint8Array(0);
+  /** Returns the next `count` bytes, or fewer at the end of the file. */
+  const take = async (count: number): Promise<Uint8Array> => {
+    const taken: Uint8Array[] = [];
+    for (let missing = count; missing > 0; ) {
+      if (rest.length === 0) {
+        const next = await chunks.next();
+        if (next.done === true) break;
+        rest = next.value;
+      }
+      const part = rest.subarray(0, missing);
+      rest = rest.subarray(part.length);
+      missing -= part.length;
+      taken.push(part);
+    }
+    return Buffer.concat(taken);
+  };
   try {
-    const ranges = orThrow(blockRangesIn(await reader.take(BLOCK_LENGTHS_BYTES), width));
+    const ranges = orThrow(blockRangesIn(await take(BLOCK_LENGTHS_BYTES), width));
     for (const { start, end } of ranges) {
-      const bytes = await reader.take(end - start);
+      const bytes = await take(end - start);
       if (bytes.length < end - start) throw damaged('it is too short');
       yield bytes;
     }
-    if ((await reader.take(1)).length > 0) throw damaged('it is too long');
+    if ((await take(1)).length > 0) throw damaged('it is too long');
   } finally {
-    await reader.close();
+    await chunks.return?.();
   }
 }
 
