@@ -35,23 +35,13 @@ import {
   usageError,
 } from '@cairn/toolkit';
 import { z } from 'zod';
-import {
-  type Answer,
-  boundedGet,
-  Collector,
-  checkpointPath,
-  createKeyFile,
-  fetchFromAny,
-  jsonAnswer,
-  openWitnessKey,
-  type Problem,
-  readKeyFile,
-  readLogKey,
-  registrationOf,
-  serveWitness,
-  textAnswer,
-  WitnessedChannel,
-} from './index.ts';
+import { Collector } from './collector.ts';
+import { boundedGet, fetchFromAny } from './http-log.ts';
+import { createKeyFile, readKeyFile, readLogKey, registrationOf } from './log-key.ts';
+import type { Problem } from './outside-witness.ts';
+import { type Answer, checkpointPath, serveWitness } from './server.ts';
+import { openWitnessKey } from './witness-key.ts';
+import { WitnessedChannel } from './witnessed-channel.ts';
 
 const variable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
 
@@ -159,13 +149,12 @@ function readTrustAnchors(
     anchors.set(owner.channelId, { state: text, checkpoint: null });
   }
   if (checkpoint === undefined) return anchors;
-  const [only, ...others] = all;
-  if (others.length > 0) throw usageError('--checkpoint requires a single --genesis.');
+  if (all.length > 1) throw usageError('--checkpoint requires a single --genesis.');
   const text = readTextOrFail(checkpoint);
   // Earlier releases had no --state, so --checkpoint also accepts a state file.
   const isState = text.trimStart().startsWith('{');
   const given = { state: isState ? text : null, checkpoint: isState ? null : text };
-  return anchors.set(only!.channelId, given);
+  return anchors.set(all[0]!.channelId, given);
 }
 
 function readAllGenesis(input: Input): GivenGenesis[] {
@@ -184,13 +173,9 @@ function originOf(input: Input, { bytes, channel }: GivenGenesis, anchor?: Trust
     throw withStateFileName(error, `The trusted state of ${channel}`);
   }
   const [origin = ''] = anchor.checkpoint!.trim().split(/\s/, 1);
-  if (isOriginOf(channel, origin)) return origin;
-  throw usageError(`${input.checkpoint} is not a checkpoint of ${channel}.`);
-}
-
-function isOriginOf(channel: string, origin: string): boolean {
   const parsed = parseOrigin(origin);
-  return !(parsed instanceof LedgerError) && parsed.channel === channel;
+  if (!(parsed instanceof LedgerError) && parsed.channel === channel) return origin;
+  throw usageError(`${input.checkpoint} is not a checkpoint of ${channel}.`);
 }
 
 function register(input: Input): Result {
@@ -257,15 +242,12 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
   const key = openWitnessKey(directory, input.name);
   const watched: Watched[] = [];
   for (const [at, genesis] of all.entries()) {
-    const { channel, channelId } = genesis;
-    const given = anchors.get(channelId);
+    const given = anchors.get(genesis.channelId);
     const outside = policies[at];
     const witnessed = await WitnessedChannel.open({
-      channel,
-      channelId,
+      ...genesis,
       directory,
       key,
-      now: Date.now,
       origin: outside?.origin,
       beginsAtGenesis: given === undefined,
       // Opens the light client. A saved state takes precedence over the command-line trust anchor,
@@ -279,16 +261,12 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
     watched.push({ genesis, witnessed, collector, problem });
   }
   const server = await serveWitness({ host, port }, (path) => handleRequest(path, watched));
-  const { port: bound } = server.address() as AddressInfo;
-  const url = urlOf(host, bound);
+  const url = urlOf(host, (server.address() as AddressInfo).port);
   const { vkey, isNew } = key;
   const data = resolve(directory);
   const newKeyNotice = `\nThis is a new key, stored in ${data}. Clients that have an earlier key of this witness will reject its signatures. To keep the earlier key, restart with its --data directory.`;
-  if (json) terminal.print(JSON.stringify({ event: 'started', vkey, url, data, isNew }));
-  else
-    terminal.print(
-      `The witness is listening on ${url}. Its public key for clients:\n${vkey}${isNew ? newKeyNotice : ''}`,
-    );
+  const sentence = `The witness is listening on ${url}. Its public key for clients:\n${vkey}${isNew ? newKeyNotice : ''}`;
+  terminal.print(json ? JSON.stringify({ event: 'started', vkey, url, data, isNew }) : sentence);
   for (const each of watched) void watch(each, input, session, url);
   await untilInterrupted(signal);
   for (const { collector } of watched) collector?.close();
@@ -334,11 +312,11 @@ function handleRequest(path: string, watched: readonly Watched[]): Answer | null
       const height = servedBy(each)?.size ?? 0;
       return { channel, channelId, height, problem, ...collector?.health };
     });
-    return jsonAnswer(isHealthy ? 200 : 503, { channels });
+    return [isHealthy ? 200 : 503, { channels }];
   }
   const signed = watched.flatMap((each) => [servedBy(each), ...(each.collector?.previous ?? [])]);
   const found = signed.find((each) => each !== null && path === checkpointPath(each.origin));
-  return found ? textAnswer(200, formatNote(found)) : null;
+  return found ? [200, formatNote(found)] : null;
 }
 
 /** Polls and signs one channel, reporting each change of status once. */

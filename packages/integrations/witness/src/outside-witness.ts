@@ -112,17 +112,13 @@ export class OutsideWitness {
     if (!hasSize) return this.#refusal(response);
     const held = Number(body);
     if (held > size) {
-      return this.#problem(
-        'WITNESS_AHEAD',
-        `reports ${held} blocks, but the channel has ${size}. If this persists, the cluster was rolled back, the log key was stolen, or the witness is faulty.`,
-      );
+      const fault = `reports ${held} blocks, but the channel has ${size}. If this persists, the cluster was rolled back, the log key was stolen, or the witness is faulty.`;
+      return this.#problem('WITNESS_AHEAD', fault);
     }
     this.#oldSize = held;
     if (!isRetry) return await this.#submit(checkpoint, tree, exchange, true);
-    return this.#problem(
-      'BAD_REPLY',
-      'rejected the size that it had just reported. Check that no other process uses the log key.',
-    );
+    const fault = 'rejected the size that it had just reported.';
+    return this.#problem('BAD_REPLY', `${fault} Check that no other process uses the log key.`);
   }
 
   async #post(body: string, exchange: AbortController): Promise<Response | Problem> {

@@ -14,12 +14,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  type CertifiedHead,
-  ForkError,
-  type LightClient,
-  type TreeSource,
-} from '@cairn/client/verification';
+import { ForkError, type LightClient, type TreeSource } from '@cairn/client/verification';
 import {
   assert,
   type Cosignature,
@@ -62,8 +57,6 @@ export interface WitnessedChannelOptions {
    * the genesis block.
    */
   readonly openLight: (state: string | null) => LightClient | Promise<LightClient>;
-  /** Returns the Unix time in milliseconds. */
-  readonly now: () => number;
 }
 
 interface Signed {
@@ -157,22 +150,18 @@ export class WitnessedChannel {
   /**
    * Verifies and signs the latest checkpoint. Rejects with the same errors as `LightClient.update`.
    */
-  async update(): Promise<CertifiedHead> {
-    const { channel } = this.#options;
-    if (existsSync(this.#evidenceFile)) {
-      throw cairnError('FORKED', { channel, message: this.#forkMessage() });
-    }
-    const head = await this.#light.update().catch((error: unknown) => {
+  async update(): Promise<void> {
+    if (existsSync(this.#evidenceFile)) throw this.#forkError();
+    await this.#light.update().catch((error: unknown) => {
       if (!(error instanceof ForkError)) throw error;
       writeFile(this.#evidenceFile, error.evidence);
-      throw cairnError('FORKED', { channel, message: this.#forkMessage() }, error);
+      throw this.#forkError(error);
     });
     if (this.#firstKeys !== null) this.#requireGenesisVoters(this.#firstKeys);
     const checkpoint = this.#light.checkpoint!;
     const source = formatNote(checkpoint);
     if (source !== this.#source) this.#sign(checkpoint);
     this.#source = source;
-    return head;
   }
 
   /**
@@ -186,43 +175,37 @@ export class WitnessedChannel {
     throw cairnError('PIN_NEEDED', { channel, message });
   }
 
-  #forkMessage(): string {
-    return `${this.#options.channel}: a majority of the voters signed two histories that conflict. The evidence is in ${this.#evidenceFile}. The witness will not sign while that file exists.`;
+  #forkError(cause?: ForkError): Error {
+    const { channel } = this.#options;
+    const message = `${channel}: a majority of the voters signed two histories that conflict. The evidence is in ${this.#evidenceFile}. The witness will not sign while that file exists.`;
+    return cairnError('FORKED', { channel, message }, cause);
   }
 
   #sign(checkpoint: SignedCheckpoint): void {
-    const { key, now } = this.#options;
+    const { key } = this.#options;
     const before = this.#signed;
     if (before !== null) requireLater(before.checkpoint, checkpoint);
     // If the clock was set back, the new signature must still not be older than the last one.
-    const timeS = Math.max(Math.floor(now() / 1000), before?.own.timeS ?? 0);
+    const timeS = Math.max(Math.floor(Date.now() / 1000), before?.own.timeS ?? 0);
     const own = cosign(key.signer, key.name, checkpoint, timeS);
     // Keep the signatures of both the old and the new voters, because during a membership change
     // clients may know either set.
     const { certifiedTrust, trust } = this.#light;
     const cosigners = [...certifiedTrust.cosigners, ...trust.cosigners];
-    const note = formatCheckpoint(checkpoint, [
-      ...verifiedLines(cosigners, checkpoint),
-      noteSignatureOf(nodeCrypto, own),
-    ]);
+    const lines = [...verifiedLines(cosigners, checkpoint), noteSignatureOf(nodeCrypto, own)];
+    const note = formatCheckpoint(checkpoint, lines);
     const text = `${JSON.stringify({ version: 1, light: this.#light.state, checkpoint: note })}\n`;
-    this.#requireSoleWriter();
+    // A second process with the same key could concurrently sign a checkpoint of a different size.
+    const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;
+    if (present !== this.#stateText) {
+      throw refused(
+        `Another process changed ${this.#stateFile}, so nothing was signed. Stop the other witness and restart this one.`,
+      );
+    }
     writeFile(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };
     if (!existsSync(this.#markerFile)) writeFile(this.#markerFile, `${key.vkey}\n`);
-  }
-
-  /**
-   * Detects a second process with the same key, which could concurrently sign a checkpoint of a
-   * different size.
-   */
-  #requireSoleWriter(): void {
-    const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;
-    if (present === this.#stateText) return;
-    throw refused(
-      `Another process changed ${this.#stateFile}, so nothing was signed. Stop the other witness and restart this one.`,
-    );
   }
 }
 

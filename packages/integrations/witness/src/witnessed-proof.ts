@@ -6,7 +6,7 @@ import { addWitness, type LightFetch } from '@cairn/client/verification';
 import { LedgerError, orThrow, parseCheckpoint, parseProof } from '@cairn/ledger';
 import { classifyBody, classifyError, classifyStatus, nodeCrypto } from '@cairn/platform';
 import { retryOnCode } from '@cairn/toolkit';
-import { CairnError, cairnError } from '@cairn/transport';
+import { CairnError, cairnError, type ErrorCode } from '@cairn/transport';
 import { boundedGet } from './http-log.ts';
 import { checkpointPath } from './server.ts';
 import { VOTERS } from './witness-key.ts';
@@ -43,33 +43,28 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
   }
 }
 
-/**
- * Throws unless a witness has signed the checkpoint. Checking that the checkpoint covers the block
- * is not enough, because any server can relay a checkpoint that only the voters have signed.
- */
-function signedByWitness(checkpoint: string, address: string): string {
-  const parsed = parseCheckpoint(checkpoint);
-  const signatures = parsed instanceof LedgerError ? [] : parsed.signatures;
-  if (signatures.some(({ name }) => !name.startsWith(VOTERS))) return checkpoint;
-  const message = `The checkpoint at ${address} contains no signature of a witness. Pass the address of a "cairn witness" to --witness.`;
-  throw cairnError('BAD_REPLY', { message });
-}
-
 async function readCheckpoint(address: string): Promise<string> {
+  const unreadable = (code: ErrorCode, text: string, cause?: unknown) =>
+    cairnError(code, { message: `Cannot read from the witness at ${address}: ${text}.` }, cause);
   const response = await boundedGet(address, ANSWER_TIMEOUT_MS).catch((cause: unknown) => {
-    if (cause instanceof CairnError) throw cause;
-    const message = `Cannot read from the witness at ${address}: ${classifyError(cause).text}.`;
-    throw cairnError('NO_ANSWER', { message }, cause);
+    throw cause instanceof CairnError
+      ? cause
+      : unreadable('NO_ANSWER', classifyError(cause).text, cause);
   });
   const { status, headers } = response;
-  const body = Buffer.from(await response.arrayBuffer());
-  const page = status === 200 ? classifyBody(headers.get('content-type'), body) : null;
-  if (status === 200 && page === null) return signedByWitness(body.toString(), address);
   if (status === 404) {
     const message = `The witness has not signed this channel yet, or no witness is running at ${address}.`;
     throw cairnError('NOT_CERTIFIED', { message });
   }
-  const { text } = page ?? classifyStatus(status, headers.get('location'));
-  const message = `Cannot read from the witness at ${address}: ${text}.`;
+  if (status !== 200)
+    throw unreadable('BAD_REPLY', classifyStatus(status, headers.get('location')).text);
+  const body = Buffer.from(await response.arrayBuffer());
+  const page = classifyBody(headers.get('content-type'), body);
+  if (page !== null) throw unreadable('BAD_REPLY', page.text);
+  // Covering the block is not enough, because any server can relay the voters' checkpoint.
+  const parsed = parseCheckpoint(body.toString());
+  const signatures = parsed instanceof LedgerError ? [] : parsed.signatures;
+  if (signatures.some(({ name }) => !name.startsWith(VOTERS))) return body.toString();
+  const message = `The checkpoint at ${address} contains no signature of a witness. Pass the address of a "cairn witness" to --witness.`;
   throw cairnError('BAD_REPLY', { message });
 }

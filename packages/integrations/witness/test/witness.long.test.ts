@@ -12,7 +12,7 @@ import { channelWithoutHandover } from '@cairn/test/support/recovered-channel';
 import { cairn, recordingTerminal, run } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { serveWitness, textAnswer } from '../src/server.ts';
+import { serveWitness } from '../src/server.ts';
 import { proveWithWitness } from '../src/witnessed-proof.ts';
 import { newChannel, originOf, startWitness } from './support.ts';
 
@@ -111,9 +111,10 @@ describe('cairn witness', () => {
     const channel = newChannel();
     channel.grow(3);
     const checkpoint = channel.checkpoint();
-    const server = await serveWitness({ host: '127.0.0.1', port: 0 }, () =>
-      textAnswer(200, formatNote(checkpoint)),
-    );
+    const server = await serveWitness({ host: '127.0.0.1', port: 0 }, () => [
+      200,
+      formatNote(checkpoint),
+    ]);
     onTestFinished(() => void server.close());
     const { port } = server.address() as AddressInfo;
     const source = { crypto, read: channel.read, checkpoint };
