@@ -25,16 +25,14 @@ export class BlockQueue {
   /** Removes and returns a batch of blocks. The batch is empty only if the signal is aborted. */
   async take(signal: AbortSignal): Promise<VerifiedBlock[]> {
     while (this.#blocks.length === 0 && !signal.aborted) await this.#change(signal);
-    let bytes = 0;
-    const isOver = ({ bytes: { length } }: VerifiedBlock): boolean => {
-      bytes += length;
-      return bytes > TAKEN_BYTES_MAX;
-    };
-    const end = this.#blocks.findIndex(isOver);
-    const taken = this.#blocks.splice(0, end === -1 ? this.#blocks.length : Math.max(1, end));
-    this.#bytes -= taken.reduce((total, block) => total + block.bytes.length, 0);
+    let [count, bytes] = [0, 0];
+    for (const block of this.#blocks) {
+      if (count > 0 && bytes + block.bytes.length > TAKEN_BYTES_MAX) break;
+      [count, bytes] = [count + 1, bytes + block.bytes.length];
+    }
+    this.#bytes -= bytes;
     this.#events.emit('change');
-    return taken;
+    return this.#blocks.splice(0, count);
   }
 
   #change(signal: AbortSignal): Promise<unknown> {

@@ -48,30 +48,19 @@ export async function withDatabase<T>(
   }
 }
 
-interface TablesInput extends TrustInput {
-  readonly schema: string;
-}
-
 /** `cairn verify --postgres`: verifies the tables against the genesis block. */
 export async function verifyMirror(
   address: string,
-  input: TablesInput,
+  input: TrustInput & { readonly schema: string },
   { terminal, signal }: Session,
 ): Promise<Result> {
   const reason = 'The tables are verified against the genesis block.';
   const { genesis, state } = readTrust(input, reason);
-  const { schema } = input;
-  const audit = await withDatabase({ address, schema }, async (database) => {
+  const options = { genesis: genesis.bytes, state, crypto: nodeCrypto, signal };
+  const audit = await withDatabase({ address, schema: input.schema }, async (database) => {
     const { verifyTables } = await import('./index.ts');
     return await withProgress(terminal, `verifying ${genesis.channel}`, 0, (onProgress) =>
-      verifyTables({
-        database,
-        genesis: genesis.bytes,
-        state,
-        crypto: nodeCrypto,
-        signal,
-        onProgress,
-      }),
+      verifyTables({ ...options, database, onProgress }),
     );
   });
   const { certified, transactions, withoutData, faults } = audit;

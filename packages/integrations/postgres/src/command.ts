@@ -24,7 +24,7 @@ import { type ProgressBar, progressBar } from '@cairn/command/progress';
 import { describeFailure, formatCount, interrupted } from '@cairn/toolkit';
 import { z } from 'zod';
 import { schemaOption, withDatabase } from './command-database.ts';
-import type { Database, OperationsOptions, RunOptions } from './index.ts';
+import type { Database, RunOptions } from './index.ts';
 
 const schema = z.object({
   database: argument(
@@ -96,8 +96,8 @@ function createReporter(input: Input, { terminal }: Session) {
 const SHUTDOWN_GRACE_MS = 3_000;
 
 async function keep(input: Input, session: CommandSession, database: Database): Promise<Result> {
-  const { runPostgres } = await import('./index.ts');
-  const { signal } = session;
+  const { runPostgres, startOperations } = await import('./index.ts');
+  const { signal, terminal } = session;
   // Queries get some time to finish, and the lease to be released, before they are cut off.
   const interruptSoon = () => setInterval(() => database.interrupt(), SHUTDOWN_GRACE_MS).unref();
   signal.addEventListener('abort', interruptSoon);
@@ -107,33 +107,19 @@ async function keep(input: Input, session: CommandSession, database: Database): 
   await withConnection(input, session, async ({ client }) => {
     const channel = client.channel(input.channel, { author, ...(state && { state }) });
     const isSigned = author !== undefined;
-    const operations = await listen(input, session, { database, client });
+    const { operationsHost: host, operationsPort: port } = input;
+    const listener = port === undefined ? null : { ...input, host, port, database, client };
+    const operations = listener && (await startOperations(listener));
+    if (operations !== null) {
+      const url = `${urlOf(host, operations.port)}/metrics`;
+      terminal.print(input.json ? JSON.stringify({ event: 'listening', url }) : `Metrics: ${url}`);
+    }
     const { stopProgress, ...reporter } = createReporter(input, session);
     await runPostgres({ channel, database, isSigned, signal, ...reporter })
       .finally(stopProgress)
       .finally(() => operations?.close());
   });
   return {};
-}
-
-async function listen(
-  { channel, json, operationsHost: host, operationsPort, hosts = [] }: Input,
-  { terminal }: Session,
-  parts: Pick<OperationsOptions, 'database' | 'client'>,
-) {
-  if (operationsPort === undefined) return null;
-  const { startOperations } = await import('./index.ts');
-  const operations = await startOperations({
-    ...parts,
-    channel,
-    host,
-    hosts,
-    port: operationsPort,
-  });
-  const { port } = operations;
-  const url = `${urlOf(host, port)}/metrics`;
-  terminal.print(json ? JSON.stringify({ event: 'listening', url }) : `Metrics: ${url}`);
-  return operations;
 }
 
 export const postgresCommand = defineCommand({
@@ -160,9 +146,9 @@ export const postgresCommand = defineCommand({
     '': [],
   },
   run: async (input, session) => {
-    const { database: address, schema } = input;
     try {
-      return await withDatabase({ address, schema }, (database) => keep(input, session, database));
+      const where = { address: input.database, schema: input.schema };
+      return await withDatabase(where, (database) => keep(input, session, database));
     } catch (error) {
       throw session.signal.aborted ? interrupted() : withStateFileName(error, input.state);
     }

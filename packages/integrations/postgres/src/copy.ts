@@ -6,7 +6,7 @@
  * `transactions`, and every row of `transactions` can be proved.
  */
 import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
-import { type CopyCertificate, certifyCopy, type LightClient } from '@cairn/client/verification';
+import { certifyCopy } from '@cairn/client/verification';
 import { formatList } from '@cairn/toolkit';
 import { BlockQueue } from './block-queue.ts';
 import { arrayOf, type Database, type Queries, queryOne } from './database.ts';
@@ -123,100 +123,80 @@ export async function bytesMaxOf(channel: ChannelClient, isSigned: boolean): Pro
   return batch.maxTransactionBytes - FIXED_BYTES - (isSigned ? AUTHORSHIP_BYTES : 0);
 }
 
-export class Copy {
-  readonly #options: CopyOptions;
-  #handoversFrom = 1;
-  #target = 0;
-
-  constructor(options: CopyOptions) {
-    this.#options = options;
-  }
-
-  /** Copies blocks until the signal is aborted. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { channel, database, onBlocks } = this.#options;
-    const place = await newestPlace(database);
-    const { next } = await queryOne(database, nextHandover);
-    this.#handoversFrom = Number(next);
-    onBlocks(place === null ? 0 : place.number + 1);
-    const queue = new BlockQueue();
-    const follow = async (until: AbortSignal): Promise<void> => {
-      const blocks = channel.follow({ from: place ?? 0, until });
-      for await (const block of blocks) await queue.add(block, until);
-    };
-    const write = async (until: AbortSignal): Promise<void> => {
-      const light = await channel.light();
-      this.#target = (await channel.info({ signal: until })).height;
-      while (!until.aborted) {
-        const blocks = await queue.take(until);
-        if (blocks.length > 0) await this.#write(blocks, light, until);
+/** Copies blocks until the signal is aborted. */
+export async function copyBlocks(options: CopyOptions, signal: AbortSignal): Promise<void> {
+  const { channel, database, lease, isSigned, onBlocks } = options;
+  const place = await newestPlace(database);
+  let handoversFrom = Number((await queryOne(database, nextHandover)).next);
+  onBlocks(place === null ? 0 : place.number + 1);
+  const queue = new BlockQueue();
+  const follow = async (until: AbortSignal): Promise<void> => {
+    const blocks = channel.follow({ from: place ?? 0, until });
+    for await (const block of blocks) await queue.add(block, until);
+  };
+  const writeAll = async (until: AbortSignal): Promise<void> => {
+    const light = await channel.light();
+    const { height: target } = await channel.info({ signal: until });
+    const write = async (blocks: readonly VerifiedBlock[]): Promise<void> => {
+      const last = blocks.at(-1)!;
+      const reading = { waitMs: CERTIFIED_WAIT_MS, signal: until };
+      const proof = Buffer.from(await channel.readTree(`proof ${last.number}`, reading));
+      const certificate = await certifyCopy(light, last, proof.toString(), handoversFrom);
+      const hasConfig = blocks.some(({ kind }) => kind === 'config');
+      const bytesMax = hasConfig ? await bytesMaxOf(channel, isSigned) : null;
+      try {
+        await database.transaction(async (queries) => {
+          await insertRows(queries, blocks);
+          const { text, handovers } = certificate;
+          for (const each of handovers)
+            await queries.query(insertHandover, [each.number, each.text]);
+          const ending = [lease.holder, text, bytesMax, blocks[0]!.number];
+          const [isDone] = await queries.query(updateLedger, ending);
+          if (!isDone)
+            throw new LeaseLost('Another instance took over, or the database was restored.');
+        });
+      } catch (error) {
+        if (isTransient(error) || Object(error).severity === undefined) throw error;
+        if (blocks.length === 1) throw await explainRejection(database, last, error);
+        // Bisect the batch, so that all blocks before the rejected block are still copied.
+        await write(blocks.slice(0, blocks.length >> 1));
+        return await write(blocks.slice(blocks.length >> 1));
       }
+      handoversFrom = certificate.handoversFrom;
+      onBlocks(last.number + 1, target);
     };
-    await runTogether(signal, [follow, write]);
-  }
+    while (!until.aborted) {
+      const blocks = await queue.take(until);
+      if (blocks.length > 0) await write(blocks);
+    }
+  };
+  await runTogether(signal, [follow, writeAll]);
+}
 
-  async #write(
-    blocks: readonly VerifiedBlock[],
-    light: LightClient,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { channel, database, onBlocks } = this.#options;
-    const last = blocks.at(-1)!;
-    const options = { waitMs: CERTIFIED_WAIT_MS, signal };
-    const proof = await channel.readTree(`proof ${last.number}`, options);
-    const text = Buffer.from(proof).toString();
-    const certificate = await certifyCopy(light, last, text, this.#handoversFrom);
-    const hasConfig = blocks.some(({ kind }) => kind === 'config');
-    const bytesMax = hasConfig ? await bytesMaxOf(channel, this.#options.isSigned) : null;
-    try {
-      await database.transaction((queries) => this.#commit(queries, blocks, certificate, bytesMax));
-    } catch (error) {
-      if (isTransient(error) || Object(error).severity === undefined) throw error;
-      if (blocks.length === 1) throw await explainRejection(database, last, error);
-      // Bisect the batch, so that all blocks before the rejected block are still copied.
-      await this.#write(blocks.slice(0, blocks.length >> 1), light, signal);
-      return await this.#write(blocks.slice(blocks.length >> 1), light, signal);
-    }
-    this.#handoversFrom = certificate.handoversFrom;
-    onBlocks(last.number + 1, this.#target);
-  }
-
-  async #commit(
-    queries: Queries,
-    blocks: readonly VerifiedBlock[],
-    { text, handovers }: CopyCertificate,
-    bytesMax: number | null,
-  ): Promise<void> {
-    const bytes = Buffer.concat(blocks.map((block) => block.bytes));
-    const numbers = arrayOf(blocks.map(({ number }) => number));
-    const { starts, lengths, columns } = computeOffsets(blocks);
-    const blockValues = [bytes, numbers, arrayOf(starts), arrayOf(lengths)];
-    await queries.query(insertBlocks, blockValues);
-    const times = arrayOf(blocks.map(({ timestampMs }) => timestampMs));
-    const transactionValues = [bytes, numbers, times, ...columns.map(arrayOf)];
-    await queries.query(insertTransactions, transactionValues);
-    const range = [blocks[0]!.number, blocks.at(-1)!.number];
-    await queries.query(deleteOrdered, range);
-    const { written, can_change } = await queryOne(queries, countWritten, range);
-    const blocked = async (action: string): Promise<PostgresError> => {
-      const message = `PostgreSQL silently ${action} for block ${range[0]} or later.`;
-      const additions = await describeAdditions(queries);
-      return new PostgresError('DATABASE_BLOCKED', `${message}${additions}`, UNAVAILABLE);
-    };
-    if (Number(written) < blocks.length + columns[0]!.length) {
-      throw await blocked('skipped an INSERT or DELETE');
-    }
-    if (can_change) {
-      const [block] = await queries.query(findChangedBlock, blockValues);
-      const [transaction] = await queries.query(findChangedTransaction, transactionValues);
-      if (block ?? transaction) throw await blocked('changed a row');
-    }
-    for (const each of handovers) await queries.query(insertHandover, [each.number, each.text]);
-    const { lease } = this.#options;
-    const ending = [lease.holder, text, bytesMax, blocks[0]!.number];
-    const [isDone] = await queries.query(updateLedger, ending);
-    if (!isDone) throw new LeaseLost('Another instance took over, or the database was restored.');
-  }
+/** Inserts the blocks and their transactions, deletes their outbox rows, and checks the result. */
+async function insertRows(queries: Queries, blocks: readonly VerifiedBlock[]): Promise<void> {
+  const bytes = Buffer.concat(blocks.map((block) => block.bytes));
+  const numbers = arrayOf(blocks.map(({ number }) => number));
+  const { starts, lengths, columns } = computeOffsets(blocks);
+  const blockValues = [bytes, numbers, arrayOf(starts), arrayOf(lengths)];
+  await queries.query(insertBlocks, blockValues);
+  const times = arrayOf(blocks.map(({ timestampMs }) => timestampMs));
+  const transactionValues = [bytes, numbers, times, ...columns.map(arrayOf)];
+  await queries.query(insertTransactions, transactionValues);
+  const range = [blocks[0]!.number, blocks.at(-1)!.number];
+  await queries.query(deleteOrdered, range);
+  const { written, can_change } = await queryOne(queries, countWritten, range);
+  const blocked = async (action: string): Promise<PostgresError> => {
+    const message = `PostgreSQL silently ${action} for block ${range[0]} or later.`;
+    const additions = await describeAdditions(queries);
+    return new PostgresError('DATABASE_BLOCKED', `${message}${additions}`, UNAVAILABLE);
+  };
+  const expected = blocks.length + columns[0]!.length;
+  if (Number(written) < expected) throw await blocked('skipped an INSERT or DELETE');
+  if (!can_change) return;
+  const [block] = await queries.query(findChangedBlock, blockValues);
+  const [transaction] = await queries.query(findChangedTransaction, transactionValues);
+  if (block ?? transaction) throw await blocked('changed a row');
 }
 
 async function explainRejection(database: Database, block: VerifiedBlock, error: unknown) {
@@ -225,10 +205,8 @@ async function explainRejection(database: Database, block: VerifiedBlock, error:
   const remedy = /^transactions_(pkey|id_key)$/.test(Object(error).constraint)
     ? ' Delete the rows that "cairn verify --postgres" reports as unexpected. Applications must insert into outbox, never into transactions.'
     : await describeAdditions(database);
-  return new PostgresError(
-    code,
-    `Cannot copy block ${block.number} (${formatList(ids, 3)}). ${message}${remedy}`,
-  );
+  const failure = `Cannot copy block ${block.number} (${formatList(ids, 3)}).`;
+  return new PostgresError(code, `${failure} ${message}${remedy}`);
 }
 
 /** Computes the offsets of the block headers and transactions within the concatenated blocks. */
@@ -243,13 +221,11 @@ function computeOffsets(blocks: readonly VerifiedBlock[]) {
   for (const [at, { kind, bytes, transactions }] of blocks.entries()) {
     starts.push(start);
     lengths.push(kind === 'config' ? bytes.length : HEAD_BYTES);
-    if (kind === 'data') {
-      for (const [index, { id, payload, author }] of transactions.entries()) {
-        const end = start + payload.byteOffset - bytes.byteOffset + payload.length;
-        const before = FIXED_BYTES + id.length + (author === undefined ? 0 : AUTHORSHIP_BYTES);
-        const row = [at + 1, index, end - payload.length - before, end - payload.length, end];
-        for (const [column, value] of row.entries()) columns[column]!.push(value);
-      }
+    for (const [index, { id, payload, author }] of kind === 'data' ? transactions.entries() : []) {
+      const end = start + payload.byteOffset - bytes.byteOffset + payload.length;
+      const before = FIXED_BYTES + id.length + (author === undefined ? 0 : AUTHORSHIP_BYTES);
+      const row = [at + 1, index, end - payload.length - before, end - payload.length, end];
+      for (const [column, value] of row.entries()) columns[column]!.push(value);
     }
     start += bytes.length;
   }

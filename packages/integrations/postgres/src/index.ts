@@ -4,7 +4,7 @@
  */
 export { Database } from './database.ts';
 export { explained, PostgresError } from './errors.ts';
-export { type OperationsOptions, postgresMetrics, startOperations } from './operations.ts';
+export { postgresMetrics, startOperations } from './operations.ts';
 export { type RunOptions, runPostgres } from './run.ts';
 export { checkSchemaName } from './schema.ts';
 export { blocksBehind, type TablesStatus, tablesStatus } from './status.ts';

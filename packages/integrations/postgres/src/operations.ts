@@ -9,7 +9,7 @@
 import type { Client } from '@cairn/client';
 import type { OperationsAddress, RunningServer } from '@cairn/http';
 import { describeFailure, pause } from '@cairn/toolkit';
-import type { Registry } from 'prom-client';
+import type { Gauge } from 'prom-client';
 import type { Database } from './database.ts';
 import { explained } from './errors.ts';
 import { blocksBehind, type TablesStatus, tablesStatus } from './status.ts';
@@ -62,26 +62,9 @@ export const postgresMetrics = Object.entries(metrics).map(([name, [help]]) => (
 const READ_EVERY_MS = 5_000;
 /** A reading is no longer reported as current once the next one has taken this long. */
 const STALE_AFTER_MS = 15_000;
+const STALE = `The status has been unavailable for over ${STALE_AFTER_MS / 1000} s: the database or the channel does not respond.`;
 
-/** Loads `prom-client` on demand, because it is needed only when an operations port is set. */
-async function createRegistry(channel: string, latest: () => Reading): Promise<Registry> {
-  const { default: library } = await import('prom-client');
-  const registry = new library.Registry();
-  for (const [name, [help, valueIn]] of Object.entries(metrics)) {
-    new library.Gauge({
-      name,
-      help,
-      labelNames: ['channel'],
-      registers: [registry],
-      collect() {
-        const value = valueIn(latest()) ?? null;
-        if (value === null) this.reset();
-        else this.set({ channel }, value);
-      },
-    });
-  }
-  return registry;
-}
+const unknown = (problem: string): Reading => ({ status: null, behind: null, problem });
 
 async function read({ database, client }: OperationsOptions): Promise<Reading> {
   let status: TablesStatus | null = null;
@@ -97,14 +80,19 @@ async function read({ database, client }: OperationsOptions): Promise<Reading> {
 /** Resolves once the server is listening. `close` stops both the server and the polling. */
 export async function startOperations(options: OperationsOptions): Promise<RunningServer> {
   const { channel } = options;
-  // Loaded on demand, because the HTTP server is needed only when an operations port is set.
+  // Loaded on demand, because these modules are needed only when an operations port is set.
   const { json, refuseWith, serveOperations } = await import('@cairn/http');
-  let reading: Reading = {
-    status: null,
-    behind: null,
-    problem: 'The tables have not been read yet.',
-  };
-  const registry = await createRegistry(channel, () => reading);
+  const { default: prometheus } = await import('prom-client');
+  let reading = unknown('The tables have not been read yet.');
+  const registry = new prometheus.Registry();
+  for (const [name, [help, valueIn]] of Object.entries(metrics)) {
+    function collect(this: Gauge): void {
+      const value = valueIn(reading) ?? null;
+      if (value === null) this.reset();
+      else this.set({ channel }, value);
+    }
+    new prometheus.Gauge({ name, help, labelNames: ['channel'], registers: [registry], collect });
+  }
   const server = await serveOperations(options, async (path, method) => {
     if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
     const { problem } = reading;
@@ -123,8 +111,7 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
   void (async () => {
     while (!stop.signal.aborted) {
       const stale = setTimeout(() => {
-        const problem = `The status has been unavailable for over ${STALE_AFTER_MS / 1000} s: the database or the channel does not respond.`;
-        reading = { status: null, behind: null, problem };
+        reading = unknown(STALE);
       }, STALE_AFTER_MS).unref();
       reading = await read(options);
       clearTimeout(stale);

@@ -9,16 +9,13 @@
  * safe because its id does not change.
  */
 
-import { CairnError, type ChannelClient, isReceipt } from '@cairn/client';
+import { CairnError, isReceipt } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
-import { arrayOf, type Database, queryOne, type Row } from './database.ts';
-import type { Lease } from './lease.ts';
+import type { CopyOptions } from './copy.ts';
+import { arrayOf, queryOne } from './database.ts';
 import { OutboxCursor } from './outbox-cursor.ts';
 
-export interface OutboxOptions {
-  readonly channel: ChannelClient;
-  readonly database: Database;
-  readonly lease: Lease;
+export interface OutboxOptions extends Pick<CopyOptions, 'channel' | 'database' | 'lease'> {
   /** Returns the number of blocks in the tables. */
   readonly height: () => number;
   /** Reports the error that is blocking the outbox, or null once it has cleared. */
@@ -86,13 +83,7 @@ UPDATE "SCHEMA".outbox SET refused = $3, reason = $4 WHERE id = $1 AND seq = $2 
  */
 const PERMANENT_ERRORS = ['ID_CONFLICT', 'TRANSACTION_TOO_LARGE'];
 
-const parsePendingRow = ({ seq, id, payload }: Row) => ({
-  seq: Number(seq),
-  id: String(id),
-  payload: String(payload),
-});
-
-type PendingRow = ReturnType<typeof parsePendingRow>;
+type PendingRow = { readonly seq: number; readonly id: string; readonly payload: string };
 
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -139,7 +130,11 @@ export class Outbox {
     const positions = found.map(({ position }) => Number(position));
     const available = Number(found[0]?.available ?? 0);
     this.#cursor.read(positions, available === ROWS_MAX || available > found.length);
-    return found.map(parsePendingRow);
+    return found.map(({ seq, id, payload }) => ({
+      seq: Number(seq),
+      id: `${id}`,
+      payload: `${payload}`,
+    }));
   }
 
   #forgetCopied(): void {

@@ -7,7 +7,7 @@
 
 import { CairnError, type ChannelClient, type Place } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
-import { bytesMaxOf, Copy, newestPlace } from './copy.ts';
+import { bytesMaxOf, copyBlocks, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
 import { explained, isTransient, LeaseLost, PostgresError } from './errors.ts';
 import { requireNoInterference } from './interference.ts';
@@ -45,7 +45,11 @@ type Report = (source: 'database' | 'outbox', error: Error | null) => void;
 export async function runPostgres(options: RunOptions): Promise<void> {
   const { channel, database, signal, onWork, onProblem, isSigned } = options;
   const { channelId } = await channel.info({ signal });
-  const bytesMax = await bytesMaxOf(channel, isSigned);
+  const ledger = {
+    channel: channel.name,
+    channelId,
+    bytesMax: await bytesMaxOf(channel, isSigned),
+  };
   const lease = new Lease(database);
   const errors: Record<string, Error | null> = {};
   const report: Report = (source, error) => {
@@ -59,11 +63,7 @@ export async function runPostgres(options: RunOptions): Promise<void> {
   try {
     while (!signal.aborted) {
       try {
-        const isCurrent = await openSchema(database, {
-          channel: channel.name,
-          channelId,
-          bytesMax,
-        });
+        const isCurrent = await openSchema(database, ledger);
         if (isCurrent && (await lease.take())) await work(options, lease, report);
         else {
           onWork(null);
@@ -95,7 +95,7 @@ async function handleFailure(options: RunOptions, lease: Lease, report: Report, 
 }
 
 async function work(options: RunOptions, lease: Lease, report: Report): Promise<void> {
-  const { channel, database, isSigned, signal, onWork } = options;
+  const { channel, database, signal, onWork } = options;
   const startMs = performance.now();
   let height = 0;
   const onBlocks = (now: number, target?: number): void => {
@@ -103,10 +103,9 @@ async function work(options: RunOptions, lease: Lease, report: Report): Promise<
     onWork(height, target);
     if (target !== undefined) report('database', null);
   };
-  const copy = new Copy({ channel, database, lease, isSigned, onBlocks });
+  const copy = (until: AbortSignal) => copyBlocks({ ...options, lease, onBlocks }, until);
   const outbox = new Outbox({
-    channel,
-    database,
+    ...options,
     lease,
     height: () => height,
     onObstacle: (error) => report('outbox', error),
@@ -127,21 +126,13 @@ async function work(options: RunOptions, lease: Lease, report: Report): Promise<
       await pause(RENEW_EVERY_MS, until);
     }
   };
-  await runTogether(signal, [keepLease, (until) => copy.run(until), (until) => outbox.run(until)]);
+  await runTogether(signal, [keepLease, copy, (until) => outbox.run(until)]);
 }
 
-/**
- * The error codes that indicate that the channel's blocks may differ from those a reader has seen.
- */
-const DIVERGENCE_CODES = [
-  'CHANNEL_MISMATCH',
-  'VERIFICATION_FAILED',
-  'BLOCK_NOT_FOUND',
-  'PIN_NEEDED',
-];
-
+/** Returns true if the channel's blocks may differ from those that a reader has seen. */
 const suggestsDivergence = (error: unknown): boolean =>
-  error instanceof CairnError && DIVERGENCE_CODES.includes(error.code);
+  error instanceof CairnError &&
+  ['CHANNEL_MISMATCH', 'VERIFICATION_FAILED', 'BLOCK_NOT_FOUND', 'PIN_NEEDED'].includes(error.code);
 
 /**
  * Returns an error if the tables have blocks that the channel has lost, as after `cairn recover`.

@@ -111,10 +111,8 @@ class Audit {
     const ledger = await queryOne(this.#queries, 'SELECT * FROM "SCHEMA".ledger');
     const { channel, channelId } = this.#copy;
     if (ledger.channel !== channel || ledger.channel_id !== channelId) {
-      this.#report(
-        null,
-        `the table ledger does not refer to the channel ${channel} (id ${channelId})`,
-      );
+      const fault = `the table ledger does not refer to the channel ${channel} (id ${channelId})`;
+      this.#report(null, fault);
     }
     const certified = await this.#certify(String(ledger.checkpoint ?? ''));
     const [found] = await this.#queries.query(readFunction, [jsonOf, JSON_OF_VERSION_1_SHA256]);
@@ -144,13 +142,11 @@ class Audit {
       const [row] = await this.#queries.query(readHandover, [from]);
       return row === undefined ? null : String(row.proof);
     };
-    try {
-      return await this.#copy.certify(checkpoint, handover);
-    } catch (error) {
+    return await this.#copy.certify(checkpoint, handover).catch((error: unknown) => {
       if (!(error instanceof CairnError)) throw error;
       this.#report(null, error.message);
       return null;
-    }
+    });
   }
 
   async #read(): Promise<StoredBlock[]> {
@@ -189,9 +185,12 @@ class Audit {
     const count = header?.kind === 'data' ? header.transactionCount : 0;
     const there = new Set(rows.map(({ index }) => Number(index)));
     const missing = [...Array(count).keys()].filter((index) => !there.has(index));
+    const command = `"cairn fetch ${number} -c ${this.#copy.channel} --json"`;
     for (const index of missing) {
-      const advice = `Its id is in the output of ${this.#showCommand(number)}`;
-      this.#report(number, `transaction ${index} is missing. ${advice}`);
+      this.#report(
+        number,
+        `transaction ${index} is missing. Its id is in the output of ${command}`,
+      );
     }
     // The primary key does not cover tables that inherit from this one, so a row can appear twice.
     const unexpected = rows.filter(
@@ -201,7 +200,13 @@ class Audit {
     if (header !== null) for (const row of unexpected) this.#reportUnexpected(row);
     if (header !== null && missing.length + unexpected.length > 0) return this.#copy.skip();
     const fault = this.#copy.judge(number, head, rows.map(transactionIn));
-    if (fault !== null) return this.#reportChanged(number, fault, rows);
+    if (fault !== null) {
+      // The header has one hash for all transactions, so only the original block shows the change.
+      const ids = rows.map(({ id }) => id);
+      const found = ids.length === 0 ? '' : ` Its rows have the ids ${formatList(ids, IDS_SHOWN)}.`;
+      const advice = `To find the change, compare with ${command}`;
+      return this.#report(number, `the block was changed: ${fault}.${found} ${advice}`);
+    }
     this.#transactions += rows.length;
     for (const { index, id, time, payload, lacks_data, has_other_data } of rows) {
       const what = `of transaction ${index} (${id}) was changed: it does not match the`;
@@ -219,29 +224,11 @@ class Audit {
     const { blocks } = certified;
     if (this.#next < blocks) this.#reportMissing(this.#next, blocks - 1);
     else if (this.#next > blocks) {
-      this.#report(
-        blocks,
-        `the checkpoint covers ${blocks} blocks, but the tables contain ${this.#next}`,
-      );
+      const fault = `the checkpoint covers ${blocks} blocks, but the tables contain ${this.#next}`;
+      this.#report(blocks, fault);
     } else if (this.#faults.length === 0 && !this.#copy.isCertified) {
       this.#report(null, 'the voters of the channel have certified different blocks');
     }
-  }
-
-  /**
-   * Reports which transactions were changed. The block header has only one hash for all its
-   * transactions, so finding them requires the original block from the channel.
-   */
-  #reportChanged(number: number, fault: string, rows: readonly Row[]): void {
-    const ids = rows.map(({ id }) => id);
-    const candidates =
-      ids.length === 0 ? '' : ` Its rows have the ids ${formatList(ids, IDS_SHOWN)}.`;
-    const advice = `To find the change, compare with ${this.#showCommand(number)}`;
-    this.#report(number, `the block was changed: ${fault}.${candidates} ${advice}`);
-  }
-
-  #showCommand(number: number): string {
-    return `"cairn fetch ${number} -c ${this.#copy.channel} --json"`;
   }
 
   #reportMissing(first: number, last: number): void {
