@@ -108,7 +108,7 @@ describe('an orderer that was removed from one of its two channels', () => {
   test('is not reported as broken by the cluster status or the metrics', async () => {
     // A survey omits the replies that take over a second, as they can on a loaded machine.
     const survey = async () => (await answerOf(`${cluster.door(REMOVED)}/v1/cluster`)).json;
-    await expect.poll(survey, { timeout: 15_000 }).toMatchObject({
+    await expect.poll(survey).toMatchObject({
       orderers: names.map((name) => ({ name, up: true })),
       channels: [
         { channel: 'audit', voters: 3, up: 3, problems: [] },
