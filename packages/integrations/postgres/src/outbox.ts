@@ -130,11 +130,7 @@ export class Outbox {
     const positions = found.map(({ position }) => Number(position));
     const available = Number(found[0]?.available ?? 0);
     this.#cursor.read(positions, available === ROWS_MAX || available > found.length);
-    return found.map(({ seq, id, payload }) => ({
-      seq: Number(seq),
-      id: `${id}`,
-      payload: `${payload}`,
-    }));
+    return found.map((row) => ({ ...row, seq: Number(row.seq) }) as PendingRow);
   }
 
   #forgetCopied(): void {

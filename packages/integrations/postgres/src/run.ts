@@ -45,11 +45,8 @@ type Report = (source: 'database' | 'outbox', error: Error | null) => void;
 export async function runPostgres(options: RunOptions): Promise<void> {
   const { channel, database, signal, onWork, onProblem, isSigned } = options;
   const { channelId } = await channel.info({ signal });
-  const ledger = {
-    channel: channel.name,
-    channelId,
-    bytesMax: await bytesMaxOf(channel, isSigned),
-  };
+  const bytesMax = await bytesMaxOf(channel, isSigned);
+  const ledger = { channel: channel.name, channelId, bytesMax };
   const lease = new Lease(database);
   const errors: Record<string, Error | null> = {};
   const report: Report = (source, error) => {

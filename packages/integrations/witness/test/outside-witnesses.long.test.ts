@@ -17,7 +17,8 @@ import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-
 import { cairn } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
 import { expect, test } from 'vitest';
-import { historyOf, proveWithWitness } from '../src/index.ts';
+import { historyOf } from '../src/witnessed-channel.ts';
+import { proveWithWitness } from '../src/witnessed-proof.ts';
 import { newChannel, originOf, startWitness } from './support.ts';
 
 /** Registers a channel with three witnesses, and writes a policy that requires two. */
