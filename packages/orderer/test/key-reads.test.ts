@@ -222,6 +222,16 @@ describe('a key with 230 versions', () => {
     cluster.ask(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'fresh@1' });
     await expect(newest('fresh')).rejects.toThrow('SIGNATURE');
   });
+
+  test('a signature that was verified does not vouch for another signature or header', async () => {
+    let offset: number | null = null;
+    const forge = each(({ head }) => ({ head: offset === null ? head : flip(head, offset) }));
+    const { newest } = connect(cluster, { forge });
+    await newest();
+    cluster.ask(subjects.submit(CHANNEL), 'x', { 'Nats-Msg-Id': 'recent@1' });
+    expect(await newest('recent')).toMatchObject({ certified: false });
+    for (offset of [150, 150, 121]) await expect(newest('recent')).rejects.toThrow('SIGNATURE');
+  });
 });
 
 function flip(base64: string, offset: number): string {

@@ -54,6 +54,8 @@ export interface VerifierOptions {
   readonly fetch: (number: BlockNumber) => Promise<Uint8Array>;
 }
 
+const SIGNED_HEADS_MAX = 1_000;
+
 export class BlockVerifier {
   readonly #options: VerifierOptions;
   /** The chain state after each verified config block, by block number. */
@@ -61,6 +63,8 @@ export class BlockVerifier {
   readonly #walks = new Map<number, Promise<ChainState>>();
   /** The hashes of the known recovery blocks, by block number. */
   readonly #recoveries = new Map<number, Hash>();
+  /** Recent heads of excerpts, by hash and signature, and the state under which each was verified. */
+  readonly #signedHeads = new Map<string, ChainState>();
 
   constructor(options: VerifierOptions) {
     this.#options = options;
@@ -121,11 +125,20 @@ export class BlockVerifier {
   ): Promise<void> {
     return this.#retryAfterRecovery(head, async () => {
       const state = await this.#inForceAt(head);
-      if (!isHashVerified) this.checkSignature(state, head);
+      if (!isHashVerified) this.#checkSignatureOnce(state, head);
       const isSigned = () => authorsOf(this.#options.crypto).isSigned(transaction, state.channelId);
       const broken = brokenWriteRule(state.config.config, bytes, 0, bytes.length, isSigned);
       if (broken !== null) throw this.#failed(head.header.number, broken.message, broken.fault);
     });
+  }
+
+  /** Keys that change together have their newest versions in the same few blocks. */
+  #checkSignatureOnce(state: ChainState, head: BlockHead): void {
+    const name = toHex(head.hash) + toHex(head.signature);
+    if (this.#signedHeads.get(name) === state) return;
+    this.checkSignature(state, head);
+    if (this.#signedHeads.size >= SIGNED_HEADS_MAX) this.#signedHeads.clear();
+    this.#signedHeads.set(name, state);
   }
 
   async #retryAfterRecovery<T>(block: Block | BlockHead, verify: () => Promise<T>): Promise<T> {

@@ -4,7 +4,7 @@ import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { errorOf } from '@cairn/test/support/rejection';
 import type { RequestOutcome } from '@cairn/transport';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   type ChannelClient,
   type Client,
@@ -13,6 +13,8 @@ import {
   textOf,
   type UpdateOptions,
 } from '../../src/index.ts';
+import { CertifiedHeight } from '../../src/read/certified-height.ts';
+import { BlockVerifier } from '../../src/read/verifier.ts';
 
 interface Request {
   readonly text: string;
@@ -210,6 +212,15 @@ describe('batching', () => {
       [100, 30],
       ['hot', 'hot'],
     ]);
+  });
+
+  test('the signature of an uncertified block is checked once for all its keys', async () => {
+    await add('first', ['a', 'b', 'c']);
+    const uncertified = vi.spyOn(CertifiedHeight.prototype, 'heightFor').mockResolvedValue(null);
+    const checks = vi.spyOn(BlockVerifier.prototype, 'checkSignature');
+    onTestFinished(() => [uncertified, checks].forEach((spy) => void spy.mockRestore()));
+    await add('second', ['a', 'b', 'c']);
+    expect(checks).toHaveBeenCalledOnce();
   });
 
   test('a call waits for the keys of a running batch and of a skipped call, but for no others', async () => {
