@@ -38,11 +38,11 @@ const remedies: Partial<Record<Cause, string>> = {
   failed: 'Check the log of the web server.',
 };
 
-export async function probeArchives({
-  name,
-  archive,
-  keep,
-}: Pick<OrdererConfig, 'name' | 'archive' | 'keep'>): Promise<OrdererArchives> {
+type ArchiveSettings = Pick<OrdererConfig, 'name' | 'archive' | 'keep'>;
+type ChannelBlocks = Pick<ChannelStatus, 'channel' | 'members' | 'height' | 'archivedHeight'>;
+
+export async function probeArchives(settings: ArchiveSettings): Promise<OrdererArchives> {
+  const { name, archive, keep } = settings;
   const reader = new HttpArchive();
   const expiries = Promise.all(archive.map(checkCertificateExpiry));
   const named = await Promise.all(archive.map((address) => readArchiveId(reader, address)));
@@ -76,8 +76,8 @@ async function checkCertificateExpiry(subject: string): Promise<Finding[]> {
  * orderer needs an archive and has none.
  */
 export async function unreportedArchiveFindings(
-  configs: readonly Parameters<typeof probeArchives>[0][],
-  channels: readonly Parameters<typeof checkOldBlocks>[0][],
+  configs: readonly ArchiveSettings[],
+  channels: readonly ChannelBlocks[],
 ): Promise<Finding[]> {
   const archives = await Promise.all(configs.map(probeArchives));
   const known = archives.filter(({ canRead }) => canRead);
@@ -105,12 +105,7 @@ function readArchiveId(reader: HttpArchive, address: string): Promise<string | N
 
 /** Checks the orderers' configurations against the blocks that they have on disk. */
 export function checkOldBlocks(
-  {
-    channel,
-    members,
-    height,
-    archivedHeight,
-  }: Pick<ChannelStatus, 'channel' | 'members' | 'height' | 'archivedHeight'>,
+  { channel, members, height, archivedHeight }: ChannelBlocks,
   archives: readonly OrdererArchives[],
 ): Finding[] {
   const incomplete = archives.flatMap(({ orderer, prunes, canRead }) => {

@@ -19,7 +19,7 @@ import {
   spanText,
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
-import { type Finding, finding, firstMatch } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 
 const SKEW_MS_WANTED = 1_000;
 
@@ -144,12 +144,8 @@ export function firstFullDisk(orderers: ClusterStatus['orderers']) {
   const { name, roomBytes, bytesPerDay, daysLeft } = first;
   const growth = bytesPerDay === null ? '' : ` at ${formatBytes(bytesPerDay)} a day`;
   const when = roomBytes === 0 ? '' : ` in ${formatCount(daysLeft, 'day')}${growth}`;
-  return {
-    name,
-    daysLeft,
-    growth,
-    sentence: `The disk of ${name} ${roomBytes === 0 ? 'is' : 'will be'} full${when}.`,
-  };
+  const sentence = `The disk of ${name} ${roomBytes === 0 ? 'is' : 'will be'} full${when}.`;
+  return { name, daysLeft, growth, sentence };
 }
 
 export function checkDisks(orderers: ClusterStatus['orderers']): Finding {
@@ -177,11 +173,8 @@ export function checkClocks(readings: readonly ClockReading[]): Finding {
   const apart = `The clock of ${worst.orderer} is ${spanText(apartMs)} ${side} that of ${middle.orderer}.`;
   const remedy = 'Run a time service (chrony, systemd-timesyncd) on all machines.';
   const inSync = `The clocks of ${readings.length} orderers agree within a second.`;
-  return firstMatch(
-    'clocks',
-    'orderers',
-    [apartMs <= SKEW_MS_WANTED, 'ok', inSync],
-    [apartMs <= CLOCK_OFF_MS_MAX, 'warning', apart, remedy],
-    [true, 'problem', `${apart} Block timestamps are the median of the clocks.`, remedy],
-  );
+  if (apartMs <= SKEW_MS_WANTED) return finding('clocks', 'orderers', 'ok', inSync);
+  if (apartMs <= CLOCK_OFF_MS_MAX) return finding('clocks', 'orderers', 'warning', apart, remedy);
+  const text = `${apart} Block timestamps are the median of the clocks.`;
+  return finding('clocks', 'orderers', 'problem', text, remedy);
 }

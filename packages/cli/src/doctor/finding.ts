@@ -35,23 +35,13 @@ export type CheckName =
   | 'channel'
   | 'clocks';
 
-type Diagnosis = readonly [state: FindingState, message: string, remedy?: string];
+export type Diagnosis = readonly [state: FindingState, message: string, remedy?: string];
 
 export const finding = (
   check: CheckName,
   subject: string,
   ...[state, message, remedy]: Diagnosis
 ): Finding => ({ check, subject, state, message, remedy: remedy ?? null });
-
-/** Returns a finding for the first case whose condition is true. At least one must be true. */
-export function firstMatch(
-  check: CheckName,
-  subject: string,
-  ...cases: readonly (readonly [condition: boolean, ...verdict: Diagnosis])[]
-): Finding {
-  const [, ...verdict] = cases.find(([condition]) => condition)!;
-  return finding(check, subject, ...verdict);
-}
 
 export interface CollapsedFinding extends Finding {
   readonly others: readonly string[];

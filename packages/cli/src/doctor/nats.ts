@@ -26,7 +26,7 @@ import {
   withoutSecrets,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { type Finding, finding, firstMatch } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 import { isAtLeast } from './programs.ts';
 
 const HEADER_BYTES = 16 * 1024;
@@ -83,29 +83,22 @@ export async function examineNatsServer(
 export function checkServerInfo(address: string, greeting: Greeting): Finding {
   const { version, max_payload: payloadBytesMax, headers } = greeting;
   const limit = formatBytes(payloadBytesMax);
-  return firstMatch(
-    'nats',
-    address,
-    [
-      !headers,
-      'problem',
-      `The server (${version}) does not support headers.`,
-      'Install a newer nats-server, and do not set no_header_support.',
-    ],
-    [
-      payloadBytesMax < BLOCK_BYTES_MAX + HEADER_BYTES,
-      'problem',
-      `The server accepts messages up to ${limit}, but a block can be up to ${formatBytes(BLOCK_BYTES_MAX)}, so large blocks would be unreadable.`,
-      'Set max_payload to 1048576, which is its default.',
-    ],
-    [
-      !isAtLeast(version, OLDEST_TESTED),
-      'warning',
-      `Version ${version}, messages up to ${limit}; Cairn is tested with ${OLDEST_TESTED} and newer.`,
-      'Install a newer nats-server.',
-    ],
-    [true, 'ok', `Version ${version}, messages up to ${limit}.`],
-  );
+  if (!headers) {
+    const text = `The server (${version}) does not support headers.`;
+    const remedy = 'Install a newer nats-server, and do not set no_header_support.';
+    return finding('nats', address, 'problem', text, remedy);
+  }
+  if (payloadBytesMax < BLOCK_BYTES_MAX + HEADER_BYTES) {
+    const text = `The server accepts messages up to ${limit}, but a block can be up to ${formatBytes(BLOCK_BYTES_MAX)}, so large blocks would be unreadable.`;
+    const remedy = 'Set max_payload to 1048576, which is its default.';
+    return finding('nats', address, 'problem', text, remedy);
+  }
+  if (!isAtLeast(version, OLDEST_TESTED)) {
+    const text = `Version ${version}, messages up to ${limit}; Cairn is tested with ${OLDEST_TESTED} and newer.`;
+    const remedy = 'Install a newer nats-server.';
+    return finding('nats', address, 'warning', text, remedy);
+  }
+  return finding('nats', address, 'ok', `Version ${version}, messages up to ${limit}.`);
 }
 
 /** Compares the greetings of clustered servers, by address, to find missing routes. */
@@ -147,15 +140,11 @@ export function checkExpiry(
   const days = Math.floor((expiresMs - nowMs) / DAY_MS);
   const day = dayOf(expiresMs);
   const text = `${what} expires on ${day}, in ${formatCount(days, 'day')}`;
-  return [
-    firstMatch(
-      'expiry',
-      subject,
-      [days < 0, 'problem', `${what} expired on ${day}: ${effect} with it.`, remedy],
-      [days < EXPIRY_DAYS_WANTED, 'warning', `${text}. After that, ${effect} with it.`, remedy],
-      [true, 'ok', `${text}.`],
-    ),
-  ];
+  const expired = `${what} expired on ${day}: ${effect} with it.`;
+  if (days < 0) return [finding('expiry', subject, 'problem', expired, remedy)];
+  const soon = `${text}. After that, ${effect} with it.`;
+  if (days < EXPIRY_DAYS_WANTED) return [finding('expiry', subject, 'warning', soon, remedy)];
+  return [finding('expiry', subject, 'ok', `${text}.`)];
 }
 
 export function examineOwnExpiry(config: OrdererConfig): Finding[] {
@@ -268,29 +257,23 @@ async function examinePermissions(
   const denied = refused.map((text) => text.replace(/^permissions violation: /, '')).join(', ');
   bus.publish(subjectsOf(config.prefix).heartbeat({ to: NOBODY, from: ANOTHER }), NOTHING);
   await roundTrip(bus);
-  return firstMatch(
-    'permissions',
-    config.name,
-    [
-      !hears,
-      'problem',
-      `It receives no messages on its own inbox (${inboxPrefixOf(config.name)}.>).`,
-      'Allow it to subscribe to its inbox and to publish to _INBOX.>.',
-    ],
-    [
-      denied !== '',
-      'problem',
-      `The server denies permissions that an orderer needs: ${denied}.`,
-      'Grant it the orderer permissions that "cairn init" writes to nats/users.conf.',
-    ],
-    [
-      refused.length === 0,
-      'warning',
-      'The server allows it to publish under the names of other orderers.',
-      'Give every orderer its own login and permissions, as in nats/users.conf.',
-    ],
-    [true, 'ok', 'It has orderer permissions, restricted to its own name.'],
-  );
+  if (!hears) {
+    const text = `It receives no messages on its own inbox (${inboxPrefixOf(config.name)}.>).`;
+    const remedy = 'Allow it to subscribe to its inbox and to publish to _INBOX.>.';
+    return finding('permissions', config.name, 'problem', text, remedy);
+  }
+  if (denied !== '') {
+    const text = `The server denies permissions that an orderer needs: ${denied}.`;
+    const remedy = 'Grant it the orderer permissions that "cairn init" writes to nats/users.conf.';
+    return finding('permissions', config.name, 'problem', text, remedy);
+  }
+  if (refused.length === 0) {
+    const text = 'The server allows it to publish under the names of other orderers.';
+    const remedy = 'Give every orderer its own login and permissions, as in nats/users.conf.';
+    return finding('permissions', config.name, 'warning', text, remedy);
+  }
+  const text = 'It has orderer permissions, restricted to its own name.';
+  return finding('permissions', config.name, 'ok', text);
 }
 
 const ROUND_TRIP_MS = 2_000;

@@ -23,7 +23,7 @@ import { SettingsError } from '@cairn/settings';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix, endingSoon } from '@cairn/transport';
 import { z } from 'zod';
-import { type Finding, finding, firstMatch } from './finding.ts';
+import { type Diagnosis, type Finding, finding } from './finding.ts';
 
 /**
  * Checks the configuration, keys and genesis files. `config` is null if the orderer could not
@@ -90,24 +90,25 @@ export async function examineTokens(name: string, usersFile?: string): Promise<F
 function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
   const signing = publicKeyOf(keys.signingSeedFile);
   const { loginSeedFile: login } = keys;
-  return firstMatch(
-    'keys',
-    name,
-    [
-      login === undefined && nats.credentialsFile === undefined,
-      'warning',
-      'It logs in to NATS without a key, so any client of the NATS server can use the subjects of this orderer.',
-      'Configure a login ("keys.loginSeedFile") and the permissions that "cairn init" writes.',
-    ],
-    [login === undefined, 'ok', `It signs as ${signing} and logs in with ${nats.credentialsFile}.`],
-    [
-      login !== undefined && publicKeyOf(login) === signing,
-      'warning',
-      'The login key is also the signing key, so a NATS server could make it sign arbitrary bytes.',
-      'Create a separate login key. The signing key is recorded in the genesis block and must stay the same.',
-    ],
-    [true, 'ok', `It signs as ${signing}; the login has its own key.`],
-  );
+  if (login === undefined && nats.credentialsFile === undefined) {
+    const text =
+      'It logs in to NATS without a key, so any client of the NATS server can use the subjects of this orderer.';
+    const remedy =
+      'Configure a login ("keys.loginSeedFile") and the permissions that "cairn init" writes.';
+    return finding('keys', name, 'warning', text, remedy);
+  }
+  if (login === undefined) {
+    const text = `It signs as ${signing} and logs in with ${nats.credentialsFile}.`;
+    return finding('keys', name, 'ok', text);
+  }
+  if (publicKeyOf(login) === signing) {
+    const text =
+      'The login key is also the signing key, so a NATS server could make it sign arbitrary bytes.';
+    const remedy =
+      'Create a separate login key. The signing key is recorded in the genesis block and must stay the same.';
+    return finding('keys', name, 'warning', text, remedy);
+  }
+  return finding('keys', name, 'ok', `It signs as ${signing}; the login has its own key.`);
 }
 
 /**
@@ -125,29 +126,25 @@ function examineGenesis(
   }
   const member = genesis.members.find((each) => each.name === name);
   const own = publicKeyOf(keys.signingSeedFile);
-  return firstMatch(
-    'genesis',
-    subject,
-    [
-      genesis.channel !== channel.name,
-      'problem',
-      `${channel.genesis} is the genesis block of ${genesis.channel}, not of ${channel.name}.`,
-      'Fix the channel name or the file path. A genesis file is named after its channel.',
-    ],
-    [
-      member === undefined,
-      'warning',
-      `${name} is not a member in the genesis block of ${channel.name}.`,
-      'If it was not added later, remove the channel from its configuration.',
-    ],
-    [
-      member?.key !== own,
-      'problem',
-      `${name} signs as ${own}, but the genesis block of ${channel.name} has the key ${member?.key}, so the other members will reject its messages.`,
-      'Use the signing key that belongs to this orderer, or the genesis file that contains this key.',
-    ],
-    [true, 'ok', `The genesis block lists it as a ${member?.role} with this key.`],
-  );
+  if (genesis.channel !== channel.name) {
+    const text = `${channel.genesis} is the genesis block of ${genesis.channel}, not of ${channel.name}.`;
+    const remedy =
+      'Fix the channel name or the file path. A genesis file is named after its channel.';
+    return finding('genesis', subject, 'problem', text, remedy);
+  }
+  if (member === undefined) {
+    const text = `${name} is not a member in the genesis block of ${channel.name}.`;
+    const remedy = 'If it was not added later, remove the channel from its configuration.';
+    return finding('genesis', subject, 'warning', text, remedy);
+  }
+  if (member.key !== own) {
+    const text = `${name} signs as ${own}, but the genesis block of ${channel.name} has the key ${member.key}, so the other members will reject its messages.`;
+    const remedy =
+      'Use the signing key that belongs to this orderer, or the genesis file that contains this key.';
+    return finding('genesis', subject, 'problem', text, remedy);
+  }
+  const text = `The genesis block lists it as a ${member.role} with this key.`;
+  return finding('genesis', subject, 'ok', text);
 }
 
 /** Returns the configuration in a genesis file, or an error message if the file is invalid. */
@@ -167,6 +164,7 @@ export async function examineData(
   const present = existing(directory);
   const reason = unwritable(present);
   const space = checkFreeSpace(orderer, present, freeBytesAt(present));
+  const report = (...diagnosis: Diagnosis) => [finding('data', orderer, ...diagnosis), space];
   if (reason !== null) {
     const isThere = present === directory;
     const message = isThere
@@ -175,40 +173,32 @@ export async function examineData(
     const remedy = isThere
       ? 'Make sure that its volume is not read-only, and that the directory and its files belong to the user that runs the orderer.'
       : 'Create it, owned by the user that runs the orderer.';
-    return [finding('data', orderer, 'problem', message, remedy), space];
+    return report('problem', message, remedy);
   }
   try {
     const held = await readStore(directory, (store) => store.channels().map(({ name }) => name));
     const missing = expected.filter((channel) => !held?.includes(channel));
-    const content = firstMatch(
-      'data',
-      orderer,
-      [
-        missing.length > 0,
-        'problem',
-        `${directory} does not hold ${missing.join(', ')}: this orderer has lost its data, or the volume is not mounted.`,
-        'Mount its volume. If the data is permanently lost, start the orderer anyway: it fetches the blocks from the other members, provided that a majority of the voters still has its data.',
-      ],
-      [present !== directory, 'ok', `${directory} will be created at the first start.`],
-      [
-        !held?.length,
-        'ok',
-        `${directory} holds no channel. Create one with "cairn channel create".`,
-      ],
-      [true, 'ok', `${directory} holds ${held?.join(', ')}; no orderer is using it.`],
-    );
-    return [content, space];
+    if (missing.length > 0) {
+      const text = `${directory} does not hold ${missing.join(', ')}: this orderer has lost its data, or the volume is not mounted.`;
+      const remedy =
+        'Mount its volume. If the data is permanently lost, start the orderer anyway: it fetches the blocks from the other members, provided that a majority of the voters still has its data.';
+      return report('problem', text, remedy);
+    }
+    if (present !== directory)
+      return report('ok', `${directory} will be created at the first start.`);
+    if (held?.length)
+      return report('ok', `${directory} holds ${held.join(', ')}; no orderer is using it.`);
+    return report('ok', `${directory} holds no channel. Create one with "cairn channel create".`);
   } catch (error) {
     const { code, message } = describeFailure(error);
     if (code === 'DATA_DIRECTORY_IN_USE') {
-      const inUse = `${directory} is in use by a running orderer.`;
-      return [finding('data', orderer, 'ok', inUse), space];
+      return report('ok', `${directory} is in use by a running orderer.`);
     }
     const remedy =
       code === 'STORE_TOO_NEW'
         ? 'Start the newer version of Cairn that wrote it.'
         : 'Keep a copy of the directory, check the disk, and see "Troubleshooting" in docs/operations/operate.md.';
-    return [finding('data', orderer, 'problem', message, remedy), space];
+    return report('problem', message, remedy);
   }
 }
 
@@ -229,23 +219,17 @@ const FREE_BYTES_WANTED = 2 * 1024 ** 3;
 
 export function checkFreeSpace(orderer: string, directory: string, freeBytes: number): Finding {
   const free = `${formatBytes(freeBytes)} are free at ${directory}`;
-  return firstMatch(
-    'disk',
-    orderer,
-    [
-      freeBytes < FREE_BYTES_NEEDED,
-      'problem',
-      `Only ${free}. The orderer rejects transactions when free space falls below its reserve.`,
-      'Free up space or enlarge the disk. The orderer resumes automatically.',
-    ],
-    [
-      freeBytes < FREE_BYTES_WANTED,
-      'warning',
-      `Only ${free}.`,
-      'Free up space before it runs out, or prune old blocks (see docs/operations/archive.md).',
-    ],
-    [true, 'ok', `${free}.`],
-  );
+  if (freeBytes < FREE_BYTES_NEEDED) {
+    const text = `Only ${free}. The orderer rejects transactions when free space falls below its reserve.`;
+    const remedy = 'Free up space or enlarge the disk. The orderer resumes automatically.';
+    return finding('disk', orderer, 'problem', text, remedy);
+  }
+  if (freeBytes < FREE_BYTES_WANTED) {
+    const remedy =
+      'Free up space before it runs out, or prune old blocks (see docs/operations/archive.md).';
+    return finding('disk', orderer, 'warning', `Only ${free}.`, remedy);
+  }
+  return finding('disk', orderer, 'ok', `${free}.`);
 }
 
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -344,22 +328,18 @@ async function examinePort(
   { host, port }: OrdererConfig['operations'],
 ): Promise<Finding> {
   const bound = await tryBind(port, host);
-  return firstMatch(
-    'ports',
-    `${name}, ${setting}`,
-    [port === 0, 'ok', 'Any free port is used.'],
-    [typeof bound === 'number', 'ok', `Port ${port} is free; the orderer is not running here.`],
-    [
-      typeof bound !== 'number' && bound.code === 'EADDRINUSE',
-      'problem',
-      `Port ${port} on ${host} is in use by another process.`,
-      `Stop that process, or set another "${setting}.port".`,
-    ],
-    [
-      true,
-      'problem',
-      `Cannot listen on ${host}:${port}: ${systemReason(bound)}.`,
-      `Check "${setting}.host" and "${setting}.port".`,
-    ],
-  );
+  const subject = `${name}, ${setting}`;
+  if (port === 0) return finding('ports', subject, 'ok', 'Any free port is used.');
+  if (typeof bound === 'number') {
+    const text = `Port ${port} is free; the orderer is not running here.`;
+    return finding('ports', subject, 'ok', text);
+  }
+  if (bound.code === 'EADDRINUSE') {
+    const text = `Port ${port} on ${host} is in use by another process.`;
+    const remedy = `Stop that process, or set another "${setting}.port".`;
+    return finding('ports', subject, 'problem', text, remedy);
+  }
+  const text = `Cannot listen on ${host}:${port}: ${systemReason(bound)}.`;
+  const remedy = `Check "${setting}.host" and "${setting}.port".`;
+  return finding('ports', subject, 'problem', text, remedy);
 }

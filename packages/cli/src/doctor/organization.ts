@@ -15,7 +15,8 @@ import {
   readOrganizationFiles,
   withClusterUser,
 } from '@cairn/cluster';
-import { CairnError, certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
+import { nullOnCairnError } from '@cairn/toolkit';
+import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
 import { checkExpiry } from './nats.ts';
 
@@ -47,10 +48,7 @@ export async function examinePartners(connection: Connection): Promise<Finding[]
   const login =
     cluster && existingLoginSeed(clusterDir, builtInLogin(clusterDir, administratorName));
   if (login !== null) return await withClusterUser(clusterDir, administratorName, askPartners);
-  return await askPartners(connection).catch((error: unknown) => {
-    if (error instanceof CairnError && error.code === 'NOT_ALLOWED') return [];
-    throw error;
-  });
+  return (await askPartners(connection).catch(nullOnCairnError('NOT_ALLOWED'))) ?? [];
 }
 
 async function askPartners(connection: Connection): Promise<Finding[]> {
