@@ -102,11 +102,16 @@ export function channelJsonSchema(): object {
 export const invalidFile = (message: string): CommandError =>
   new CommandError('CHANNEL_FILE_INVALID', exitCodes.usage, message);
 
-/** Parses and validates YAML. Throws `CHANNEL_FILE_INVALID` with the line of each problem. */
-export function parseYamlFile<T>(path: string, text: string, schema: z.ZodType<T>): T {
-  const parsed = validateSettings(schema, parseYaml(path, text, invalidFile));
+/** Parses and validates YAML. Throws the error of `invalid`, with the line of each problem. */
+export function parseYamlFile<T>(
+  path: string,
+  text: string,
+  schema: z.ZodType<T>,
+  invalid = invalidFile,
+): T {
+  const parsed = validateSettings(schema, parseYaml(path, text, invalid));
   if (parsed.success) return parsed.data;
-  throw invalidFile(describeIssues(path, parsed.error.issues, linesOfValues(text)));
+  throw invalid(describeIssues(path, parsed.error.issues, linesOfValues(text)));
 }
 
 export function parseChannelFile(path: string, text: string): ChannelFile {

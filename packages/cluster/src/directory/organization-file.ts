@@ -12,17 +12,11 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import {
-  describeIssues,
-  linesOfValues,
-  nameSchema,
-  parseYaml,
-  validateSettings,
-} from '@cairn/settings';
+import { nameSchema } from '@cairn/settings';
 import { readTextOrFail, verificationFailed } from '@cairn/toolkit';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { keySchema } from './channel-file.ts';
+import { keySchema, parseYamlFile } from './channel-file.ts';
 import { organizationNameSchema } from './own-organization.ts';
 
 export const routeSchema = z
@@ -71,11 +65,8 @@ export const organizationText = (file: OrganizationFile): string =>
 /** Reads and verifies a file. `remedy` ends the message of every error. */
 export function readOrganizationFile(path: string, remedy: string): OrganizationFile {
   const invalid = (fault: string) => verificationFailed(`${fault}\n${remedy}`);
-  const text = readTextOrFail(path);
-  const parsed = validateSettings(fileSchema, parseYaml(path, text, invalid));
-  if (!parsed.success)
-    throw invalid(describeIssues(path, parsed.error.issues, linesOfValues(text)));
-  const { signature, ...content } = parsed.data;
+  const file = parseYamlFile(path, readTextOrFail(path), fileSchema, invalid);
+  const { signature, ...content } = file;
   const key = decodeKey(content.administrator);
   const isSigned =
     !(key instanceof LedgerError) &&
@@ -83,7 +74,7 @@ export function readOrganizationFile(path: string, remedy: string): Organization
     nodeCrypto.createVerifier(key).verify(signedBytes(content), Buffer.from(signature, 'hex'));
   if (!isSigned) throw invalid(`${path} was edited or damaged: its signature does not match.`);
   const foreign = Object.keys(content.orderers).find((it) => !it.startsWith(`${content.name}-`));
-  if (foreign === undefined) return parsed.data;
+  if (foreign === undefined) return file;
   throw invalid(`${path} lists ${foreign}, whose name does not start with "${content.name}-".`);
 }
 

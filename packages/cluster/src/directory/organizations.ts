@@ -10,12 +10,8 @@ import { type OrganizationFile, readOrganizationFile } from './organization-file
 import { organizationOf } from './own-organization.ts';
 import type { ClusterDirectory } from './paths.ts';
 
-export interface Organization {
-  readonly name: string;
-  readonly administrator: string;
-  /** Maps each orderer's name to its signing key. */
-  readonly orderers: Readonly<Record<string, string>>;
-}
+/** `orderers` maps each orderer's name to its signing key. */
+export type Organization = Pick<OrganizationFile, 'name' | 'administrator' | 'orderers'>;
 
 /** Reads the added files and the directory's own latest export, except the one named `except`. */
 export function readOrganizationFiles(

@@ -68,10 +68,8 @@ export async function proposeChannel(spec: ChannelWish, connection: Connection):
   rejectOtherChannel(answers, null);
   const members = spec.members.map(({ name, role, key }) => {
     if (key === undefined) {
-      throw invalidDefinition(
-        channel,
-        `the key of ${name} is unknown: add its organization's file`,
-      );
+      const why = `the key of ${name} is unknown: add its organization's file`;
+      throw invalidDefinition(channel, why);
     }
     const answer = answers.get(name);
     if (answer == null) {

@@ -43,13 +43,9 @@ const claimsOf = ({ administrator, orderers, routes, ca }: OrganizationFile) =>
   new Map<string, string>([
     ...[administrator, ...Object.values(orderers)].map((key) => [key, `the key ${key}`] as const),
     ...routes.map((route) => [route.toLowerCase(), `the route ${route}`] as const),
-    ...certificatesIn(ca).map(
-      ({ publicKey }) =>
-        [
-          `${publicKey.export({ type: 'spki', format: 'pem' })}`,
-          'a certificate authority',
-        ] as const,
-    ),
+    ...certificatesIn(ca)
+      .map(({ publicKey }) => `${publicKey.export({ type: 'spki', format: 'pem' })}`)
+      .map((pem) => [pem, 'a certificate authority'] as const),
   ]);
 
 /** Stores the file of the organization `name`, or deletes it if `file` is null. */
