@@ -109,17 +109,10 @@ async function replaceKey({ yes }: Input, session: CommandSession): Promise<Resu
   };
 }
 
-async function add(
-  path: string,
-  { yes, fingerprint }: Input,
-  session: CommandSession,
-): Promise<Result> {
-  const { file, ...change } = await addOrganization(
-    session.clusterDir,
-    path,
-    fingerprint,
-    (word, loss) => confirm(session, { loss, word, yes }),
-  );
+async function add(path: string, input: Input, session: CommandSession): Promise<Result> {
+  const { yes, fingerprint } = input;
+  const consent = (word: string, loss: string) => confirm(session, { loss, word, yes });
+  const { file, ...change } = await addOrganization(session.clusterDir, path, fingerprint, consent);
   const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
   return {
     json: { ...file, fingerprint: fingerprintOf(file), ...change },

@@ -30,12 +30,12 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { writeOutput } from '@cairn/platform/files';
 import { readSeedFile } from '@cairn/settings';
-import { until } from '@cairn/toolkit';
+import { nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import { organizationOf } from '../directory/own-organization.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import type { Observer } from '../observer.ts';
-import { formatChangeFile } from './change-file.ts';
+import { type ChangeFile, formatChangeFile } from './change-file.ts';
 
 /** Advice appended to an error that lists missing signatures. */
 export const howToSign = 'Pass the seed files with --sign-with FILE,FILE';
@@ -73,10 +73,8 @@ export async function configureIfChanged(
   // Approvals do not cover `dryRun`, so another organization's server could apply them for real.
   const isUnsigned = options.dryRun === true && organizationOf(clusterDir) !== null;
   try {
-    const receipt = await channel.configure(
-      settings,
-      isUnsigned ? { ...options, approvals: [] } : options,
-    );
+    const sent = isUnsigned ? { ...options, approvals: [] } : options;
+    const receipt = await channel.configure(settings, sent);
     // A removed channel may no longer serve the block, so the caller confirms a removal with each
     // member instead.
     if (receipt !== null && settings.removed !== true) {
@@ -93,14 +91,8 @@ export async function configureIfChanged(
 }
 
 /** Returns null only if an up-to-date orderer confirms that the block does not exist. */
-export async function blockOrNull(channel: ChannelClient, number: number) {
-  try {
-    return await channel.block(number);
-  } catch (error) {
-    if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
-    throw error;
-  }
-}
+export const blockOrNull = (channel: ChannelClient, number: number) =>
+  channel.block(number).catch(nullOnCairnError('BLOCK_NOT_FOUND'));
 
 /** Longer than an orderer takes to receive a committed block. */
 const BLOCK_WAIT_MS = 5_000;
@@ -144,30 +136,18 @@ export async function sendChange(
     const { settledBy } = before;
     const settings = change(settingsOf(before.config));
     const place = { channelId: channel.channelId!, settledBy };
-    const approvals = signApprovals(
-      loadApprovers(input, clusterDir, before, settings),
-      place,
-      settings,
-    );
+    const signers = loadApprovers(input, clusterDir, before, settings);
+    const approvals = signApprovals(signers, place, settings);
     // Forcing a stuck membership change resends the current settings, and needs signatures too.
     if (typeof out === 'string' && (force || !sameSettings(before.config, settings))) {
       writeOutput(out, formatChangeFile({ ...place, approvals, settings }));
-      return {
-        before,
-        settings,
-        receipt: null,
-        isUnchanged: false,
-        saved: { file: out, approvals },
-      };
+      const saved = { file: out, approvals };
+      return { before, settings, receipt: null, isUnchanged: false, saved };
     }
     try {
       const options = { settledBy, approvals, dryRun, force };
-      return {
-        before,
-        settings,
-        ...(await configureIfChanged(channel, settings, options, clusterDir)),
-        ...(typeof out === 'string' && { unwritten: out }),
-      };
+      const sent = await configureIfChanged(channel, settings, options, clusterDir);
+      return { before, settings, ...sent, ...(typeof out === 'string' && { unwritten: out }) };
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
@@ -204,10 +184,7 @@ export function loadApprovers(
   return loadSigners(input, clusterDir).filter((signer) => keys.includes(keyOf(signer)));
 }
 
-interface ChangePlace {
-  readonly channelId: string;
-  readonly settledBy: string;
-}
+type ChangePlace = Pick<ChangeFile, 'channelId' | 'settledBy'>;
 
 const hashOf = (hex: string): Hash => asHash(fromHex(hex));
 const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({

@@ -109,18 +109,10 @@ export const withPolicies = (
     if (input.action === 'list') {
       return await showConfiguration(channel, ({ config }) => resultOf(config.policies));
     }
-    const sent = await sendChange(
-      channel,
-      (before) => ({ ...before, policies: next(before.policies) }),
-      input,
-      clusterDir,
-    );
-    return (
-      savedChangeResult(session, clusterDir, sent) ?? {
-        ...resultOf(sent.settings.policies),
-        notes: dryRunNotes(sent),
-      }
-    );
+    const change = (before: ChannelSettings) => ({ ...before, policies: next(before.policies) });
+    const sent = await sendChange(channel, change, input, clusterDir);
+    const saved = savedChangeResult(session, clusterDir, sent);
+    return saved ?? { ...resultOf(sent.settings.policies), notes: dryRunNotes(sent) };
   });
 
 export function describeFaultTolerance({ members }: ChannelSettings): string {

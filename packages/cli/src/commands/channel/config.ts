@@ -111,10 +111,8 @@ function changeResult(
   const { receipt, isUnchanged, isUnsigned } = sent;
   const differences = isUnchanged ? [] : differencesOf(before, after);
   const verdict = isUnsigned ? 'is valid' : 'would be accepted';
-  const done =
-    receipt === null
-      ? verdict
-      : `${receipt.duplicate ? 'already ' : ''}took effect in block ${receipt.block}`;
+  const took = receipt?.duplicate ? 'already took' : 'took';
+  const done = receipt === null ? verdict : `${took} effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
     : [...indented(differences), `${tick} The change to ${after.channel} ${done}.`];
@@ -143,10 +141,8 @@ function allApprovals(
   { clusterDir }: CommandSession,
 ): Approval[] {
   const signers = loadApprovers(input, clusterDir, before, change.settings);
-  return mergeApprovals(
-    approvalsIn(change, before),
-    signApprovals(signers, change, change.settings),
-  );
+  const given = approvalsIn(change, before);
+  return mergeApprovals(given, signApprovals(signers, change, change.settings));
 }
 
 /**
@@ -199,20 +195,17 @@ async function apply(
   const options = { settledBy, approvals, dryRun, force };
   const sent = await configureIfChanged(channel, settings, options, clusterDir);
   // The leader repeats the receipt of a change, even after later changes have undone it.
-  if (
-    sent.receipt?.duplicate &&
-    sent.receipt.block <= before.block &&
-    !sameSettings(before.config, settings)
-  ) {
-    const message = `This change took effect in block ${sent.receipt.block}, but the settings of ${channel.name} have changed again since. Nothing was changed now. Write a new change.`;
+  const { receipt } = sent;
+  const isRepeated = receipt?.duplicate === true && receipt.block <= before.block;
+  if (isRepeated && !sameSettings(before.config, settings)) {
+    const message = `This change took effect in block ${receipt.block}, but the settings of ${channel.name} have changed again since. Nothing was changed now. Write a new change.`;
     throw cairnError('CONFIG_STALE', { channel: channel.name, message });
   }
   const result = changeResult(input, before.config, settings, sent);
-  if (sent.receipt === null) return result;
+  if (receipt === null) return result;
   // Another organization may have written the file, or the orderer may have restarted since.
-  for (const name of organizationOf(clusterDir) === null
-    ? []
-    : addedMembers(before.config, settings)) {
+  const joining = organizationOf(clusterDir) === null ? [] : addedMembers(before.config, settings);
+  for (const name of joining) {
     if (isForeignOrderer(clusterDir, name)) continue;
     await announceTo(name, channel, connection).catch((error: unknown) =>
       session.terminal.note(
@@ -222,7 +215,7 @@ async function apply(
   }
   const joins = describeForeignJoins(clusterDir, before.config, settings);
   if (!input.detach && joins.length === 0) {
-    await waitForMembership(channel, observerOf(session), sent.receipt.block);
+    await waitForMembership(channel, observerOf(session), receipt.block);
   }
   const added = approvals.filter(({ key }) => !change.approvals.some((each) => each.key === key));
   const deletion = `To delete your copies of the blocks, run "cairn channel remove -c ${channel.name}".`;
@@ -264,12 +257,8 @@ export async function diffConfig(input: ChannelInput, session: CommandSession): 
   const { settings } = change;
   return await onChannel(input, settings.channel, session, (channel) =>
     showConfiguration(channel, ({ config, settledBy }) => {
-      const { effects, notes, json } = reviewChange(
-        session.clusterDir,
-        config,
-        settings,
-        validApprovals(change),
-      );
+      const valid = validApprovals(change);
+      const { effects, notes, json } = reviewChange(session.clusterDir, config, settings, valid);
       const isStale = settledBy !== change.settledBy;
       const stale = `${file} is stale: the settings of ${channel.name} have changed since it was written.`;
       return {
@@ -320,11 +309,8 @@ export function signedResult(
   fields: object,
 ): Result {
   const done = `${tick} Signed as ${signers.map(keyOf).join(', ')}: ${file} has ${formatCount(approvals.length, 'signature')}.`;
-  return {
-    json: { file, approvals, ...json, ...fields },
-    text: [...indented(effects), done],
-    notes,
-  };
+  const text = [...indented(effects), done];
+  return { json: { file, approvals, ...json, ...fields }, text, notes };
 }
 
 /** Adds the local signatures to the file, and drops any that predate the last edit. */
@@ -334,10 +320,8 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
   const { settings } = change;
   const signers = requireSigners(input, session);
   const base = await readBaseSettings(change, input, session);
-  const approvals = mergeApprovals(
-    validApprovals(change),
-    signApprovals(signers, change, settings),
-  );
+  const signed = signApprovals(signers, change, settings);
+  const approvals = mergeApprovals(validApprovals(change), signed);
   const review = reviewChange(session.clusterDir, base ?? settings, settings, approvals);
   writeOutput(file, formatChangeFile({ ...change, approvals }));
   const dropped = change.approvals.filter((old) => !approvals.some(({ key }) => key === old.key));
@@ -369,13 +353,10 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
     onChannel(input, name, session, async (channel, connection) => {
       const change = parseChange(path, edited);
       if (typeof input.out === 'string') {
-        const saved = { file: input.out, approvals: allApprovals(change, before, input, session) };
-        writeOutput(saved.file, formatChangeFile({ ...change, approvals: saved.approvals }));
-        return savedFileResult(
-          session,
-          saved.file,
-          reviewChange(session.clusterDir, before.config, change.settings, saved.approvals),
-        );
+        const approvals = allApprovals(change, before, input, session);
+        writeOutput(input.out, formatChangeFile({ ...change, approvals }));
+        const review = reviewChange(session.clusterDir, before.config, change.settings, approvals);
+        return savedFileResult(session, input.out, review);
       }
       try {
         // The user wrote this change, so signing it needs no confirmation.

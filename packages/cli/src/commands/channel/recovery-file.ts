@@ -36,9 +36,8 @@ async function planFromFile(
   connection: Connection,
   session: CommandSession,
 ): Promise<Recovery> {
-  const plan = (
-    await planRecoveries({ channel, orderer, force, all: false }, connection, session)
-  )[0]!;
+  const input = { channel, orderer, force, all: false };
+  const plan = (await planRecoveries(input, connection, session))[0]!;
   const { chosen } = plan;
   if (chosen.channelId !== channelId || chosen.hash !== hash || chosen.blocks !== blocks) {
     const message = `${path} is stale: it does not match the latest block of ${channel} on ${orderer}. Run "cairn recover ${orderer} -c ${channel} --out FILE" again, and collect new signatures.`;
@@ -84,11 +83,6 @@ export const runRecoveryStep = (
     }
     await confirmRecovery([plan], { yes, all: false }, session);
     await recoverChannel(plan, approvals, connection, session, detach);
-    return {
-      json,
-      text: [
-        `${tick} ${chosen.orderer} has recovered ${channel}.`,
-        describeNextStep([plan], connection),
-      ],
-    };
+    const done = `${tick} ${chosen.orderer} has recovered ${channel}.`;
+    return { json, text: [done, describeNextStep([plan], connection)] };
   });

@@ -22,6 +22,7 @@ import { dryRunNotes, savedChangeResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
 import { withAdministration } from '@cairn/command/connection';
 import { tick } from '@cairn/command/present';
+import type { ChannelSettings } from '@cairn/ledger';
 import { removeFile } from '@cairn/platform/files';
 import { formatCount, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
@@ -86,12 +87,8 @@ async function remove(removal: Removal): Promise<Result> {
         (archivedHeight === undefined ? '' : ` ${rest}`);
       await confirm(session, { loss, word: channel, yes });
     }
-    const sent = await sendChange(
-      client.channel(channel),
-      (settings) => ({ ...settings, removed: true }),
-      input,
-      clusterDir,
-    );
+    const change = (settings: ChannelSettings) => ({ ...settings, removed: true as const });
+    const sent = await sendChange(client.channel(channel), change, input, clusterDir);
     const saved = savedChangeResult(session, clusterDir, sent);
     if (saved !== null) return saved;
     if (dryRun) return { ...resultOf(removal, 'would be removed'), notes: dryRunNotes(sent) };
