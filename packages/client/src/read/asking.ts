@@ -70,10 +70,8 @@ export interface AskingPorts {
   readonly timeoutMs?: number | undefined;
 }
 
-type Attempt<T> =
-  | { readonly kind: 'answer'; readonly value: T }
-  | { readonly kind: 'refused'; readonly refusal: Refusal }
-  | { readonly kind: 'unexpected'; readonly refusal: Refusal };
+/** `isUnexpected` is set if the reply did not match the request. */
+type Attempt<T> = { readonly value: T } | { readonly why: Refusal; readonly isUnexpected?: true };
 
 /** Returns the signals that cancel a request: the client's, and the caller's if it has one. */
 export const signalsOf = (
@@ -91,10 +89,10 @@ export async function ask<T>(ports: AskingPorts, question: Question<T>): Promise
     const longestMs = attemptTimeoutMs(question, attempt);
     const result = await attemptOnce(ports, question, remainingMs, longestMs);
     question.signals.forEach(throwIfAborted);
-    if (result.kind === 'answer') return result.value;
-    ports.connection.noteFailure(question.pin, result.refusal.error.code);
-    if (result.kind === 'unexpected' && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
-    const { error } = result.refusal;
+    if ('value' in result) return result.value;
+    ports.connection.noteFailure(question.pin, result.why.error.code);
+    if (result.isUnexpected && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
+    const { error } = result.why;
     const pauseMs = backoffMs(random, attempt, error.retryAfterMs ?? null);
     const isLast = clock.monotonicMs() + pauseMs >= deadlineMs;
     const isFinal = question.isNamed === true && error.code === 'DATA_DAMAGED';
@@ -102,8 +100,8 @@ export async function ask<T>(ports: AskingPorts, question: Question<T>): Promise
     const isWanted = error.code !== question.finalCode;
     const isRetried = isBehind || (error.retryable && !isFinal && isWanted);
     if (!isRetried || isLast) {
-      if (error.code === 'CHANNEL_MISMATCH') question.pin.giveUpFor(result.refusal.channelId);
-      throw new CairnError(result.refusal);
+      if (error.code === 'CHANNEL_MISMATCH') question.pin.giveUpFor(result.why.channelId);
+      throw new CairnError(result.why);
     }
     await untilDoneOrAborted(question.signals, (done) => clock.after(pauseMs, done));
     question.signals.forEach(throwIfAborted);
@@ -124,17 +122,27 @@ async function attemptOnce<T>(
   longestMs: number,
 ): Promise<Attempt<T>> {
   if (!ports.connection.connected) await waitForConnection(ports, remainingMs(), question.signals);
-  if (!ports.connection.connected) return refused(notConnected(ports.connection));
-  const outcome = await requestOnce(ports.bus, question, Math.min(longestMs, remainingMs()));
+  if (!ports.connection.connected) return { why: notConnected(ports.connection) };
+  const { bus } = ports;
+  const { subject, payload, headers = {}, signals } = question;
+  const options = { timeoutMs: Math.min(longestMs, remainingMs()), headers };
+  let outcome = { kind: 'disconnected' } as RequestOutcome;
+  await untilDoneOrAborted(signals, (done) => {
+    flushSoon(bus);
+    return bus.request(subject, payload, options, (received) => {
+      outcome = received;
+      done();
+    });
+  });
   switch (outcome.kind) {
     case 'reply':
       return classifyReply(question, outcome.message);
     case 'noResponders':
-      return refused(await explainNoResponders(ports, question, remainingMs()));
+      return { why: await explainNoResponders(ports, question, remainingMs()) };
     case 'timeout':
-      return refused(noAnswer(question.subject));
+      return { why: noAnswer(subject) };
     case 'disconnected':
-      return refused(notConnected(ports.connection));
+      return { why: notConnected(ports.connection) };
   }
 }
 
@@ -158,24 +166,6 @@ async function explainNoResponders(
     }),
   );
   return why;
-}
-
-async function requestOnce(
-  bus: Bus,
-  question: Question<unknown>,
-  timeoutMs: number,
-): Promise<RequestOutcome> {
-  const { subject, payload, headers = {}, signals } = question;
-  let outcome: RequestOutcome = { kind: 'disconnected' };
-  await untilDoneOrAborted(signals, (done) => {
-    const request = bus.request(subject, payload, { timeoutMs, headers }, (received) => {
-      outcome = received;
-      done();
-    });
-    flushSoon(bus);
-    return request;
-  });
-  return outcome;
 }
 
 export function waitForConnection(
@@ -217,14 +207,14 @@ function classifyReply<T>({ pin, id, read }: Question<T>, message: BusMessage): 
   if (found !== null) {
     const { channel, channelId } = pin;
     const asked = { channel, channelId, ...(id !== undefined && { id }) };
-    if (isAbout(found, asked) && found.error.code !== 'BAD_REPLY') return refused(found);
-    return { kind: 'unexpected', refusal: explainUnexpectedReply(pin, found) };
+    if (isAbout(found, asked) && found.error.code !== 'BAD_REPLY') return { why: found };
+    return { why: explainUnexpectedReply(pin, found), isUnexpected: true };
   }
   try {
-    return { kind: 'answer', value: read(message) };
+    return { value: read(message) };
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    return { kind: 'unexpected', refusal: error.refusal };
+    return { why: error.refusal, isUnexpected: true };
   }
 }
 
@@ -235,10 +225,6 @@ function explainUnexpectedReply(pin: ChannelPin, found: Refusal): Refusal {
   return isOtherLedger && channel === pin.channel
     ? pin.mismatch(channelId).refusal
     : refusal('BAD_REPLY', { channel: pin.channel });
-}
-
-function refused(why: Refusal): { readonly kind: 'refused'; readonly refusal: Refusal } {
-  return { kind: 'refused', refusal: why };
 }
 
 export const notConnected = ({ whyNot }: Connection): Refusal =>

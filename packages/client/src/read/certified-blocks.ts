@@ -309,23 +309,16 @@ export class CertifiedBlocks {
       // If the proof is valid without the expected content, the voters certified a transaction with
       // different content.
       const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
-      if (isOther)
-        throw falseReceiptError(
-          channel,
-          place,
-          `different content at that position: ${verdict.message}`,
-        );
+      const found = `different content at that position: ${verdict.message}`;
+      if (isOther) throw falseReceiptError(channel, place, found);
       const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
     const { blockHash, timestampMs } = verdict;
     const isThere = verdict.id === id && verdict.index === place.index;
     if (!isThere || (place.blockHash ?? blockHash) !== blockHash) {
-      throw falseReceiptError(
-        channel,
-        place,
-        `${verdict.id} at that position, in block ${blockHash}`,
-      );
+      const found = `${verdict.id} at that position, in block ${blockHash}`;
+      throw falseReceiptError(channel, place, found);
     }
     if ((place.timestampMs ?? timestampMs) === timestampMs) return text;
     throw falseReceiptError(channel, place, `a different timestamp for this block: ${timestampMs}`);

@@ -26,6 +26,7 @@ import {
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { type AskingPorts, notConnected } from './asking.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from './block-batch.ts';
+import { isDenied, probe } from './discovery.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
 const SILENCE_MS = 4_000;
@@ -150,12 +151,10 @@ export class Delivery {
   /** Fails the stream if the login has lost access. A denied stream request looks like silence. */
   probeAccess(): void {
     const { ports, subjects, pin } = this.#source;
-    const options = { timeoutMs: PROBE_INTERVAL_MS };
-    ports.bus.request(subjects.info(pin.channel), NOTHING, options, (outcome) => {
+    probe(ports.bus, subjects.info(pin.channel), PROBE_INTERVAL_MS, (outcome) => {
       const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : null;
       if (why?.error.code === 'NOT_ALLOWED') this.close(why);
     });
-    ports.bus.flush();
   }
 
   /** Ends the stream after the messages that have already arrived. */
@@ -271,17 +270,10 @@ export class Delivery {
     const { ports, subjects, pin } = this.#source;
     const subject = subjects.infoFrom(pin.channel, this.#sender);
     this.#probe?.cancel();
-    this.#probe = ports.bus.request(
-      subject,
-      NOTHING,
-      { timeoutMs: PROBE_INTERVAL_MS },
-      (outcome) => {
-        if (outcome.kind === 'noResponders') this.close(noAnswer(SENDER_ENDED));
-        if (outcome.kind !== 'reply') return;
-        this.#mayProbe = refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
-      },
-    );
-    ports.bus.flush();
+    this.#probe = probe(ports.bus, subject, PROBE_INTERVAL_MS, (outcome) => {
+      if (outcome.kind === 'noResponders') this.close(noAnswer(SENDER_ENDED));
+      if (outcome.kind === 'reply') this.#mayProbe = !isDenied(outcome);
+    });
   }
 }
 

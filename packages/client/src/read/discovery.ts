@@ -1,7 +1,7 @@
 /** Finds the running orderers and their channels through NATS service discovery (ADR-32). */
 import { isName } from '@cairn/ledger';
-import type { Clock } from '@cairn/platform/clock';
-import { type Bus, jsonIn, type RequestOutcome, refusalIn } from '@cairn/transport';
+import type { Cancellable, Clock } from '@cairn/platform/clock';
+import { type Bus, jsonIn, type RequestOutcome, refusalIn, serviceName } from '@cairn/transport';
 
 export interface DiscoveryPorts {
   readonly bus: Bus;
@@ -20,8 +20,21 @@ export type DiscoveredService = Partial<ChannelService> & Pick<ChannelService, '
 const QUIET_MS = 100;
 const DISCOVERY_MS_MAX = 500;
 const DENIAL_WAIT_MS = 2_000;
-const PING = '$SRV.PING.cairn';
+/** Every orderer replies on this subject, regardless of its channels. */
+export const PING = `$SRV.PING.${serviceName}`;
 const NOTHING = new Uint8Array(0);
+
+/** Sends an empty request immediately. */
+export function probe(
+  bus: Bus,
+  subject: string,
+  timeoutMs: number,
+  done: (outcome: RequestOutcome) => void,
+): Cancellable {
+  const request = bus.request(subject, NOTHING, { timeoutMs }, done);
+  bus.flush();
+  return request;
+}
 
 /** Returns every service that replies to `$SRV.PING`. */
 export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly DiscoveredService[]> {
@@ -51,13 +64,8 @@ export const isDenied = (outcome: RequestOutcome): boolean =>
   outcome.kind === 'reply' && refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED';
 
 /** Returns true if NATS denies discovery to this login. `discover` then finds nothing. */
-export function isDiscoveryDenied({ bus }: DiscoveryPorts): Promise<boolean> {
-  return new Promise((resolve) => {
-    const options = { timeoutMs: DENIAL_WAIT_MS };
-    bus.request(PING, NOTHING, options, (outcome) => resolve(isDenied(outcome)));
-    bus.flush();
-  });
-}
+export const isDiscoveryDenied = ({ bus }: DiscoveryPorts): Promise<boolean> =>
+  new Promise<RequestOutcome>((done) => probe(bus, PING, DENIAL_WAIT_MS, done)).then(isDenied);
 
 export const isOfChannel = (found: DiscoveredService): found is ChannelService =>
   found.channel !== undefined;

@@ -288,10 +288,8 @@ export class LightClient {
    * from the genesis block.
    */
   async #stateAt(checkpoint: SignedCheckpoint): Promise<Root> {
-    return {
-      trust: (await readConfigHistory(this.#tree, this.#genesis, checkpoint)).trust,
-      checkpoint,
-    };
+    const { trust } = await readConfigHistory(this.#tree, this.#genesis, checkpoint);
+    return { trust, checkpoint };
   }
 
   /**
@@ -341,14 +339,8 @@ export class LightClient {
     if (checkpoint !== null && isSignedState(crypto, trust, checkpoint) !== true) {
       throw unsignedStateConflict(trust, checkpoint);
     }
-    const otherRoot = asHash(other.root);
-    throw new TwoHistoriesError(crypto, {
-      cosigners,
-      first,
-      second,
-      otherRoot,
-      consistency: other.proof,
-    });
+    const evidence = { otherRoot: asHash(other.root), consistency: other.proof };
+    throw new TwoHistoriesError(crypto, { cosigners, first, second, ...evidence });
   }
 
   /**
@@ -359,11 +351,8 @@ export class LightClient {
     const index = checkpoint.size - 1;
     const last = await this.#tree.proof(index);
     const { header, hash } = blockIn(crypto, last);
-    const {
-      inclusion: proof,
-      checkpoint: { size: treeSize },
-    } = last;
-    const root = rootEndingWith(crypto, { leaf: blockLeaf(crypto, hash), index, treeSize, proof });
+    const claim = { index, treeSize: last.checkpoint.size, proof: last.inclusion };
+    const root = rootEndingWith(crypto, { ...claim, leaf: blockLeaf(crypto, hash) });
     if (header.number !== index || !equalBytes(root, checkpoint.root)) throw notCovered(index);
     const { configNumber } = header;
     if (configNumber === trust.number) return trust;

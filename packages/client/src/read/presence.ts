@@ -8,13 +8,10 @@
  * no orderer is running at all, because applications may start before the orderers.
  */
 import type { Cancellable } from '@cairn/platform/clock';
-import { type Refusal, refusal, type Subjects, serviceName } from '@cairn/transport';
+import { type Refusal, refusal, type Subjects } from '@cairn/transport';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import { type DiscoveryPorts, discover, isDenied } from './discovery.ts';
-
-/** Every orderer replies on this subject, regardless of its channels. */
-const ANY_ORDERER = `$SRV.PING.${serviceName}`;
+import { type DiscoveryPorts, discover, isDenied, PING, probe } from './discovery.ts';
 
 /**
  * Receives the error to report. `isSure` is false if the check was inconclusive, so that the
@@ -26,7 +23,7 @@ export class Presence {
   readonly #ports: DiscoveryPorts;
   readonly #subject: string;
   readonly #pin: ChannelPin;
-  #asking: Answered[] = [];
+  readonly #asking: Answered[] = [];
 
   constructor(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
     this.#ports = ports;
@@ -42,19 +39,15 @@ export class Presence {
     this.#asking.push(done);
     if (this.#asking.length > 1) return;
     const { channel } = this.#pin;
-    const options = { timeoutMs: ATTEMPT_TIMEOUT_MS };
-    this.#ports.bus.request(this.#subject, new Uint8Array(0), options, ({ kind }) => {
+    probe(this.#ports.bus, this.#subject, ATTEMPT_TIMEOUT_MS, ({ kind }) => {
       const isGone = kind === 'noResponders';
       if (!isGone || this.#pin.served) return this.#answer(noLeader(channel, isGone), true);
       explainAbsence(this.#ports, channel, (answer, isSure) => this.#answer(answer, isSure));
     });
-    this.#ports.bus.flush();
   }
 
   #answer(answer: Refusal, isSure: boolean): void {
-    const asking = this.#asking;
-    this.#asking = [];
-    for (const done of asking) done(answer, isSure);
+    for (const done of this.#asking.splice(0)) done(answer, isSure);
   }
 }
 
@@ -76,10 +69,9 @@ export function explainAbsence(
   channel: string,
   done: Answered,
 ): Cancellable {
-  const options = { timeoutMs: ATTEMPT_TIMEOUT_MS };
   const starting = () => done(noAnswer(channel), false);
   const missing = (isSure: boolean) => done(noSuchChannel(channel), isSure);
-  const request = bus.request(ANY_ORDERER, new Uint8Array(0), options, (outcome) => {
+  return probe(bus, PING, ATTEMPT_TIMEOUT_MS, (outcome) => {
     if (outcome.kind === 'noResponders' || isDenied(outcome)) return starting();
     if (outcome.kind !== 'reply') return missing(false);
     discover({ bus, clock }).then(
@@ -88,8 +80,6 @@ export function explainAbsence(
       () => missing(false),
     );
   });
-  bus.flush();
-  return request;
 }
 
 /**

@@ -56,6 +56,7 @@ import { splitBatch } from './block-batch.ts';
 import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
 import { ChannelVerifier, type Verification, type VerifiedExcerpt } from './channel-verifier.ts';
 import { countDown, waitWithin } from './deadline.ts';
+import { hasCode } from './fork-error.ts';
 import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
 import type { LiveStream } from './live-stream.ts';
 import { notServed } from './presence.ts';
@@ -235,10 +236,8 @@ export class ChannelReader {
     const { channel, subjects, pin } = this.#options;
     checkOptions('transaction', options, readChecks);
     if (typeof id !== 'string') {
-      throw cairnError('BAD_ID', {
-        channel,
-        message: `An id must be a string, not ${kindOf(id)}.`,
-      });
+      const message = `An id must be a string, not ${kindOf(id)}.`;
+      throw cairnError('BAD_ID', { channel, message });
     }
     const source = { subject: subjects.transaction(channel), unserved: () => notServed(pin) };
     const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id));
@@ -267,9 +266,8 @@ export class ChannelReader {
       try {
         return read(message);
       } catch (error) {
-        const isBehind = error instanceof CairnError && error.code === 'NO_ANSWER';
         // If `followRecovery` finds a fork, the next call that verifies a block reports the fork.
-        if (isBehind && ++behind === BEHIND_MAX) {
+        if (hasCode(error, 'NO_ANSWER') && ++behind === BEHIND_MAX) {
           this.certified.followRecovery().catch(() => {});
         }
         throw error;
@@ -285,8 +283,7 @@ export class ChannelReader {
     if (block !== undefined && index !== undefined) {
       const remaining = { ...limits, state: options.state };
       return this.certified.prove({ id, block, index }, undefined, remaining).catch((error) => {
-        const { code } = error as CairnError;
-        if (code !== 'NOT_CERTIFIED' && code !== 'NO_ANSWER') throw error;
+        if (!hasCode(error, 'NOT_CERTIFIED', 'NO_ANSWER')) throw error;
         const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. Check \`cairn status\` and retry.`;
         throw cairnError('NOT_CERTIFIED', { channel, id, message }, error);
       });
@@ -323,15 +320,9 @@ export class ChannelReader {
       if (request.startsWith('update')) noteUpdate(payload, this.#options.pin);
       return asBuffer(payload);
     };
-    const question = {
-      payload: utf8(request),
-      headers,
-      attemptTimeoutMs,
-      read,
-      finalCode,
-      isKnown,
-      isPrompt: isKnown === true || waitMs === 0,
-    };
+    const isPrompt = isKnown === true || waitMs === 0;
+    const retries = { attemptTimeoutMs, finalCode, isKnown, isPrompt };
+    const question = { payload: utf8(request), headers, read, ...retries };
     return this.#ask(this.#source('fetch'), question, options);
   }
 

@@ -12,21 +12,15 @@
  */
 import { isName } from '@cairn/ledger';
 import type { Cancellable, Clock, Random } from '@cairn/platform/clock';
-import {
-  type Bus,
-  type InfoReply,
-  type RequestOutcome,
-  refusalIn,
-  type ServerPool,
-  type Subjects,
-} from '@cairn/transport';
+import type { Bus, InfoReply, RequestOutcome, ServerPool, Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
+import { isDenied, probe } from './discovery.ts';
 import { infoIn } from './replies.ts';
 
 /** Longer than an election. */
 const FIRST_DELAY_MS = 2_000;
 const DELAY_MS_MAX = 30_000;
-const ANSWER_TIMEOUT_MS = 1_000;
+const REPLY_MS = 1_000;
 /** Only the channels with the latest failures are considered. */
 const CHANNELS_MAX = 32;
 /** A load balancer may send the connection back to the server that it has just left. */
@@ -98,10 +92,10 @@ export class ServerSearch {
     const failing = all.filter(({ pin }) => this.#failing.has(pin.channel));
     if (!server || !(await this.#survey(bus, failing)).isIncomplete) return false;
     const probes = pool.addresses.map((address) =>
-      pool.probe(address, async (probe) => {
-        const isSameServer = probe.server?.name === server.name;
+      pool.probe(address, async (other) => {
+        const isSameServer = other.server?.name === server.name;
         const rank = random.below(2 ** 30);
-        return { address, isSameServer, rank, ...(await this.#survey(probe, all)) };
+        return { address, isSameServer, rank, ...(await this.#survey(other, all)) };
       }),
     );
     const found = (await Promise.all(probes)).filter((each) => each !== null);
@@ -157,11 +151,9 @@ async function askInfo(
   subject: string,
   pin: ChannelPin,
 ): Promise<InfoReply | 'denied' | null> {
-  const outcome = await new Promise<RequestOutcome>((resolve) => {
-    bus.request(subject, new Uint8Array(0), { timeoutMs: ANSWER_TIMEOUT_MS }, resolve);
-  });
+  const outcome = await new Promise<RequestOutcome>((done) => probe(bus, subject, REPLY_MS, done));
+  if (isDenied(outcome)) return 'denied';
   if (outcome.kind !== 'reply') return null;
-  if (refusalIn(outcome.message)?.error.code === 'NOT_ALLOWED') return 'denied';
   try {
     const info = infoIn(outcome.message, pin);
     // The names become subjects.

@@ -44,7 +44,7 @@ import {
   walkConfigs,
   walkHandovers,
 } from '@cairn/ledger';
-import { CairnError } from '@cairn/transport/errors';
+import { hasCode } from './fork-error.ts';
 
 /**
  * Sends a request to any orderer, gateway or cache: `update <size>`, `proof <block>`, `handover
@@ -212,7 +212,7 @@ export function blockIn(crypto: Crypto, proof: ParsedProof): WalkedBlock {
  * Converts `BLOCK_NOT_FOUND` to null. Orderers return this error where an HTTP source returns null.
  */
 export function nullIfMissing(error: unknown): null {
-  if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
+  if (hasCode(error, 'BLOCK_NOT_FOUND')) return null;
   throw error;
 }
 
@@ -268,9 +268,5 @@ export async function readConfigHistory(
   return { trust: orThrow(trustAfter(crypto, { ...genesis, origin }, blocks.at(-1)!)), blocks };
 }
 
-/**
- * Returns true if this config block is a recovery, which restarted the channel with a single
- * orderer.
- */
 const invalidHistory = (why: string): LedgerError =>
   new LedgerError('BAD_CHECKPOINT', `the checkpoint does not follow from block 0: ${why}`);

@@ -44,7 +44,8 @@ export function isInRange(
   number: number,
   hash: Uint8Array,
 ): boolean {
-  return number >= first && equalBytes(hashAt(leaves, number - first), blockLeaves(crypto, [hash]));
+  const isCovered = number >= first && number < first + leaves.length / HASH_BYTES;
+  return isCovered && equalBytes(hashAt(leaves, number - first), blockLeaves(crypto, [hash]));
 }
 
 export class VerifiedTiles {

@@ -202,9 +202,7 @@ function requireInput(holds: boolean, rule: string): void {
 
 function verified<T>(what: string, check: () => T | LedgerError): T {
   try {
-    const result = check();
-    if (!(result instanceof LedgerError)) return result;
-    throw result;
+    return orThrow(check());
   } catch (error) {
     throw unverified(what, error);
   }
