@@ -137,29 +137,21 @@ async function recentEvents(context: RouteContext, request: RouteRequest): Promi
 async function recentBlocks(
   channel: ChannelClient,
   seen: number | null,
-  request: RouteRequest,
+  { signal }: RouteRequest,
 ): Promise<readonly string[]> {
   const late = AbortSignal.timeout(RECENT_TIMEOUT_MS);
-  // In Node.js 20, passing the connection's signal to `AbortSignal.any` would leak on every call.
-  const gone = new AbortController();
-  const abort = () => gone.abort();
-  request.signal.addEventListener('abort', abort);
-  const signal = AbortSignal.any([gone.signal, late]);
   const blocks: string[] = [];
   try {
-    request.signal.throwIfAborted();
     const { height } = await channel.info({ timeoutMs: RECENT_TIMEOUT_MS, signal });
     const first = Math.max((seen ?? height - 1) + 1, height - RECENT_BLOCKS_MAX);
     if (first >= height) return blocks;
-    for await (const block of channel.followHeaders({ from: first, signal })) {
+    for await (const block of channel.followHeaders({ from: first, until: late, signal })) {
       blocks.push(blockEvent(block));
       if (block.number >= height - 1) break;
     }
   } catch (error) {
     const isSilent = error instanceof CairnError && error.code === 'NO_ANSWER';
     if (!isSilent && !late.aborted) throw error;
-  } finally {
-    request.signal.removeEventListener('abort', abort);
   }
   return blocks;
 }

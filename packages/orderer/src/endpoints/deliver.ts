@@ -231,9 +231,7 @@ interface StreamContext extends EndpointContext {
 }
 
 class DeliverStream {
-  readonly #user: string;
-  readonly #reply: string;
-  readonly #blocksMax: number;
+  readonly #reader: StreamReader;
   readonly #range: DeliverRange;
   readonly #context: StreamContext;
   readonly #inbox: string;
@@ -251,15 +249,9 @@ class DeliverStream {
   /** True while the next block is being fetched from an archive or another member. */
   #isFetching = false;
 
-  constructor(
-    { user, reply, blocksMax }: StreamReader,
-    range: DeliverRange,
-    context: StreamContext,
-  ) {
+  constructor(reader: StreamReader, range: DeliverRange, context: StreamContext) {
     const { bus, channel, clock } = context;
-    this.#user = user;
-    this.#reply = reply;
-    this.#blocksMax = blocksMax;
+    this.#reader = reader;
     this.#range = range;
     this.#context = context;
     this.#next = range.start;
@@ -280,7 +272,7 @@ class DeliverStream {
   send(): void {
     if (this.#isDue || !this.#hasNext) return;
     this.#isDue = true;
-    this.#context.slices.resume(this.#user, () => {
+    this.#context.slices.resume(this.#reader.user, () => {
       this.#isDue = false;
       if (this.#context.guard(() => this.#sendNext())) this.send();
     });
@@ -303,7 +295,7 @@ class DeliverStream {
 
   #mayContinue(): boolean {
     if (this.#sent.length === 0) return true;
-    const ofUser = this.#context.unacknowledged.heldBy(this.#user);
+    const ofUser = this.#context.unacknowledged.heldBy(this.#reader.user);
     return (
       this.#sent.length < UNACKNOWLEDGED_MESSAGES_MAX &&
       this.#sentBytes < UNACKNOWLEDGED_BYTES_MAX &&
@@ -315,12 +307,11 @@ class DeliverStream {
     const { content, stop } = this.#range;
     const first = this.#payloadOrEnd(number);
     if (first === null) return;
-    const blocksMax = Math.min(this.#blocksMax, (stop ?? Number.POSITIVE_INFINITY) - number + 1);
+    const blocksMax = Math.min(this.#reader.blocksMax, (stop ?? Infinity) - number + 1);
     const { payload, count } = fillBatch(this.#context, number, first, blocksMax);
     this.#next = number + count;
     if (payload.length + HEADER_BYTES_MAX > this.#context.bus.payloadBytesMax) {
-      this.end('REPLY_TOO_LARGE');
-      return;
+      return this.end('REPLY_TOO_LARGE');
     }
     const type = content === 'bytes' ? contentTypes.bytes : contentTypes.json;
     this.#publish(payload, {
@@ -339,7 +330,7 @@ class DeliverStream {
       return this.#context.payloadOf(number);
     } catch (error) {
       this.#isFetching = true;
-      const reader = { user: this.#user, isShared: true };
+      const reader = { user: this.#reader.user, isShared: true };
       fetchMissing(this.#context, error, reader, PRUNED_BLOCK_WAIT_MS, (failure) => {
         this.#isFetching = false;
         if (failure === null) this.send();
@@ -352,11 +343,11 @@ class DeliverStream {
   #publish(payload: Uint8Array, headers: HeaderRecord): void {
     const { bus, clock } = this.#context;
     this.#sequence += 1;
-    this.#context.unacknowledged.take(this.#user);
+    this.#context.unacknowledged.take(this.#reader.user);
     this.#sent.push({ sequence: this.#sequence, bytes: payload.length });
     this.#sentBytes += payload.length;
     this.#lastSentAtMs = clock.monotonicMs();
-    bus.publish(this.#reply, payload, {
+    bus.publish(this.#reader.reply, payload, {
       reply: `${this.#inbox}.${this.#sequence}`,
       headers: { ...headers, [headerNames.sequence]: String(this.#sequence) },
     });
@@ -364,15 +355,12 @@ class DeliverStream {
 
   #acknowledge(message: BusMessage): void {
     const { subject, payload } = message;
-    if (payload.length === 0 && message.header(headerNames.status) === '503') {
-      this.#close();
-      return;
-    }
+    if (payload.length === 0 && message.header(headerNames.status) === '503') return this.#close();
     const sequence = Number(subject.slice(subject.lastIndexOf('.') + 1));
     this.#lastAckAtMs = this.#context.clock.monotonicMs();
     while (this.#sent.length > 0 && this.#sent[0]!.sequence <= sequence) {
       this.#sentBytes -= this.#sent.shift()!.bytes;
-      this.#context.unacknowledged.giveBack(this.#user);
+      this.#context.unacknowledged.giveBack(this.#reader.user);
     }
     this.send();
   }
@@ -389,10 +377,7 @@ class DeliverStream {
   #beat(): void {
     if (this.endIfLeaderless()) return;
     const nowMs = this.#context.clock.monotonicMs();
-    if (nowMs - this.#lastAckAtMs >= GIVE_UP_MS) {
-      this.#close();
-      return;
-    }
+    if (nowMs - this.#lastAckAtMs >= GIVE_UP_MS) return this.#close();
     if (nowMs - this.#lastSentAtMs >= HEARTBEAT_MS / 2 && this.#mayContinue()) {
       this.#publish(NO_BYTES, { [headerNames.status]: '100' });
     }
@@ -410,7 +395,7 @@ class DeliverStream {
   }
 
   #endWith(status: number, headers: HeaderRecord = {}): void {
-    this.#context.bus.publish(this.#reply, NO_BYTES, {
+    this.#context.bus.publish(this.#reader.reply, NO_BYTES, {
       headers: {
         [headerNames.status]: String(status),
         ...headers,
@@ -423,7 +408,7 @@ class DeliverStream {
   #close(): void {
     if (!this.#open) return;
     this.#open = false;
-    this.#context.unacknowledged.giveBack(this.#user, this.#sent.length);
+    this.#context.unacknowledged.giveBack(this.#reader.user, this.#sent.length);
     this.#sent = [];
     this.#timer.cancel();
     this.#acknowledgements.close();
