@@ -202,6 +202,10 @@ To process every transaction exactly once, follow these rules, as [follow.py](..
 4. Stop after an error that is not \`retryable\`, whether it is the response or an \`ended\` event. \`CHANNEL_MISMATCH\` means that the
    channel was re-created, or that \`cairn recover\` discarded blocks that you have processed.
 
+All event streams of a gateway share a budget of 4,000 socket writes per second, and each write carries the events that are
+ready. With 200 busy streams, an event therefore waits for up to 50 ms, and with 2,000 for up to 500 ms. Add gateways to shorten
+the wait. A consumer that stops reading delays no other consumer, and holds less than 16 MiB of the gateway's memory.
+
 ## Protect a body in transit
 
 Send \`Content-Digest: sha-256=:BASE64:\` (RFC 9530) as a header or a trailer to have the body checked before it is
