@@ -50,6 +50,7 @@ function network() {
     };
     return {
       request,
+      flush() {},
       get server() {
         return { name: server(), address: server() };
       },
