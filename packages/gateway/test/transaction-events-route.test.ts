@@ -84,7 +84,7 @@ test('a new stream starts with the position of the newest block, and verifies au
   expect(second!.transactions).toMatchObject([{ authorVerified: true }]);
 });
 
-test.each([
+const rejections = [
   ['keyPrefix=account-*', 400, 'MALFORMED_REQUEST'],
   ['prefix=account-', 400, 'MALFORMED_REQUEST'],
   ['from=yesterday', 400, 'BAD_NUMBER'],
@@ -92,9 +92,13 @@ test.each([
   ['lastEventId=1', 400, 'BAD_HEADER'],
   [`lastEventId=1:${'0'.repeat(64)}`, 409, 'CHANNEL_MISMATCH'],
   [`lastEventId=99:${'0'.repeat(64)}`, 409, 'CHANNEL_MISMATCH'],
-])('%s is rejected, and uses up no stream', async (query, status, code) => {
+] as const;
+
+test('an invalid filter or start is rejected, and uses up no stream', async () => {
   const { open } = await serve({ streamsMax: 2 });
-  expect(await (await open(query)).json()).toMatchObject({ status, error: { code } });
+  for (const [query, status, code] of rejections) {
+    expect(await (await open(query)).json(), query).toMatchObject({ status, error: { code } });
+  }
   expect(await read(await open(''), 1)).toHaveLength(1);
 });
 
@@ -154,4 +158,14 @@ test('the last event reports that the channel was removed', async () => {
       ? publish(options!.reply!, new Uint8Array(0), removed)
       : publish(subject, payload, options);
   expect(await (await open('')).text()).toMatch(/event: ended\ndata: .*CHANNEL_REMOVED.*\n\n$/);
+});
+
+test('streams that are up to date share one stream from the orderer', async () => {
+  const { bus, open } = await serve();
+  const publish = vi.spyOn(bus, 'publish');
+  const responses: Response[] = [];
+  for (const prefix of ['s', 'se', 'seat']) responses.push(await open(`keyPrefix=${prefix}`));
+  await ledger.channel.key('seat').append('{"eventId":"a"}', { after: 0 });
+  for (const response of responses) expect(idsOf(await read(response, 2))[1]).toEqual(['seat@1']);
+  expect(publish.mock.calls.filter(([subject]) => subject.includes('.deliver'))).toHaveLength(1);
 });
