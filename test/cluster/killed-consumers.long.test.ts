@@ -102,6 +102,9 @@ async function killRepeatedly(
       }
       await prints('account-', consumer.output().length);
     }
+    const before = states.at(-1)?.position ?? 0;
+    const hasAdvanced = async () => (await readSaved()).position > before;
+    await until('the consumer saves a new position', hasAdvanced, PATIENCE_MS);
     await sleep(Math.random() * 30);
     await consumer.kill();
     states.push(await readSaved());
@@ -120,7 +123,6 @@ async function killRepeatedly(
   states.push(await readSaved());
   for (const { position, entries } of states) expect(entries).toEqual(entriesUpTo(position));
   expect(states.at(-1)!.entries).toHaveLength(committed.length);
-  expect(new Set(states.map(({ position }) => position)).size).toBeGreaterThan(KILLS / 2);
 }
 
 test('a library consumer that is killed 20 times gets every match once, in whole batches', async () => {
