@@ -210,3 +210,8 @@ export const hostsOption = setting(
   list.pipe(hostNamesSchema).optional(),
   'Comma-separated host names to accept in addition to localhost',
 );
+
+export const operationsHostOption = setting(
+  z.string().min(1).default('127.0.0.1'),
+  'Address to listen on for --operations-port',
+);

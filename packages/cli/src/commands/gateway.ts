@@ -10,6 +10,7 @@ import { withConnection } from '@cairn/command/connection';
 import {
   connectionOptions,
   hostsOption,
+  operationsHostOption,
   option,
   setting,
   text,
@@ -55,11 +56,7 @@ const schema = z.object({
     variable('ACCESS_LOG_FILE'),
   ),
   accessLogReads: toggle('Also log reads to --access-log', variable('ACCESS_LOG_READS')),
-  operationsHost: option(
-    z.string().min(1).default('127.0.0.1'),
-    'Address to listen on for --operations-port',
-    { variables: ['CAIRN_OPERATIONS_HOST'] },
-  ),
+  operationsHost: operationsHostOption,
   // Released deployments may set CAIRN_OPERATIONS_PORT for an orderer in the same environment.
   operationsPort: option(
     wholeNumber(0, 65_535).optional(),

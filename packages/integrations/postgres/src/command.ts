@@ -14,6 +14,7 @@ import {
   channelOption,
   connectionOptions,
   hostsOption,
+  operationsHostOption,
   option,
   stateOption,
   text,
@@ -35,11 +36,7 @@ const schema = z.object({
   schema: schemaOption,
   author: text('Sign as this author: a signing seed file, or a user in --dir'),
   state: stateOption,
-  operationsHost: option(
-    z.string().min(1).default('127.0.0.1'),
-    'Address to listen on for --operations-port',
-    { variables: ['CAIRN_OPERATIONS_HOST'] },
-  ),
+  operationsHost: operationsHostOption,
   operationsPort: option(
     wholeNumber(0, 65_535).optional(),
     'Port for /metrics, /readyz and /livez; 0 picks a free port; default: disabled',
