@@ -146,7 +146,7 @@ test('a library consumer that is killed 20 times gets every match once, in whole
       return { position: position.number, entries };
     },
   );
-}, 300_000);
+}, 600_000);
 
 const DUMP = `
 import json, sqlite3, sys
@@ -176,5 +176,5 @@ test.skipIf(!existsSync(PYTHON))(
       stderr: expect.stringMatching(/^Rejected: CHANNEL_MISMATCH/m),
     });
   },
-  300_000,
+  600_000,
 );

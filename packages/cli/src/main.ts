@@ -96,7 +96,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
     if (typeof dir === 'string' && dir !== variableIn(terminal.environment, 'CAIRN_DIR')) {
       terminal = { ...terminal, directory: dir };
     }
-    for (const warning of describeUnknownVariables(terminal.environment)) {
+    for (const warning of describeUnknownVariables(terminal.environment, commands)) {
       terminal.note(warningLine(warning));
     }
     const isLongRunning = command.handlesInterrupt;

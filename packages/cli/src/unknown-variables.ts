@@ -3,14 +3,17 @@
  * tokens or an access log. Other unknown variables are ignored, because scripts define their own.
  */
 import { nearestOf } from '@cairn/client';
+import type { Command } from '@cairn/command';
 import { ordererSettings } from '@cairn/daemon/config';
-import { commands } from './commands/index.ts';
 
 const PROTECTIVE = /^CAIRN_(HTTP|.*(TLS|SSL|CERT))/;
 /** Kubernetes defines such variables for every Service, such as `cairn-https`. */
 const SERVICE_LINK = /_(SERVICE|PORT)(_|$)/;
 
-export function describeUnknownVariables(environment: object): string[] {
+export function describeUnknownVariables(
+  environment: object,
+  commands: readonly Command[],
+): string[] {
   const names = Object.keys(environment).filter(
     (name) => PROTECTIVE.test(name) && !SERVICE_LINK.test(name),
   );
