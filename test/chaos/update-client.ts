@@ -19,7 +19,7 @@ const [directory = '', name = '', endMs = '', ...accounts] = process.argv.slice(
 process.env.CAIRN_DIR = directory;
 const client = await connect();
 const channel = client.channel('mychannel');
-let calls = 0;
+let [calls, sharedPayments] = [0, 0];
 
 function report(observation: Observation): void {
   process.stdout.write(`${JSON.stringify(observation)}\n`);
@@ -84,10 +84,10 @@ const isRunning = () => Date.now() < Number(endMs);
 
 async function payRepeatedly(): Promise<void> {
   while (isRunning()) {
-    // One payment in five comes from an earlier round, so it may have been decided long ago.
-    const roundsLeft = Math.ceil((Number(endMs) - Date.now()) / ROUND_MS);
-    const round = roundsLeft + (randomInt(5) === 0 ? randomInt(100) : 0);
-    const id = `payment-${round}-${randomInt(PAYMENTS_PER_ROUND)}`;
+    // Every process makes each shared payment twice, so ids are repeated even on a slow machine.
+    const round = Math.ceil((Number(endMs) - Date.now()) / ROUND_MS);
+    const ofRound = `payment-${round}-${randomInt(PAYMENTS_PER_ROUND)}`;
+    const id = randomInt(3) === 0 ? `shared-${Math.floor(sharedPayments++ / 2)}` : ofRound;
     for (let isDecided = false; !isDecided && isRunning(); ) isDecided = await attempt(id);
     await sleep(ROUND_MS - (Date.now() % ROUND_MS));
   }
