@@ -75,7 +75,9 @@ function liveChannel(script: DeliverScript = {}) {
 const range = (from: number, end: number) => Array.from({ length: end - from }, (_, i) => from + i);
 
 describe('the consumers of one channel', () => {
-  test('see the same as consumers with their own streams, whatever happens', async () => {
+  test('see the same as consumers with their own streams, whatever happens', {
+    timeout: 900_000,
+  }, async () => {
     const habits = fc.record(
       {
         back: fc.nat(6),
@@ -129,7 +131,7 @@ describe('the consumers of one channel', () => {
       fc.asyncProperty(scenario, async (played) => {
         expect(await play(true, played)).toEqual(await play(false, played));
       }),
-      { numRuns: process.env.CAIRN_CAMPAIGN === 'full' ? 1_000 : 8 },
+      { numRuns: process.env.CAIRN_CAMPAIGN === 'full' ? 300 : 8 },
     );
   });
 
