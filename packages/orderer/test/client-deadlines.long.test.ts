@@ -68,6 +68,11 @@ const singleCalls: Record<string, Call> = {
       .key('account')
       .append('{"eventId":"a"}', { ...options, after: 2 })
       .catch(expectConflict),
+  update: (channel, options) =>
+    channel.update({ ...options, id: `id-${names++}`, keys: [`key-${names++}`] }, () => ({
+      payload: 'a',
+      append: ['{"eventId":"a"}'],
+    })),
   newest: (channel, options) => channel.key('account').newest(options),
   block: (channel, options) => channel.block(1, options),
   'block, certified': (channel, options) => channel.block(1, { ...options, certified: true }),

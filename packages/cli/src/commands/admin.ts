@@ -4,7 +4,6 @@ import {
   type ClusterDirectory,
   describeKey,
   keyOf,
-  keySchema,
   knownOrganizations,
   loadSigners,
   type Organization,
@@ -12,7 +11,7 @@ import {
 } from '@cairn/cluster';
 import { defineCommand } from '@cairn/command';
 import { policyAction, policyOptions, withPolicies } from '@cairn/command/change-command';
-import { argument, channelOption, list, option, wholeNumber } from '@cairn/command/options';
+import { argument, channelOption, list, option, text, wholeNumber } from '@cairn/command/options';
 import type { AdminPolicy, Policies } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -28,10 +27,7 @@ const schema = z.object({
     wholeNumber(1).optional(),
     'Number of signatures required for a change; default: unchanged but at most the number of administrators, or 1 for a new policy. Among organizations, a majority stays a majority',
   ),
-  replaces: option(
-    keySchema.optional(),
-    'For add: an administrator key to remove in the same change',
-  ),
+  replaces: text('For add: an administrator key to remove in the same change'),
   ...policyOptions,
 });
 
@@ -60,16 +56,16 @@ function keysIn(
  */
 function nextPolicy(
   before: AdminPolicy | undefined,
-  keys: readonly string[],
+  [keys, replaced]: readonly [readonly string[], readonly string[]],
   own: readonly string[],
   input: Input,
   isShared: boolean,
 ): AdminPolicy | undefined {
-  const { action, channel, replaces, required = before?.required ?? 1 } = input;
+  const { action, channel, required = before?.required ?? 1 } = input;
   // When the first policy is created, include the administrator who runs this command, who would
   // otherwise be locked out.
   const present = before?.keys ?? (action === 'add' ? own : []);
-  const [added, removed] = action === 'add' ? [keys, replaces ? [replaces] : []] : [[], keys];
+  const [added, removed] = action === 'add' ? [keys, replaced] : [[], keys];
   const unknownKey = removed.find((key) => !present.includes(key));
   if (unknownKey !== undefined) {
     const message = `${unknownKey} is not an administrator of ${channel}. Run "cairn admin list -c ${channel}" to list them.`;
@@ -137,9 +133,11 @@ export const adminCommand = defineCommand({
   run: async (input, session) => {
     const organizations = knownOrganizations(session.clusterDir);
     const keys = keysIn(input, session.clusterDir, organizations);
+    const { replaces } = input;
+    const replaced = replaces ? keysIn({ ...input, keys: [replaces] }, session.clusterDir, []) : [];
     const own = loadSigners(input, session.clusterDir).map(keyOf);
     const next = ({ admins: before, ...others }: Policies): Policies => {
-      const admins = nextPolicy(before, keys, own, input, organizations.length > 0);
+      const admins = nextPolicy(before, [keys, replaced], own, input, organizations.length > 0);
       return { ...others, ...(admins !== undefined && { admins }) };
     };
     return await withPolicies(input, session, next, (policies) =>
