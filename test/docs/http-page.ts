@@ -203,7 +203,7 @@ To process every transaction exactly once, follow these rules, as [follow.py](..
    channel was re-created, or that \`cairn recover\` discarded blocks that you have processed.
 
 All event streams of a gateway share a budget of 4,000 socket writes per second, and each write carries the events that are
-ready. With 200 busy streams, an event therefore waits for up to 50 ms, and with 2,000 for up to 500 ms. Add gateways to shorten
+ready. With 200 busy streams, an event can therefore wait for about 50 ms, and with 2,000 for about 500 ms. Add gateways to shorten
 the wait. A consumer that stops reading delays no other consumer, and holds less than 16 MiB of the gateway's memory.
 
 ## Protect a body in transit

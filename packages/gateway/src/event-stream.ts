@@ -6,7 +6,7 @@
  * An orderer may share this event loop, so the streams of a process take turns to write, and each
  * write carries all the events that are ready.
  */
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import { respond } from '@cairn/http';
 
 /** Clients may assume that a connection is dead if it is silent for longer than this. */
@@ -14,18 +14,28 @@ const COMMENT_EVERY_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
 /** No further event is added to a write of this size. */
 const CHUNK_CHARACTERS_MAX = 64 * 1024;
-/** Limits all streams together to 4,000 writes per second. */
-const WRITE_INTERVAL_MS = 0.25;
-/** Unused turns of this period can be taken at once, so that a few streams never wait. */
-const BURST_MS = 4;
+/**
+ * Limits all streams together to 4,000 writes per second. A late round does not make up for lost
+ * time, because a burst of writes would slow down a process that is already busy.
+ */
+const ROUND_MS = 2;
+const TURNS_PER_ROUND = 8;
 
-let lastTurnMs = 0;
+const waitingTurns: (() => void)[] = [];
+/** Null between rounds. */
+let turnsLeft: number | null = null;
 
-/** Reserves the next turn to write, and returns the time until then. */
-function reserveTurn(): number {
-  const nowMs = performance.now();
-  lastTurnMs = Math.max(lastTurnMs + WRITE_INTERVAL_MS, nowMs - BURST_MS);
-  return lastTurnMs - nowMs;
+/** Calls `write` immediately if the current round has a turn left, and otherwise in a later round. */
+function takeTurn(write: () => void): void {
+  if (turnsLeft === null) {
+    turnsLeft = TURNS_PER_ROUND;
+    setTimeout(() => {
+      turnsLeft = null;
+      waitingTurns.splice(0, TURNS_PER_ROUND).forEach(takeTurn);
+    }, ROUND_MS);
+  }
+  if (turnsLeft-- > 0) write();
+  else waitingTurns.push(write);
 }
 
 /**
@@ -58,8 +68,7 @@ export function eventStreamResponse(
         let step = await nextBefore(silence);
         clearTimeout(timer);
         let chunk = step === null ? ': nothing new\n\n' : '';
-        const waitMs = reserveTurn();
-        if (waitMs > 0) await sleep(Math.ceil(waitMs));
+        await new Promise<void>(takeTurn);
         for (const turnEnd = setImmediate(null); step !== null && step.done !== true; ) {
           chunk += step.value;
           step = chunk.length < CHUNK_CHARACTERS_MAX ? await nextBefore(turnEnd) : null;

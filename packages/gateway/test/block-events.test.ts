@@ -140,3 +140,20 @@ test('all streams together write at most 4,000 times a second', async () => {
   expect(await Promise.all(reads.map((read) => read()))).toEqual(reads.map(() => 'event'));
   expect(performance.now() - startMs).toBeGreaterThan(95);
 });
+
+test('writes that were delayed by a busy event loop do not come in a burst', async () => {
+  async function* events() {
+    yield 'event';
+  }
+  const reads = Array.from({ length: 60 }, () => readerOf(events()));
+  await Promise.all(reads.map((read) => read()));
+  let written = 0;
+  const writing = Promise.all(reads.map((read) => read().then(() => written++)));
+  await turn();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+  for (let before = 0; before < reads.length; before = written) {
+    await turn();
+    expect(written - before).toBeLessThanOrEqual(32);
+  }
+  await writing;
+});
