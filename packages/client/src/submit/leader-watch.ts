@@ -6,13 +6,14 @@
  * and how long it has been leading. Requests that predate the current leader are resent, which is
  * always safe.
  *
- * No query is sent while replies are arriving in request order. In that case the leader is only
- * busy, and queries from all its clients would add to the load.
+ * No query is sent while earlier requests, to any channel of this client, are still being answered.
+ * In that case the orderers are only busy, and queries for every channel would add to the load.
  *
  * Invariant: This class never reports an earlier leader after a later one, even though an orderer
  * that was paused may return stale information.
  */
 
+import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
 import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
@@ -27,6 +28,17 @@ const QUERY_TIMEOUT_MS = 250;
 const POLL_BACKOFF_FACTOR = 1.5;
 const POLL_INTERVAL_MS_MIN = 50;
 const POLL_INTERVAL_MS_MAX = 200;
+
+/** When a reply arrived, and when its request was sent. */
+interface Reply {
+  readonly atMs: number;
+  readonly startMs: number;
+}
+
+/** Each client's recent replies, in ascending order of both times. */
+const repliesByBus = new WeakMap<object, Reply[]>();
+/** Forgetting an older reply only makes a query start sooner. */
+const REPLIES_MAX = 256;
 
 export interface Leader {
   readonly name: string;
@@ -58,8 +70,7 @@ export class LeaderWatch {
   #poll: { readonly atMs: number; readonly timer: Cancellable } | null = null;
   /** Grows until a leader replies, because many clients are waiting during a long outage. */
   #pollIntervalMs = POLL_INTERVAL_MS_MIN;
-  /** When the last reply arrived, and when its request was sent. */
-  #answered = { atMs: 0, startMs: 0 };
+  readonly #replies: Reply[];
   /** The callers waiting for the current query, and the number of its requests that timed out. */
   #query: { readonly asking: LeaderCallback[]; silent: number } | null = null;
   #next: Cancellable | null = null;
@@ -70,6 +81,7 @@ export class LeaderWatch {
     this.#ports = ports;
     this.#subject = subjects.info(pin.channel);
     this.#pin = pin;
+    this.#replies = getOrCreate(repliesByBus, ports.bus, () => []);
   }
 
   get known(): string | null {
@@ -87,7 +99,10 @@ export class LeaderWatch {
 
   answered(each: LeaderWait): void {
     this.#pollIntervalMs = POLL_INTERVAL_MS_MIN;
-    this.#answered = { atMs: this.#ports.clock.monotonicMs(), startMs: each.startMs };
+    const replies = this.#replies;
+    while (replies.length > 0 && replies.at(-1)!.startMs >= each.startMs) replies.pop();
+    replies.push({ atMs: this.#ports.clock.monotonicMs(), startMs: each.startMs });
+    if (replies.length > REPLIES_MAX) replies.shift();
     this.remove(each);
   }
 
@@ -127,8 +142,7 @@ export class LeaderWatch {
    * reply. Replies to later requests do not count.
    */
   #quietSinceMs({ startMs }: LeaderWait): number {
-    const isInOrder = this.#answered.startMs <= startMs;
-    return isInOrder ? Math.max(startMs, this.#answered.atMs) : startMs;
+    return Math.max(startMs, this.#replies.findLast((each) => each.startMs <= startMs)?.atMs ?? 0);
   }
 
   #compare(leader: Leader | null): void {
