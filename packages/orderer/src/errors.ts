@@ -2,6 +2,7 @@
  * The orderer's errors. A violated invariant stops the affected channel, or the whole process if
  * the violation is not specific to a channel. A startup error explains what to fix.
  */
+import { LedgerError } from '@cairn/ledger';
 import { exitCodes } from '@cairn/transport';
 
 /**
@@ -16,6 +17,10 @@ export class InvariantError extends Error {
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);
 }
+
+/** Returns a decoder's result, or null if the input is invalid and the reason does not matter. */
+export const orNull = <Value>(result: Value | LedgerError): Value | null =>
+  result instanceof LedgerError ? null : result;
 
 const exitCodeOf = {
   BAD_CONFIGURATION: exitCodes.usage,

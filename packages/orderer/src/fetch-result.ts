@@ -10,6 +10,9 @@ export type FetchResult =
 
 export type FetchCallback = (result: FetchResult) => void;
 
+/** Sends a `fetch` request, such as a block number or `config`, to another orderer. */
+export type Fetch = (to: string, channel: string, request: string, done: FetchCallback) => void;
+
 const OPENING_BRACE = 0x7b;
 
 /** Classifies a reply, which is null if there was none. Only an error reply is a JSON object. */

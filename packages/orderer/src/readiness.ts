@@ -176,6 +176,7 @@ const STOPPING = 'This orderer is stopping.';
 const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
   ['There is no connection to NATS.', whyDisconnected ?? ''].join(' ').trimEnd();
 const DISK_FULL = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
+const CANNOT_VOTE = 'This orderer is replicating the channel and cannot vote yet.';
 const EMPTY =
   'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
 const NOT_FOUNDED =
@@ -214,10 +215,7 @@ function reasonIn(channel: ChannelFacts): Reason | null {
     const causes = channel.unreadMembers.map(({ message }) => message);
     return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
   }
-  if (lacksVote) {
-    const message = 'This orderer is replicating the channel and cannot vote yet.';
-    return { code: 'CATCHING_UP', problem: message };
-  }
+  if (lacksVote) return { code: 'CATCHING_UP', problem: CANNOT_VOTE };
   if (blocksBehind <= BEHIND_MAX)
     return recovery === undefined ? null : { code: 'DATA_UNVERIFIED', problem: recovery.message };
   const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;

@@ -20,8 +20,10 @@ export interface StoreObserver {
   persisted(seconds: number): void;
 }
 
-export const silentChannelObserver: ChannelObserver = { submitted: () => {}, blockCut: () => {} };
-export const silentStoreObserver: StoreObserver = { persisted: () => {} };
+const ignore = (): void => {};
+
+export const silentChannelObserver: ChannelObserver = { submitted: ignore, blockCut: ignore };
+export const silentStoreObserver: StoreObserver = { persisted: ignore };
 
 export type ReasonCounts<Reason extends string> = Map<Reason, number>;
 
@@ -84,20 +86,12 @@ export const newChannelCounters = () => ({
 
 export type ChannelCounters = ReturnType<typeof newChannelCounters>;
 
-/** A logger bound to a channel and an orderer. Each line includes the term. */
-export interface Logger {
-  debug(fields: Readonly<Record<string, unknown>>, message: string): void;
-  info(fields: Readonly<Record<string, unknown>>, message: string): void;
-  warn(fields: Readonly<Record<string, unknown>>, message: string): void;
-  error(fields: Readonly<Record<string, unknown>>, message: string): void;
-}
+type LogMethod = (fields: Readonly<Record<string, unknown>>, message: string) => void;
 
-export const silentLogger: Logger = {
-  debug: () => {},
-  info: () => {},
-  warn: () => {},
-  error: () => {},
-};
+/** A logger bound to a channel and an orderer. Each line includes the term. */
+export type Logger = Readonly<Record<'debug' | 'info' | 'warn' | 'error', LogMethod>>;
+
+export const silentLogger: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 export interface OrdererTelemetry {
   readonly logOf?: (channel: string | null) => Logger;

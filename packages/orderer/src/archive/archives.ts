@@ -123,7 +123,7 @@ export class Archives {
     const path = archivedFileOf(wanted.channelId, wanted.number);
     const take = (found: readonly Uint8Array[] | NetworkFailure, isUncached: boolean): void => {
       if (!('cause' in found)) {
-        this.#prefer(address);
+        this.#addresses = [address, ...this.#addresses.filter((each) => each !== address)];
         return done({ blocks: found });
       }
       if (isLack(found) && !isUncached) {
@@ -155,54 +155,39 @@ export class Archives {
    */
   #readFile(file: ArchivedFile, { number, bytesMax }: WantedBlocks, take: TakeBlocks): void {
     const position = number % TILE_WIDTH;
+    /** Reads as many blocks as fit in `bytesMax`, and always at least the first. */
+    const readBlocks = (all: readonly ByteRange[]): void => {
+      const ranges = all.slice(position);
+      const [first] = ranges as [ByteRange];
+      const limit = first.start + Math.min(bytesMax, this.#bytesMax);
+      const { end } = ranges.findLast((range) => range.end <= limit) ?? first;
+      this.#request({ ...file, from: first.start, to: end }, (bytes) =>
+        take('cause' in bytes ? bytes : blocksIn(bytes, first.start, ranges)),
+      );
+    };
     const known = this.#ranges.get(nameOf(file));
-    if (known !== undefined) return this.#readRanges(file, known.slice(position), bytesMax, take);
+    if (known !== undefined) return readBlocks(known);
     const more = position === 0 ? Math.min(bytesMax, this.#bytesMax - BLOCK_LENGTHS_BYTES) : 0;
-    this.#request(file, 0, BLOCK_LENGTHS_BYTES + more, (bytes) => {
+    this.#request({ ...file, from: 0, to: BLOCK_LENGTHS_BYTES + more }, (bytes) => {
       if ('cause' in bytes) return take(bytes);
       const ranges = blockRangesIn(bytes, TILE_WIDTH);
       if (ranges instanceof LedgerError) return take([]);
       getOrCreate(this.#ranges, nameOf(file), () => ranges, FILES_MAX);
       const blocks = position === 0 ? blocksIn(bytes, 0, ranges) : [];
       if (blocks.length > 0) take(blocks);
-      else this.#readRanges(file, ranges.slice(position), bytesMax, take);
+      else readBlocks(ranges);
     });
   }
 
-  /** Reads as many of the ranges as fit in `bytesMax`, and always at least the first. */
-  #readRanges(
-    file: ArchivedFile,
-    ranges: readonly ByteRange[],
-    bytesMax: number,
-    take: TakeBlocks,
-  ): void {
-    const [first] = ranges as [ByteRange];
-    const end = first.start + Math.min(bytesMax, this.#bytesMax);
-    const last = ranges.findLast((range) => range.end <= end) ?? first;
-    this.#request(file, first.start, last.end, (bytes) =>
-      take('cause' in bytes ? bytes : blocksIn(bytes, first.start, ranges)),
-    );
-  }
-
-  #prefer(address: string): void {
-    if (this.#addresses[0] === address) return;
-    this.#addresses = [address, ...this.#addresses.filter((each) => each !== address)];
-  }
-
-  #request(
-    file: ArchivedFile,
-    from: number,
-    to: number,
-    take: (answer: ArchiveAnswer) => void,
-  ): void {
+  #request(read: ArchiveRead, take: (answer: ArchiveAnswer) => void): void {
     const { archive, clock } = this.#ports;
     const askedAtMs = clock.monotonicMs();
-    archive!.read({ ...file, from, to }, (answer) => {
+    archive!.read(read, (answer) => {
       const nowMs = clock.monotonicMs();
       if (!('cause' in answer)) {
         if (answer.length >= BYTES_MIN) this.#adjustRequestSize(answer.length, nowMs - askedAtMs);
       } else if (!isOfFile(answer)) {
-        this.#backoffs.set(file.address, { untilMs: nowMs + BACKOFF_MS, why: answer });
+        this.#backoffs.set(read.address, { untilMs: nowMs + BACKOFF_MS, why: answer });
       }
       take(answer);
     });
@@ -216,15 +201,10 @@ export class Archives {
   }
 }
 
-const nameOf = ({ address, path }: Pick<ArchivedFile, 'address' | 'path'>): string =>
-  `${address} ${path}`;
+const nameOf = ({ address, path }: ArchivedFile): string => `${address} ${path}`;
 
 /** Returns the blocks that are fully contained in `bytes`, which start at file offset `start`. */
 function blocksIn(bytes: Uint8Array, start: number, ranges: readonly ByteRange[]): Uint8Array[] {
-  const blocks: Uint8Array[] = [];
-  for (const range of ranges) {
-    if (range.end - start > bytes.length) break;
-    blocks.push(bytes.subarray(range.start - start, range.end - start));
-  }
-  return blocks;
+  const contained = ranges.filter(({ end }) => end - start <= bytes.length);
+  return contained.map((range) => bytes.subarray(range.start - start, range.end - start));
 }

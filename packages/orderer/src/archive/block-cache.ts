@@ -77,7 +77,9 @@ export class BlockCache {
 
   /** Reserves memory for a request. Returns false if not enough is available. */
   take(bytes: number): boolean {
-    this.#makeRoom(bytes);
+    const idleBeforeMs = this.#clock.monotonicMs() - IDLE_AFTER_MS;
+    this.#makeRoom(bytes, ({ isSpare }) => isSpare);
+    this.#makeRoom(bytes, ({ readAtMs }) => readAtMs <= idleBeforeMs);
     if (this.#takenBytes + bytes > BLOCK_CACHE_BYTES) return false;
     this.#takenBytes += bytes;
     this.#requests += 1;
@@ -114,17 +116,11 @@ export class BlockCache {
     entry.leave();
   }
 
-  /** Evicts finished entries and then idle ones, oldest first, until `bytes` fit. */
-  #makeRoom(bytes: number): void {
-    const idleBeforeMs = this.#clock.monotonicMs() - IDLE_AFTER_MS;
-    for (const isEvictable of [
-      ({ isSpare }: CacheEntry) => isSpare,
-      ({ readAtMs }: CacheEntry) => readAtMs <= idleBeforeMs,
-    ]) {
-      for (const entry of this.#entries) {
-        if (this.#takenBytes + bytes <= BLOCK_CACHE_BYTES) return;
-        if (isEvictable(entry)) this.leave(entry);
-      }
+  /** Evicts the entries that match, oldest first, until `bytes` fit. */
+  #makeRoom(bytes: number, isEvictable: (entry: CacheEntry) => boolean): void {
+    for (const entry of this.#entries) {
+      if (this.#takenBytes + bytes <= BLOCK_CACHE_BYTES) return;
+      if (isEvictable(entry)) this.leave(entry);
     }
   }
 

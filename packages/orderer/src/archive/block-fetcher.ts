@@ -61,14 +61,9 @@ export interface FetchFailure {
 
 type Done = (isFound: boolean, why?: FetchFailure) => void;
 
-interface Waiter {
-  readonly asksMembers: boolean;
-  readonly done: Done;
-}
-
 interface Request {
   readonly number: number;
-  waiting: Waiter[];
+  waiting: { readonly asksMembers: boolean; readonly done: Done }[];
   hasAskedArchives: boolean;
   why: FetchFailure;
 }
@@ -93,14 +88,16 @@ export class BlockFetcher {
   /** Returns the verified bytes of a cached block, or null on a cache miss. */
   find(number: number): Uint8Array | null {
     for (const piece of this.#pieces) {
-      const bytes = piece.at(number);
+      const bytes = piece.blocks[number - piece.first];
       if (bytes === undefined) continue;
       if (!piece.verified.has(number) && !this.#options.isBlock(number, bytes)) {
         this.#options.cache.leave(piece);
         continue;
       }
-      piece.read(number, this.#options.clock.monotonicMs());
-      if (piece.isHalfRead && !piece.hasPrefetched) this.#readAhead(piece);
+      piece.readAtMs = this.#options.clock.monotonicMs();
+      piece.verified.add(number);
+      piece.unread.delete(number);
+      if (piece.isHalfRead() && !piece.hasPrefetched) this.#readAhead(piece);
       return bytes;
     }
     return null;
@@ -164,15 +161,15 @@ export class BlockFetcher {
   }
 
   /** Returns the first pruned block that follows a fetched range (`Piece`). */
-  #nextAfter({ end }: Piece): number {
+  #nextAfter({ first, blocks }: Piece): number {
     const { store } = this.#options;
-    let number = end;
+    let number = first + blocks.length;
     while (number < store.kept && !store.isPruned(number)) number += 1;
     return number;
   }
 
   #has(number: number): boolean {
-    for (const piece of this.#pieces) if (piece.at(number) !== undefined) return true;
+    for (const piece of this.#pieces) if (piece.blocks[number - piece.first]) return true;
     return false;
   }
 
@@ -222,13 +219,26 @@ export class BlockFetcher {
 
   #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): Piece {
     const { store, clock } = this.#options;
-    const piece = new Piece(number, blocks, {
-      // Blocks that are still on this disk are read from the disk instead.
-      unread: blocks.flatMap((_, at) => (store.isPruned(number + at) ? number + at : [])),
-      isContinued: bytesMax > FIRST_BYTES,
+    // Blocks that are still on this disk are read from the disk instead.
+    const numbers = blocks.map((_, at) => number + at);
+    const unread = new Set(numbers.filter((each) => store.isPruned(each)));
+    const count = unread.size;
+    const isSequential = bytesMax > FIRST_BYTES;
+    const piece: Piece = {
+      first: number,
+      blocks,
+      unread,
+      bytes: blocks[0]!.buffer.byteLength,
+      verified: new Set([number]),
       readAtMs: clock.monotonicMs(),
+      hasPrefetched: false,
+      // A non-sequential reader usually needs only the first block.
+      get isSpare() {
+        return isSequential ? unread.size === 0 : unread.size < count;
+      },
+      isHalfRead: () => unread.size * 2 <= count && (isSequential || count - unread.size > 1),
       leave: () => this.#pieces.delete(piece),
-    });
+    };
     this.#pieces.add(piece);
     if (this.#ends.size >= ENDS_MAX) this.#ends.clear();
     this.#ends.delete(number);
@@ -248,67 +258,18 @@ function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
   return { isLost: transient === undefined, failure: transient ?? failures[0] ?? null };
 }
 
-interface PieceOptions extends Pick<CacheEntry, 'readAtMs' | 'leave'> {
-  readonly unread: readonly number[];
-  /** Whether this piece continues a sequential read. */
-  readonly isContinued: boolean;
-}
-
 /**
  * Consecutive blocks from one fetch. The first is already verified, and the others are verified
  * when read.
  */
-class Piece implements CacheEntry {
-  readonly bytes: number;
-  readonly leave: () => void;
+interface Piece extends CacheEntry {
+  readonly first: number;
+  readonly blocks: readonly Uint8Array[];
   readonly verified: Set<number>;
+  readonly unread: Set<number>;
+  /** Whether the reader is reading sequentially and will soon need the following blocks. */
+  isHalfRead(): boolean;
   readAtMs: number;
   /** Whether the following blocks have been prefetched. */
-  hasPrefetched = false;
-  readonly #first: number;
-  readonly #blocks: readonly Uint8Array[];
-  readonly #isContinued: boolean;
-  readonly #unread: Set<number>;
-  readonly #count: number;
-
-  constructor(first: number, blocks: readonly Uint8Array[], options: PieceOptions) {
-    this.#first = first;
-    this.#blocks = blocks;
-    this.bytes = blocks[0]!.buffer.byteLength;
-    this.verified = new Set([first]);
-    this.leave = options.leave;
-    this.readAtMs = options.readAtMs;
-    this.#isContinued = options.isContinued;
-    this.#unread = new Set(options.unread);
-    this.#count = this.#unread.size;
-  }
-
-  get end(): number {
-    return this.#first + this.#blocks.length;
-  }
-
-  at(number: number): Uint8Array | undefined {
-    return this.#blocks[number - this.#first];
-  }
-
-  /** Marks a block as verified and read. */
-  read(number: number, atMs: number): void {
-    this.readAtMs = atMs;
-    this.verified.add(number);
-    this.#unread.delete(number);
-  }
-
-  /**
-   * Whether this piece should be evicted first under memory pressure. A non-sequential reader
-   * usually needs only the first block.
-   */
-  get isSpare(): boolean {
-    return this.#isContinued ? this.#unread.size === 0 : this.#unread.size < this.#count;
-  }
-
-  /** Whether the reader is reading sequentially and will soon need the following blocks. */
-  get isHalfRead(): boolean {
-    const read = this.#count - this.#unread.size;
-    return read * 2 >= this.#count && (this.#isContinued || read > 1);
-  }
+  hasPrefetched: boolean;
 }

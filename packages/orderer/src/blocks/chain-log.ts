@@ -92,6 +92,8 @@ export type AppendVerdict =
       readonly evidence: Uint8Array;
     };
 
+type Rejection = Extract<AppendVerdict, { reason: VerifyReason }>;
+
 /** The sender of a frame, as the frame describes it. */
 export interface FrameSender {
   readonly name: string;
@@ -260,10 +262,8 @@ export class ChainLog {
   }
 
   /** Returns the first committed index at which the append shows a different entry, or null. */
-  #contradictedIn(
-    { prevIndex, prevTerm, entries }: AppendMessage,
-    raft: RaftLogView,
-  ): Index | null {
+  #contradictedIn(message: AppendMessage, raft: RaftLogView): Index | null {
+    const { prevIndex, prevTerm, entries } = message;
     if (prevIndex > raft.commit) return null;
     if (hasOtherTerm(raft, prevIndex, prevTerm)) return prevIndex;
     for (const { index, term, data } of entries) {
@@ -302,10 +302,7 @@ export class ChainLog {
     return { kind: 'pass', fresh };
   }
 
-  #judgeEntry(
-    entry: Entry,
-    previous: LogPoint,
-  ): LogEntry | Extract<AppendVerdict, { reason: VerifyReason }> {
+  #judgeEntry(entry: Entry, previous: LogPoint): LogEntry | Rejection {
     if (entry.kind === 'noop') {
       if (entry.data.length > 0) return { kind: 'drop', reason: 'MALFORMED' };
       return this.entryAfter(previous, entry, null);
@@ -330,9 +327,8 @@ export class ChainLog {
       const hasVote = expectations.verifierOf(head.header.proposer, 'data') !== undefined;
       if (isMisplaced(reason) || !hasVote) return { kind: 'drop', reason };
       const isBodySigned = equalBytes(block.header.transactionsRoot, rootOf(this.#crypto, block));
-      return !isBodySigned
-        ? { kind: 'drop', reason: 'ROOT' }
-        : { kind: 'violation', reason, message, evidence: entry.data };
+      if (!isBodySigned) return { kind: 'drop', reason: 'ROOT' };
+      return { kind: 'violation', reason, message, evidence: entry.data };
     }
     if ((entry.kind === 'config') !== (block.header.kind === 'config')) {
       // The signature does not cover the entry's kind, so any member could have changed the kind.
@@ -383,13 +379,10 @@ export function logReader({ log, store, fetcher, unreadable, missing }: LogSourc
       return entryOf(store.entries(at, toIndex(at + 1), 0)[0]!);
     } catch (error) {
       const number = prunedBlockIn(error);
-      if (number === null) {
-        unreadable(error);
-        return null;
-      }
-      const block = fetcher.find(number);
+      const block = number === null ? null : fetcher.find(number);
       if (block !== null) return entryOf({ ...store.entryAt(at)!, block });
-      missing(number);
+      if (number === null) unreadable(error);
+      else missing(number);
       return null;
     }
   };

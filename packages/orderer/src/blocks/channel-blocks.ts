@@ -44,17 +44,12 @@ export interface ChainRecord {
   readonly configs: readonly ConfigAt[];
 }
 
-/** The number of blocks up to a log index. */
-interface HeightAt {
-  readonly index: number;
-  readonly height: number;
-}
-
 export class ChannelBlocks {
   readonly #chain: ChainRecord;
   readonly #proved: ProvedBlocks;
-  #heightAtBase: HeightAt = { index: -1, height: 0 };
-  #heightBelow: HeightAt = { index: -1, height: 0 };
+  /** The number of blocks up to two recently used log indexes. */
+  #heightAtBase = { index: -1, height: 0 };
+  #heightBelow = { index: -1, height: 0 };
 
   constructor(chain: ChainRecord, proved: ProvedBlocks) {
     this.#chain = chain;

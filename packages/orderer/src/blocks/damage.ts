@@ -31,6 +31,9 @@ export function unlessDamaged<Result>(
   }
 }
 
+/** Returns the parts of a block that the store writes. */
+export const toStored = ({ header: { number }, bytes, hash }: Block) => ({ number, bytes, hash });
+
 /** Decodes a stored block that passed its checksum. Throws `RECORD_DAMAGED` if it is malformed. */
 export function decodeStored(
   crypto: Crypto,

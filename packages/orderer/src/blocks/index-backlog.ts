@@ -23,7 +23,7 @@ const backlogLimits = {
 
 export class IndexBacklog {
   readonly #limits: typeof backlogLimits;
-  #blocks: Block[] = [];
+  readonly #blocks: Block[] = [];
   #transactions = 0;
   #bytes = 0;
   #oldestAtMs = 0;
@@ -74,7 +74,6 @@ export class IndexBacklog {
     const { batchTransactions, batchBytes } = this.#limits;
     const sources: IndexSource[] = [];
     let transactions = 0;
-    let count = 0;
     let bytesLeft = this.#bytes;
     for (const block of this.#blocks) {
       if (block.header.kind === 'data') {
@@ -84,18 +83,16 @@ export class IndexBacklog {
         sources.push({ block: block.header.number, ids: block.body, leaves });
         transactions += block.body.count;
       }
-      count += 1;
+      this.#stagedBlocks += 1;
       bytesLeft -= block.bytes.length;
       if (transactions >= batchTransactions && bytesLeft < batchBytes) break;
     }
-    this.#stagedBlocks = count;
-    return { mark: this.#blocks[count - 1]!.header.number, sources };
+    return { mark: this.#blocks[this.#stagedBlocks - 1]!.header.number, sources };
   }
 
   /** Called when the staged batch is durable. Returns its blocks, which the id index now covers. */
   staged(nowMs: number): readonly Block[] {
-    const written = this.#blocks.slice(0, this.#stagedBlocks);
-    this.#blocks = this.#blocks.slice(this.#stagedBlocks);
+    const written = this.#blocks.splice(0, this.#stagedBlocks);
     this.#stagedBlocks = 0;
     for (const block of written) {
       this.#transactions -= block.body.count;

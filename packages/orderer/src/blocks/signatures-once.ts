@@ -39,7 +39,8 @@ export class SignaturesOnce implements Signatures {
       const known = this.#newest.get(text) ?? this.#older.get(text);
       if (known !== undefined) return known;
       const fresh: CacheEntry = { isValid: false };
-      this.#remember(text, fresh);
+      if (this.#newest.size === KNOWN_MIN) [this.#older, this.#newest] = [this.#newest, new Map()];
+      this.#newest.set(text, fresh);
       unknown.push(each);
       begun.push(fresh);
       return fresh;
@@ -48,13 +49,5 @@ export class SignaturesOnce implements Signatures {
       for (const [at, known] of begun.entries()) known.isValid = isValid[at] === true;
       done(asked.map((known) => known.isValid));
     });
-  }
-
-  #remember(text: string, known: CacheEntry): void {
-    if (this.#newest.size === KNOWN_MIN) {
-      this.#older = this.#newest;
-      this.#newest = new Map();
-    }
-    this.#newest.set(text, known);
   }
 }

@@ -111,16 +111,13 @@ export class TransactionLookup {
   }
 
   #summaryOf(number: number): Pick<TransactionLocation, 'blockHash' | 'timestampMs'> {
-    const read = () => ({
-      blockHash: toHex(this.#blocks.hashOf(number)),
-      timestampMs: this.#timestampOf(number),
-    });
+    const read = () => {
+      const blockHash = toHex(this.#blocks.hashOf(number));
+      if (this.#chain.store.isPruned(number)) return { blockHash, timestampMs: 0 };
+      const head = unlessDamaged(() => this.#blocks.headOf(number));
+      return { blockHash, timestampMs: head?.header.timestampMs ?? 0 };
+    };
     return getOrCreate(this.#heads, number, read, HEADS_KEPT);
-  }
-
-  #timestampOf(number: number): number {
-    if (this.#chain.store.isPruned(number)) return 0;
-    return unlessDamaged(() => this.#blocks.headOf(number).header.timestampMs) ?? 0;
   }
 }
 

@@ -27,6 +27,12 @@ const COMMIT_MS = 100;
  */
 export const WAITING_READS_MAX = 4_000;
 
+/** Receives true once the awaited block is available, or false if the wait ends first. */
+export type WaitEnded = (isAvailable: boolean) => void;
+
+/** Why a user is not allowed to wait, or null if the wait was accepted. */
+export type WaitRefusal = 'OVERLOADED' | 'THROTTLED' | null;
+
 /** The parts of a channel that waiting readers need. */
 interface WaitingContext {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -37,7 +43,7 @@ interface WaitingReader {
   readonly user: string;
   readonly number: number;
   readonly deadlineAtMs: number;
-  readonly done: (visible: boolean) => void;
+  readonly done: WaitEnded;
 }
 
 export class Reads {
@@ -77,12 +83,7 @@ export class Reads {
    * Waits up to `waitMs` for the height to exceed `number`, and passes the outcome to `done`. If
    * the wait is rejected, returns the reason and does not call `done`.
    */
-  whenBelow(
-    number: number,
-    waitMs: number,
-    done: (isBelow: boolean) => void,
-    user: string = UNNAMED_USER,
-  ): 'OVERLOADED' | 'THROTTLED' | null {
+  whenBelow(number: number, waitMs: number, done: WaitEnded, user = UNNAMED_USER): WaitRefusal {
     const isBelow = number < this.#height;
     if (isBelow || waitMs === 0 || this.#isOver) {
       done(isBelow);
@@ -149,12 +150,7 @@ export class VisibleBlocks extends Reads {
   }
 
   /** Waits up to `waitMs` for the block to become visible. See `whenBelow` for the result. */
-  whenVisible(
-    number: number,
-    waitMs: number,
-    done: (visible: boolean) => void,
-    user?: string,
-  ): 'OVERLOADED' | 'THROTTLED' | null {
+  whenVisible(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRefusal {
     const { height, newest } = this.#channel.log;
     const isNear = number >= 0 && number < height + NEAR_BLOCKS;
     const leastMs = number <= newest.state.number ? COMMIT_MS : 0;

@@ -28,7 +28,7 @@ import {
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
-import { Reads } from '../blocks/visible.ts';
+import { Reads, type WaitEnded, type WaitRefusal } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
 import { STEP_MS } from '../resources/background-work.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
@@ -82,13 +82,8 @@ export class Certification {
       send: (head) => this.#sendToAll(head),
     });
     this.handovers = new Handovers(channel, this.#cosignatures, this.tree.read);
-    this.contradictions = new Contradictions({
-      channel,
-      tree: this.tree,
-      cosignatures: this.#cosignatures,
-      forks,
-      distrust: () => this.#distrust(),
-    });
+    const needs = { channel, forks, tree: this.tree, cosignatures: this.#cosignatures };
+    this.contradictions = new Contradictions({ ...needs, distrust: () => this.#distrust() });
   }
 
   #sendToAll(head: SignedHead): void {
@@ -207,11 +202,8 @@ export class Certification {
   get #isSigned(): boolean {
     const { number, config } = this.#channel.log.configAt;
     const sinceS = this.#signedSinceS;
-    const isEnough = (found: readonly Cosignature[]): boolean =>
-      isCertified(
-        config,
-        found.filter(({ timeS }) => timeS >= sinceS),
-      );
+    const isRecent = ({ timeS }: Cosignature): boolean => timeS >= sinceS;
+    const isEnough = (found: readonly Cosignature[]) => isCertified(config, found.filter(isRecent));
     return this.#cosignatures.signedBy(number, isEnough) !== null;
   }
 
@@ -240,10 +232,8 @@ export class Certification {
     const forMs = sinceMs === null ? 0 : Math.floor(clock.monotonicMs() - sinceMs);
     if (sinceMs === null || forMs < shownMs) return null;
     if (!isComplete) {
-      return {
-        forMs,
-        message: `${ordererName} is still computing the Merkle tree over its older blocks.`,
-      };
+      const message = `${ordererName} is still computing the Merkle tree over its older blocks.`;
+      return { forMs, message };
     }
     const block = lateSinceMs === null ? log.configAt.number : this.height;
     const unsigned =
@@ -296,7 +286,10 @@ export class Certification {
     const { number, kind } = block.header;
     if (collected === null || number >= collected.checkpoint.size) return { code: 'NOT_CERTIFIED' };
     if (position !== null && position >= block.body.count) return { code: 'BAD_NUMBER' };
-    if (!this.#isIncluded(block, collected)) {
+    const { size: treeSize, root } = collected.checkpoint;
+    const proof = blockInclusion(crypto, this.tree.read, number, treeSize);
+    const leaf = blockLeaf(crypto, block.hash);
+    if (!verifyInclusion(crypto, { leaf, index: number, treeSize, proof, root })) {
       this.#distrust();
       return { code: 'NOT_CERTIFIED' };
     }
@@ -308,14 +301,6 @@ export class Certification {
       return { text: proveTransaction(source, block, position, handovers) };
     }
     return { text: kind === 'config' ? proveConfig(source, block) : proveHeader(source, block) };
-  }
-
-  #isIncluded({ header, hash }: Block, { checkpoint }: Collected): boolean {
-    const { crypto } = this.#channel;
-    const { size: treeSize, root } = checkpoint;
-    const proof = blockInclusion(crypto, this.tree.read, header.number, treeSize);
-    const leaf = blockLeaf(crypto, hash);
-    return verifyInclusion(crypto, { leaf, index: header.number, treeSize, proof, root });
   }
 
   /** Returns a tile's hashes, or null if one of the local hashes is wrong. */
@@ -332,12 +317,7 @@ export class Certification {
    * Waits up to `waitMs` for a block to be certified. Returns an error code if the user is not
    * allowed to wait.
    */
-  whenCertified(
-    number: number,
-    waitMs: number,
-    done: (isCertified: boolean) => void,
-    user?: string,
-  ): 'OVERLOADED' | 'THROTTLED' | null {
+  whenCertified(number: number, waitMs: number, done: WaitEnded, user?: string): WaitRefusal {
     this.#waiting.advance(this.height);
     return this.#waiting.whenBelow(number, waitMs, done, user);
   }

@@ -15,7 +15,7 @@
  * handover has been tried.
  */
 import type { ChannelConfig } from '@cairn/ledger';
-import type { FetchCallback } from '../fetch-result.ts';
+import type { Fetch, FetchCallback } from '../fetch-result.ts';
 import type { Certification } from './certification.ts';
 
 interface CertifiedChannel {
@@ -29,8 +29,7 @@ export interface CertifierNeeds<Channel extends CertifiedChannel> {
   readonly ordererName: string;
   channels(): readonly Channel[];
   monotonicMs(): number;
-  /** Sends a `fetch` request to another orderer. */
-  fetch(orderer: string, channel: string, request: string, done: FetchCallback): void;
+  readonly fetch: Fetch;
   guard(channel: Channel, work: () => void): void;
 }
 

@@ -13,9 +13,9 @@
 import {
   blockLeaves,
   type Crypto,
+  concatBytes,
   equalBytes,
   Frontier,
-  HASH_BYTES,
   type Hash,
   merkleRoot,
   type ReadHashes,
@@ -127,23 +127,16 @@ export class ChannelTree {
   }
 
   /** Reads hashes from one level of the tree, in the form that the ledger package expects. */
-  readonly read: ReadHashes = (level, first, count) =>
-    level === 0
-      ? blockLeaves(this.#needs.crypto, this.hashes(first, first + count))
-      : this.#subtrees(level, first, count);
+  readonly read: ReadHashes = (level, first, count) => {
+    if (level === 0) return blockLeaves(this.#needs.crypto, this.hashes(first, first + count));
+    const roots = Array.from({ length: count }, (_, at) => this.#subtree(level, first + at));
+    return concatBytes(...roots);
+  };
 
   /** Returns the hashes of the applied blocks in [from, to). */
   hashes(from: number, to: number): Uint8Array[] {
     const { stored, hashOf } = this.#needs;
     return stored.hashes(from, to).map((hash, at) => hash ?? hashOf(from + at));
-  }
-
-  #subtrees(level: number, first: number, count: number): Uint8Array {
-    const roots = new Uint8Array(count * HASH_BYTES);
-    for (let at = 0; at < count; at += 1) {
-      roots.set(this.#subtree(level, first + at), at * HASH_BYTES);
-    }
-    return roots;
   }
 
   #subtree(level: number, index: number): Uint8Array {
@@ -169,12 +162,14 @@ export class ChannelTree {
    * from the last write. Throws `RECORD_DAMAGED` if a block is damaged.
    */
   complete(isOver: (blocksRead: number) => boolean): void {
-    this.#frontier ??= this.#storedFrontier();
+    const { crypto, stored, hashOf } = this.#needs;
+    const whole = this.#height - (this.#height % TILE_WIDTH);
+    this.#frontier ??= Frontier.at(crypto, this.read, Math.min(stored.covered, whole));
     for (let blocksRead = 0; !this.isComplete && !this.#isWriting && !isOver(blocksRead); ) {
       const number = this.#frontier.size;
-      const [stored] = this.#isDistrusted ? [null] : this.#needs.stored.hashes(number, number + 1);
-      const hash = (stored as Hash | null) ?? this.#needs.hashOf(number);
-      if (stored === null) {
+      const [known] = this.#isDistrusted ? [null] : stored.hashes(number, number + 1);
+      const hash = (known as Hash | null) ?? hashOf(number);
+      if (known === null) {
         blocksRead += 1;
         this.#backfilled.push({ number, hash });
       }
@@ -192,12 +187,6 @@ export class ChannelTree {
     this.#frontier = new Frontier();
     this.#backfilled = [];
     this.#roots = [];
-  }
-
-  #storedFrontier(): Frontier {
-    const { crypto, stored } = this.#needs;
-    const whole = this.#height - (this.#height % TILE_WIDTH);
-    return Frontier.at(crypto, this.read, Math.min(stored.covered, whole));
   }
 
   /**

@@ -87,14 +87,7 @@ export class CheckpointSignatures {
 
   begin(checkpoint: Checkpoint, { config }: ChainState, sinceMs: number): Collected {
     const cosigners = cosignersAmong(this.#channel.crypto, proposersOf(config.config));
-    const collected: Collected = {
-      checkpoint,
-      config,
-      cosigners,
-      found: [],
-      sinceMs,
-      signed: null,
-    };
+    const collected = { checkpoint, config, cosigners, found: [], sinceMs, signed: null };
     this.#collected.push(collected);
     if (this.#collected.length > KEPT_MAX) this.#dropOldest();
     for (const [from, heads] of this.#early) {
@@ -145,15 +138,12 @@ export class CheckpointSignatures {
   }
 
   receive(from: string, head: SignedHead): void {
-    const newest = this.newest;
-    if (newest === null || head.size > newest.checkpoint.size) return this.#keepEarly(from, head);
+    if (head.size > (this.newest?.checkpoint.size ?? -1)) {
+      this.#early.set(from, [...(this.#early.get(from) ?? []), head].slice(-EARLY_MAX));
+      return;
+    }
     const own = this.#collected.findLast(({ checkpoint }) => checkpoint.size === head.size);
     if (own !== undefined) this.#compare(from, head, own);
-  }
-
-  #keepEarly(from: string, head: SignedHead): void {
-    const heads = this.#early.get(from) ?? [];
-    this.#early.set(from, [...heads, head].slice(-EARLY_MAX));
   }
 
   #compare(from: string, head: SignedHead, own: Collected): void {

@@ -55,10 +55,7 @@ export interface ForkSuspicions {
 }
 
 export interface ContradictionsNeeds {
-  readonly channel: Pick<
-    ChannelRecord,
-    'crypto' | 'store' | 'nodes' | 'clock' | 'blocks' | 'host' | 'counters'
-  >;
+  readonly channel: ChannelRecord;
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   readonly forks: ForkSuspicions;
@@ -120,11 +117,8 @@ export class Contradictions {
     const { crypto } = channel;
     const { own, head } = this.#current!;
     const update = parseUpdate(bytes === null ? '' : (utf8Decode(bytes) ?? ''));
-    const fork = {
-      cosigners: own.cosigners,
-      first: cosignatures.signedOf(own),
-      otherRoot: head.root as Hash,
-    };
+    const { cosigners } = own;
+    const fork = { cosigners, first: cosignatures.signedOf(own), otherRoot: head.root as Hash };
     const texts = [formatFork(crypto, { ...fork, second: this.#headAlone(), consistency: [] })];
     if (!(update instanceof LedgerError)) {
       const { checkpoint: second, consistency } = update;
@@ -158,7 +152,7 @@ export class Contradictions {
    * tile differs.
    */
   #search(level: number, index: number, parentDiffers: boolean): void {
-    const { tree } = this.#needs;
+    const { tree, channel } = this.#needs;
     const width = tileWidthAt(this.#current!.head.size, { level, index });
     const tile = { level, index, width };
     if (width === 0) return this.#searchRest(level, index * TILE_WIDTH);
@@ -170,7 +164,7 @@ export class Contradictions {
       if (at < 0) return this.#searchRest(level, index * TILE_WIDTH + width);
       const first = index * TILE_WIDTH + Math.floor(at / HASH_BYTES);
       if (level > 0) this.#search(level - 1, first, true);
-      else this.#examine(first);
+      else channel.blocks.whenReadable(first, (isReadable) => this.#examine(first, isReadable));
     });
   }
 
@@ -196,17 +190,11 @@ export class Contradictions {
     if (isResolved || this.#attempts === INVESTIGATIONS_MAX) this.#current = null;
   }
 
-  #examine(number: number): void {
-    this.#needs.channel.blocks.whenReadable(number, (isReadable) => {
-      if (isReadable) this.#examineLocalBlock(number);
-      else this.#done(false);
-    });
-  }
-
   /**
    * Examines the first block that differs, after checking that its locally stored hash is correct.
    */
-  #examineLocalBlock(number: number): void {
+  #examine(number: number, isReadable: boolean): void {
+    if (!isReadable) return this.#done(false);
     const { tree, channel } = this.#needs;
     const own = channel.blocks.blockOf(number);
     const [stored] = tree.hashes(number, number + 1);

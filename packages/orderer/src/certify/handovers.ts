@@ -55,13 +55,9 @@ import {
   utf8Decode,
   votersOf,
 } from '@cairn/ledger';
+import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { CheckpointSignatures } from './checkpoint-signatures.ts';
-
-type ChannelFields = Pick<
-  ChannelRecord,
-  'crypto' | 'store' | 'log' | 'configs' | 'clock' | 'blocks' | 'orderer' | 'host' | 'recoveries'
->;
 
 type Signed = Pick<Cosignature, 'publicKey'>;
 
@@ -91,15 +87,13 @@ const NO_NUMBERS: readonly number[] = [];
  * Returns whether a majority of the outgoing voters are still voters in `config`, and therefore
  * still sign checkpoints.
  */
-const canStillSign = (
-  { before }: Pick<MembershipChange, 'before'>,
-  config: ChannelConfig,
-): boolean =>
-  before.filter(({ key }) => votersOf(config).some((voter) => voter.key === key)).length >=
-  majorityOf(before.length);
+function canStillSign({ before }: MembershipChange, config: ChannelConfig): boolean {
+  const staying = before.filter(({ key }) => votersOf(config).some((voter) => voter.key === key));
+  return staying.length >= majorityOf(before.length);
+}
 
 export class Handovers {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
   readonly #cosignatures: CheckpointSignatures;
   readonly #read: ReadHashes;
   /** The channel's membership changes, oldest first. */
@@ -128,7 +122,7 @@ export class Handovers {
   #isWriting = false;
   #genesis: Trust | null = null;
 
-  constructor(channel: ChannelFields, cosignatures: CheckpointSignatures, read: ReadHashes) {
+  constructor(channel: ChannelRecord, cosignatures: CheckpointSignatures, read: ReadHashes) {
     this.#channel = channel;
     this.#cosignatures = cosignatures;
     this.#read = read;
@@ -321,7 +315,9 @@ export class Handovers {
    */
   leadingTo(checkpoint: SignedCheckpoint, signed: readonly Signed[]): readonly string[] | null {
     const texts: string[] = [];
-    let trust = this.#firstTrust();
+    const { crypto, blocks } = this.#channel;
+    this.#genesis ??= orThrow(trustGenesis(crypto, blocks.blockOf(0).bytes));
+    let trust = this.#genesis;
     while (!hasMajority(votersOf(trust.config), signed)) {
       const next = this.#newestAfter(trust, checkpoint);
       if (next === null && this.isAwaiting) return null;
@@ -333,12 +329,6 @@ export class Handovers {
     return texts;
   }
 
-  #firstTrust(): Trust {
-    const { crypto, blocks } = this.#channel;
-    this.#genesis ??= orThrow(trustGenesis(crypto, blocks.blockOf(0).bytes));
-    return this.#genesis;
-  }
-
   /**
    * Returns the latest handover that a majority of the trusted voters signed, and the voters that
    * it introduces.
@@ -347,9 +337,9 @@ export class Handovers {
     for (const { number } of this.#changes.toReversed()) {
       if (number <= before.number) break;
       const text = this.#textOf(number);
-      const trust = text === null ? null : handOver(this.#channel.crypto, before, text);
-      if (text === null || trust === null || trust instanceof LedgerError) continue;
-      if (trust.origin === origin) return { text, trust };
+      if (text === null) continue;
+      const trust = orNull(handOver(this.#channel.crypto, before, text));
+      if (trust?.origin === origin) return { text, trust };
     }
     return null;
   }

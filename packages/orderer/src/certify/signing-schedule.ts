@@ -22,11 +22,6 @@ import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import type { ChannelTree } from './channel-tree.ts';
 import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-signatures.ts';
 
-type ChannelFields = Pick<
-  ChannelRecord,
-  'channelId' | 'log' | 'clock' | 'raft' | 'orderer' | 'host' | 'time' | 'recoveries'
->;
-
 export interface ScheduleNeeds {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
@@ -53,7 +48,7 @@ const ASK_LATER_MS = 1_000;
 const QUICK_REQUESTS = 10;
 
 export class SigningSchedule {
-  readonly #channel: ChannelFields;
+  readonly #channel: ChannelRecord;
   readonly #needs: ScheduleNeeds;
   /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
@@ -69,7 +64,7 @@ export class SigningSchedule {
   #requests = 0;
   #isEnded = false;
 
-  constructor(channel: ChannelFields, needs: ScheduleNeeds) {
+  constructor(channel: ChannelRecord, needs: ScheduleNeeds) {
     this.#channel = channel;
     this.#needs = needs;
     this.#history = channel.recoveries.at(-1)?.hash ?? channel.channelId;

@@ -73,14 +73,17 @@ export const noChannel: Uint8Array = new Uint8Array(channelIdBytes);
 
 const noMembers: readonly MemberId[] = [];
 
+export function checkChannelId({ length }: Uint8Array): void {
+  if (length === channelIdBytes) return;
+  throw new RangeError(`a channel id must have ${channelIdBytes} bytes, not ${length}`);
+}
+
 export function frameWriter(
   kind: FrameKind,
   { channelId, node, directory }: FrameOrigin,
   members: readonly MemberId[] = noMembers,
 ): FrameWriter {
-  if (channelId.length !== channelIdBytes) {
-    throw new RangeError(`a channel id must have ${channelIdBytes} bytes, not ${channelId.length}`);
-  }
+  checkChannelId(channelId);
   if (members.length > frameMembersMax) {
     throw new RangeError(
       `a frame can list at most ${frameMembersMax} members, not ${members.length}`,

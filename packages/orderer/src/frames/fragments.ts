@@ -41,13 +41,11 @@ export function splitFrame(
       `${frame.length} bytes cannot be split for ${payloadBytesMax} byte messages`,
     );
   }
+  const id = frameId >>> 0;
   const checksum = crc32(frame);
   return Array.from({ length: count }, (_, position) => {
     const chunk = frame.subarray(position * chunkBytes, (position + 1) * chunkBytes);
-    const writer = fragmentWriter(frame)
-      .u32(frameId >>> 0)
-      .u32(checksum)
-      .u32(frame.length);
+    const writer = fragmentWriter(frame).u32(id).u32(checksum).u32(frame.length);
     return writer.u32(chunkBytes).u16(position).put(chunk).finish();
   });
 }
@@ -96,9 +94,8 @@ export function createReassembler(limits: ReassemblyLimits) {
       const partials = peers.get(peer) ?? new Map<string, PartialFrame>();
       peers.set(peer, partials);
       const whole = addFragment(partials, fragment, partialFramesMax);
-      return whole === null
-        ? { kind: 'partial' }
-        : validateReassembled(frame, whole, fragment.checksum);
+      if (whole === null) return { kind: 'partial' };
+      return validateReassembled(frame, whole, fragment.checksum);
     },
     /** Advances time by one tick. Returns the number of incomplete frames that expired. */
     tick(): number {
@@ -118,10 +115,8 @@ export function createReassembler(limits: ReassemblyLimits) {
   };
 }
 
-function readFragment(
-  { body: reader }: Frame,
-  frameBytesMax: number,
-): Fragment | FrameFault | 'frameTooLarge' {
+function readFragment(frame: Frame, bytesMax: number): Fragment | FrameFault | 'frameTooLarge' {
+  const reader = frame.body;
   const fragment = {
     frameId: reader.u32(),
     checksum: reader.u32(),
@@ -131,7 +126,7 @@ function readFragment(
     chunk: reader.take(reader.remaining),
   };
   if (reader.fault !== null) return reader.fault;
-  if (fragment.frameBytes > frameBytesMax) return 'frameTooLarge';
+  if (fragment.frameBytes > bytesMax) return 'frameTooLarge';
   return isConsistent(fragment) ? fragment : 'badField';
 }
 

@@ -22,6 +22,7 @@ import { ByteWriter } from '@cairn/ledger';
 import type { FrameFault, FrameReader } from './bytes.ts';
 import {
   channelIdBytes,
+  checkChannelId,
   envelopeBytes,
   type Frame,
   frameWriter,
@@ -113,11 +114,7 @@ export class HeartbeatFrameWriter {
   /** Adds a heartbeat, starting a new frame if the current one would exceed `payloadBytesMax`. */
   add(heartbeat: Heartbeat, payloadBytesMax: number): void {
     const { channelId, type, node, term, probe } = heartbeat;
-    if (channelId.length !== channelIdBytes) {
-      throw new RangeError(
-        `a channel id must have ${channelIdBytes} bytes, not ${channelId.length}`,
-      );
-    }
+    checkChannelId(channelId);
     const bytes = channelIdBytes + 1 + 4 + 8 + 8 + (type === 'heartbeat' ? 8 : 0);
     const roomBytes = payloadBytesMax - firstHeartbeatAt - bytes;
     let beats = this.#frames.at(-1);

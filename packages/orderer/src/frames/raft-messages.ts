@@ -82,6 +82,8 @@ function writeFields(writer: FrameWriter, message: FramedMessage): void {
 
 export type MessageAddress = Pick<Message, 'from' | 'to'>;
 
+type Heading = Pick<Message, 'from' | 'to' | 'term'>;
+
 export interface DecodedMessage {
   readonly message: FramedMessage;
   /**
@@ -106,11 +108,7 @@ export function decodeRaftMessage(
   return { message, seal };
 }
 
-function readMessage(
-  reader: FrameReader,
-  kind: FrameKind,
-  heading: MessageAddress & { readonly term: Term },
-): FramedMessage | null {
+function readMessage(reader: FrameReader, kind: FrameKind, heading: Heading): FramedMessage | null {
   const { from, to, term } = heading;
   switch (kind) {
     case 'vote': {

@@ -18,7 +18,6 @@
 import {
   type Checkpoint,
   equalBytes,
-  LedgerError,
   parseCheckpoint,
   TILE_WIDTH,
   utf8Decode,
@@ -28,6 +27,7 @@ import { type ChannelStore, damagedRecord } from '@cairn/store';
 import { archivedFileOf, isLack, isOfFile, isUnproved, newQuestion } from '../archive/archives.ts';
 import { unlessDamaged } from '../blocks/damage.ts';
 import type { Channel } from '../channel/channel.ts';
+import { orNull } from '../errors.ts';
 import type { ArchiveAnswer, ArchiveSettings, Random } from '../ports.ts';
 import type { Logger } from '../telemetry.ts';
 import { ArchivedCopy, type Doubt } from './archived-copy.ts';
@@ -59,6 +59,9 @@ interface PruneBlocker {
 
 /** One unit of pruning work. It calls `done` once, unless the channel closes or fails first. */
 export type Step = (done: () => void) => void;
+
+/** Receives the total size of the blocks, or null if any is unavailable. */
+type OnReadBack = (bytes: number | null) => void;
 
 export const HOUR_MS = 3_600_000;
 /** Retry interval for reading a checkpoint, checking a missing block, and a failed prune. */
@@ -134,9 +137,8 @@ export class ChannelPruner {
     if (due !== undefined) return (done) => this.#visit(due, done);
     const blocker = this.#findBlocker();
     this.#blocked = blocker && { ...blocker, sinceMs: this.#blocked?.sinceMs ?? nowMs };
-    return nowMs >= this.#nextPruneAtMs && this.#canPrune()
-      ? (done) => this.#verifyAndPrune(done)
-      : null;
+    if (nowMs < this.#nextPruneAtMs || !this.#canPrune()) return null;
+    return (done) => this.#verifyAndPrune(done);
   }
 
   #isDue(copy: ArchivedCopy, nowMs: number): boolean {
@@ -210,23 +212,18 @@ export class ChannelPruner {
     }
     if (!this.#isNextOld()) return null;
     const unproved = this.#copies.find(({ doubt }) => doubt !== null);
-    return unproved === undefined ? this.#findLaggingArchive() : this.#blockerOf(unproved);
+    if (unproved !== undefined) return this.#blockerOf(unproved);
+    const lagging = this.#copies.find(({ height }) => height < this.#store.kept + TILE_WIDTH);
+    if (lagging === undefined) return null;
+    const { address, height } = lagging;
+    const what = height === 0 ? `nothing of ${name}` : `only the first ${height} blocks`;
+    const message = `${address} has ${what}: check that "cairn archive" is running.`;
+    return { message, clause: 'it does not have the newest blocks yet' };
   }
 
   #blockerOf({ address, doubt }: ArchivedCopy): PruneBlocker {
     const clause = clauseOf(doubt!.why?.cause ?? 'missing');
     return { message: this.#describeFailure(address, doubt!), clause };
-  }
-
-  #findLaggingArchive(): PruneBlocker | null {
-    for (const { address, height } of this.#copies) {
-      if (height >= this.#store.kept + TILE_WIDTH) continue;
-      const what =
-        height === 0 ? `nothing of ${this.#channel.name}` : `only the first ${height} blocks`;
-      const message = `${address} has ${what}: check that "cairn archive" is running.`;
-      return { message, clause: 'it does not have the newest blocks yet' };
-    }
-    return null;
   }
 
   /** Returns the URL of a block's file, or of the checkpoint if `block` is null. */
@@ -261,7 +258,8 @@ export class ChannelPruner {
       }
       copy.unreadable = null;
       const nowMs = clock.monotonicMs();
-      const checkpoint = 'cause' in answer ? null : checkpointIn(answer);
+      const checkpoint =
+        'cause' in answer ? null : orNull(parseCheckpoint(utf8Decode(answer) ?? ''));
       copy.saw(checkpoint === null ? 0 : completeIn(checkpoint.size), nowMs);
       copy.isOther = checkpoint !== null && this.#hasDiverged(checkpoint);
       if (nowMs < copy.visitAtMs) return done();
@@ -302,16 +300,8 @@ export class ChannelPruner {
     return unlessDamaged(() => !equalBytes(tree.storedRootAt(size), root), damage) ?? false;
   }
 
-  /**
-   * Reads blocks back from the archive. `done` receives their total size, or null if any is
-   * unavailable.
-   */
-  #readBack(
-    copy: ArchivedCopy,
-    from: number,
-    to: number,
-    done: (bytes: number | null) => void,
-  ): void {
+  /** Reads the blocks in [from, to) back from the archive. */
+  #readBack(copy: ArchivedCopy, from: number, to: number, done: OnReadBack): void {
     const { address, isAskable } = copy;
     const { channelId } = this.#channel.identity;
     const question = isAskable ? newQuestion(this.#needs.random) : null;
@@ -451,8 +441,3 @@ export class ChannelPruner {
 
 /** Rounds a block count down to the number of blocks in complete archive files. */
 const completeIn = (blocks: number): number => blocks - (blocks % TILE_WIDTH);
-
-function checkpointIn(note: Uint8Array): Checkpoint | null {
-  const checkpoint = parseCheckpoint(utf8Decode(note) ?? '');
-  return checkpoint instanceof LedgerError ? null : checkpoint;
-}

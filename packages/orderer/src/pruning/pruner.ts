@@ -124,7 +124,10 @@ export class Pruner {
       archive: {
         read: (request, done) =>
           archive.read(request, (answer) => {
-            if (!('cause' in answer) || isOfFile(answer)) this.#heard(request.address);
+            if (!('cause' in answer) || isOfFile(answer)) {
+              this.#heardAtMs.set(request.address, clock.monotonicMs());
+              this.#backoffs.delete(request.address);
+            }
             this.#run(channel, () => done(answer));
           }),
       },
@@ -145,11 +148,6 @@ export class Pruner {
         this.#backoffs.set(address, { untilMs: clock.monotonicMs() + BACKOFF_MS, why });
       },
     };
-  }
-
-  #heard(address: string): void {
-    this.#heardAtMs.set(address, this.#orderer.ports.clock.monotonicMs());
-    this.#backoffs.delete(address);
   }
 }
 

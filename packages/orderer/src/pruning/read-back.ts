@@ -22,6 +22,8 @@ export interface ReadBackNeeds {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
 }
 
+type OnBytes = (bytes: Uint8Array) => void;
+
 export interface BlocksToRead {
   readonly address: string;
   /** The channel id in hex. */
@@ -77,12 +79,7 @@ export function readBack(
 ): void {
   const path = archivedFileOf(channelId, from);
   const first = from - (from % TILE_WIDTH);
-  const read = (
-    range: ByteRange,
-    number: number,
-    then: (bytes: Uint8Array) => void,
-    tries = TRIES,
-  ): void => {
+  const read = (range: ByteRange, number: number, then: OnBytes, tries = TRIES): void => {
     const { start, end } = range;
     archive.read({ address, path, from: start, to: end, question }, (answer) => {
       if (!('cause' in answer)) {

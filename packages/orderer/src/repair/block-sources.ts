@@ -16,9 +16,8 @@ export interface BlockSource {
 }
 
 export function sourcesOf(channel: ChannelRecord): BlockSource[] {
-  const others = channel.log.config.members.filter(
-    ({ name }) => name !== channel.orderer.ordererName,
-  );
+  const { log, orderer } = channel;
+  const others = log.config.members.filter(({ name }) => name !== orderer.ordererName);
   const members = others.map(({ name }) => memberSource(channel, name));
   return [...members, archiveSource(channel), localSource(channel)];
 }

@@ -23,7 +23,7 @@ import {
   tilePath,
 } from '@cairn/ledger';
 import { toIndex } from '@cairn/raft';
-import { decodeStored, unlessDamaged } from '../blocks/damage.ts';
+import { decodeStored, toStored, unlessDamaged } from '../blocks/damage.ts';
 import { describeBlocks } from '../blocks/known-damage.ts';
 import type { NumberRange } from '../blocks/number-ranges.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
@@ -188,9 +188,7 @@ export class RepairPass {
   /** Returns false if none of the blocks needed a repair. */
   *#write(verified: readonly Block[], source: BlockSource): Task<boolean> {
     const { damage, store, counters, host } = this.#channel;
-    const blocks = verified
-      .map(({ header: { number }, bytes, hash }) => ({ number, bytes, hash }))
-      .filter(({ number }) => damage.blocks.has(number));
+    const blocks = verified.map(toStored).filter(({ number }) => damage.blocks.has(number));
     if (blocks.length === 0) return false;
     yield* writeAll(blocks, (block, done) => store.repairBlock(block, done));
     counters.blocksRepaired += blocks.length;
