@@ -186,7 +186,7 @@ export const ordererMutants: readonly Mutant[] = [
     bug: 'promise 2',
     does: 'a different payload under a known id gets the original receipt',
     file: 'packages/orderer/src/submissions/outcomes.ts',
-    find: 'if (equalMarks(waiter.leafMark, leafMark)) {',
+    find: 'if (equalBytes(waiter.leafMark, leafMark)) {',
     replace: 'if (true) {',
     expects: ['promise 1', 'promise 2', 'I-16'],
   },

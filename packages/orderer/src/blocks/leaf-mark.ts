@@ -26,8 +26,3 @@ export function leafMarkIn(crypto: Crypto, block: Block, index: number): LeafMar
   const start = index * LEAF_BYTES;
   return leavesOf(crypto, block).subarray(start, start + LEAF_MARK_BYTES);
 }
-
-export function equalMarks(left: LeafMark, right: LeafMark): boolean {
-  for (let i = 0; i < LEAF_MARK_BYTES; i++) if (left[i] !== right[i]) return false;
-  return true;
-}

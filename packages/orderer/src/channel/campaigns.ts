@@ -2,7 +2,7 @@
  * Adjusts when this orderer campaigns: early if the leader's process has exited, and late or never
  * while this orderer is drained or cannot write. Raft still decides every election.
  */
-import { type MemberId, NO_MEMBER } from '@cairn/raft';
+import { NO_MEMBER, type RaftStanding } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
@@ -39,32 +39,29 @@ export class Campaigns {
     if (!raft.leaderExited()) return;
     const text = `The process of leader ${leader} has exited: starting an election now`;
     host.logger.info({ term: raft.term }, text);
-    this.#campaignSoon({ leader, term: raft.term }, 0, EARLY_ROUNDS);
+    this.#campaignSoon({ leader, term: raft.term }, 0);
   }
 
   /**
    * Campaigns after a random delay. Retries in case the vote was split or other voters had not yet
    * noticed that the leader exited.
    */
-  #campaignSoon(
-    former: { readonly leader: MemberId; readonly term: number },
-    pauseMs: number,
-    rounds: number,
-  ): void {
+  #campaignSoon(former: Pick<RaftStanding, 'leader' | 'term'>, round: number): void {
     const { host, clock, random, raft } = this.#channel;
     const { term } = raft;
+    const pauseMs = round === 0 ? 0 : EARLY_CAMPAIGN_MS;
     clock.after(pauseMs + random.below(EARLY_CAMPAIGN_MS), () => {
       const { leader } = raft;
       // The former leader may have restarted and been re-elected in a later term.
       const isFormer = leader === former.leader && raft.term === former.term;
       const isLed = leader !== NO_MEMBER && !isFormer;
-      if (isLed || rounds === 0 || this.#channel.state !== 'active') return;
+      if (isLed || round === EARLY_ROUNDS || this.#channel.state !== 'active') return;
       // A newer term shows that another candidate has started an election.
       if (raft.term === term) {
         this.#isDue = true;
         host.markDirty();
       }
-      this.#campaignSoon(former, EARLY_CAMPAIGN_MS, rounds - 1);
+      this.#campaignSoon(former, round + 1);
     });
   }
 

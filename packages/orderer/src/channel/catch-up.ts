@@ -6,13 +6,12 @@
  * after one election timeout. The leader repeats its commit index with every heartbeat until the
  * member has caught up, so a genuine index is always refreshed in time.
  */
+import type { RaftConfig } from '@cairn/ledger';
 import type { Message, RaftStanding } from '@cairn/raft';
 
 interface Follower {
   readonly standing: Pick<RaftStanding, 'applied' | 'commit' | 'leader' | 'term'>;
-  readonly config: {
-    readonly raft: { readonly tickMs: number; readonly electionTicks: number };
-  };
+  readonly config: { readonly raft: Pick<RaftConfig, 'tickMs' | 'electionTicks'> };
 }
 
 export class CatchUp {
@@ -38,14 +37,9 @@ export class CatchUp {
    */
   behind(channel: Follower): number {
     const { applied, commit } = channel.standing;
-    return Math.max(commit, this.#commitOfLeader(channel)) - applied;
-  }
-
-  #commitOfLeader(channel: Follower): number {
     const known = this.#leaderCommits.get(channel);
     const { tickMs, electionTicks } = channel.config.raft;
-    const isFresh =
-      known !== undefined && this.#monotonicMs() - known.atMs <= tickMs * electionTicks;
-    return isFresh ? known.commit : 0;
+    const isFresh = known && this.#monotonicMs() - known.atMs <= tickMs * electionTicks;
+    return Math.max(commit, isFresh ? known.commit : 0) - applied;
   }
 }

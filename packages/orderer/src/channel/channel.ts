@@ -97,6 +97,8 @@ export class Channel {
    * this flag.
    */
   isDue = false;
+  readonly name: string;
+  readonly channelId: Hash;
   readonly identity: ChannelIdentity;
   readonly damage: KnownDamage;
   readonly log: LogView;
@@ -142,6 +144,8 @@ export class Channel {
     this.#link = record.link;
     this.#raft = raft;
     const { channel } = log.config;
+    this.name = channel;
+    this.channelId = channelId;
     this.identity = { channel, channelId: toHex(channelId) };
     this.damage = record.damage;
     this.log = log;
@@ -162,9 +166,8 @@ export class Channel {
     this.quorum = new QuorumHealth(record);
     this.campaigns = new Campaigns(record);
     this.leadership = new Leadership(record, this.membership);
-    this.submissions = new Submissions(record, this.quorum, (error) =>
-      this.leadership.noteDamage(error),
-    );
+    const noteDamage = (error: unknown) => this.leadership.noteDamage(error);
+    this.submissions = new Submissions(record, this.quorum, noteDamage);
     this.#replica = new Replica(record);
     this.#joining = new JoiningNodes(record);
     this.#forks = new ForkWatch(record);
@@ -181,14 +184,6 @@ export class Channel {
   }
 
   // State.
-
-  get name(): string {
-    return this.identity.channel;
-  }
-
-  get channelId(): Hash {
-    return this.#record.channelId;
-  }
 
   get state(): ChannelState {
     return this.#record.state;
@@ -256,8 +251,8 @@ export class Channel {
   /** Starts the channel with an immediate pre-vote instead of waiting for an election timeout. */
   start(): void {
     this.membership.confirmSoon();
-    const forked = this.#forks.problemOnDisk;
-    if (forked !== null) return this.fail(forked);
+    const forked = this.#record.store.forkedAt();
+    if (forked !== null) return this.fail(forkedAt(forked));
     this.membership.warnIfRemoved();
     this.#raft.campaign();
     this.#host.markDirty();
@@ -294,7 +289,7 @@ export class Channel {
    * other work.
    */
   #scheduleTurnIfNeeded(nowMs: number): void {
-    if (this.#isFailed()) return;
+    if (this.state === 'failed') return;
     if (this.#raft.hasOnlyMessages) {
       for (const message of this.#raft.takeMessages()) this.#link.send(message);
     }
@@ -488,7 +483,7 @@ export class Channel {
     if (this.#hasFetchedPrunedBlocks) this.#raft.readable();
     this.#hasFetchedPrunedBlocks = false;
     for (;;) {
-      if (this.#mayPropose) {
+      if (this.#raft.isLeader && this.state === 'active' && !this.#host.diskReserve.isSpent) {
         const isTransferring = this.#proposer.isLeaving && this.leadership.transferToAny();
         if (!isTransferring) this.#proposer.proposeWhatIsDue();
       }
@@ -497,7 +492,7 @@ export class Channel {
       if (this.isLeader) this.#record.quorumChecks.advance();
       if (!this.#raft.hasEffects()) break;
       this.#runEffects(this.#raft.take());
-      if (this.#isFailed()) return;
+      if (this.state === 'failed') return;
     }
     this.#writeIndexIfDue();
     const { blocks, log } = this.#record;
@@ -539,19 +534,6 @@ export class Channel {
       this.visible.waiting === 0 &&
       this.#record.backlog.blocks === 0
     );
-  }
-
-  get #mayPropose(): boolean {
-    return (
-      this.#raft.isLeader && this.#record.state === 'active' && !this.#host.diskReserve.isSpent
-    );
-  }
-
-  /**
-   * This is a method so that TypeScript does not narrow the state across calls to `#runEffects`.
-   */
-  #isFailed(): boolean {
-    return this.#record.state === 'failed';
   }
 
   #runEffects(effects: Effects): void {
@@ -619,24 +601,18 @@ export class Channel {
     if (event.type === 'trace') this.membership.logTrace(event);
     this.#host.noticed(event);
     this.leader.observe(event, this.counters);
-    if (event.type === 'leader' && event.to === this.nodeId) this.time.elected();
-    if (event.type === 'leader' && event.to !== NO_MEMBER) {
-      this.membership.leaderKnown();
-      if (event.to === this.nodeId) this.#leadershipGained();
-    } else if (event.type === 'role' && event.role !== 'leader') this.#leadershipLost();
-  }
-
-  #leadershipGained(): void {
-    this.#host.leadershipChanged(true);
-    const text = `Start accepting requests as Raft leader at block [${this.height - 1}]`;
-    this.#host.logger.info({ term: this.term }, text);
-  }
-
-  #leadershipLost(): void {
-    this.#proposer.stop();
-    this.#settings.end();
-    this.submissions.lostLeadership(this.#record.state === 'stopping' ? 'STOPPING' : 'NOT_LEADER');
-    this.#host.leadershipChanged(false);
+    if (event.type === 'leader' && event.to !== NO_MEMBER) this.membership.leaderKnown();
+    if (event.type === 'leader' && event.to === this.nodeId) {
+      this.time.elected();
+      this.#host.leadershipChanged(true);
+      const text = `Start accepting requests as Raft leader at block [${this.height - 1}]`;
+      this.#host.logger.info({ term: this.term }, text);
+    } else if (event.type === 'role' && event.role !== 'leader') {
+      this.#proposer.stop();
+      this.#settings.end();
+      this.submissions.lostLeadership(this.state === 'stopping' ? 'STOPPING' : 'NOT_LEADER');
+      this.#host.leadershipChanged(false);
+    }
   }
 
   // Shutdown.
@@ -671,10 +647,7 @@ export class Channel {
   /** Stops the channel before this orderer deletes it. */
   leave(): void {
     if (this.#record.state === 'failed') return;
-    this.#host.logger.info(
-      { term: this.#raft.term },
-      `This orderer is leaving channel ${this.name}`,
-    );
+    this.#host.logger.info({ term: this.term }, `This orderer is leaving channel ${this.name}`);
     this.#shutDown('STOPPING');
   }
 

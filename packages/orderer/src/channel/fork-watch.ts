@@ -31,14 +31,6 @@ export class ForkWatch {
     this.#channel = channel;
   }
 
-  /**
-   * The fork recorded on disk that prevents the channel from starting, or null if there is none.
-   */
-  get problemOnDisk(): ChannelProblem | null {
-    const number = this.#channel.store.forkedAt();
-    return number === null ? null : forkedAt(number);
-  }
-
   /** Called when the leader's append contradicts a locally committed entry. */
   suspect(conflict: Conflict): void {
     const { raft, clock, link } = this.#channel;
@@ -62,32 +54,21 @@ export class ForkWatch {
       this.#channel.link.sendCommitNotice(from, answer);
       return null;
     }
-    return this.#conflict === null ? null : this.#recordAnswer(from, notice, this.#conflict);
-  }
-
-  #recordAnswer(from: MemberId, theirs: CommittedPoint, conflict: Conflict): number | null {
-    if (theirs.index > this.#channel.log.base.index) return null;
-    const own = this.#pointAt(theirs.index);
-    if (own.term === theirs.term && equalBytes(own.hash, theirs.hash)) {
+    const { store, log, blocks } = this.#channel;
+    if (this.#conflict === null || notice.index > log.base.index) return null;
+    const own = this.#pointAt(notice.index);
+    if (own.term === notice.term && equalBytes(own.hash, notice.hash)) {
       this.#contradicting.delete(from);
     } else this.#contradicting.add(from);
-    if (!this.#isMajority) return null;
-    const { store, log, blocks } = this.#channel;
-    const { index } = conflict;
+    // In a joint configuration, a majority of either set is enough, because a commit needs a
+    // majority of both sets.
+    const hasMajority = (voters: readonly MemberId[]): boolean =>
+      voters.filter((id) => this.#contradicting.has(id)).length > voters.length / 2;
+    if (!this.#voters.some(hasMajority)) return null;
+    const { index } = this.#conflict;
     const number = Math.min(blocks.heightAt(toIndex(index - 1), log.base), log.height - 1);
     store.markForked(number, () => {});
     return number;
-  }
-
-  /**
-   * In a joint configuration, a majority of either set is enough, because a commit needs a majority
-   * of both sets.
-   */
-  get #isMajority(): boolean {
-    return this.#voters.some((voters) => {
-      const contradicting = voters.filter((id) => this.#contradicting.has(id)).length;
-      return contradicting > voters.length / 2;
-    });
   }
 
   get #voters(): readonly (readonly MemberId[])[] {

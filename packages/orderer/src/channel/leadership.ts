@@ -69,15 +69,12 @@ export class Leadership {
     // Rotate through the voters. Otherwise, two damaged members could pass leadership back and
     // forth forever.
     const transfersTo = (id: MemberId) => (isDamaged ? (this.#damageTransfers.get(id) ?? 0) : 0);
-    const target = bestSuccessor(status, (id) => ({
-      ...this.#successor(id),
-      tries: transfersTo(id),
-    }));
-    if (target !== null) {
-      if (isDamaged) this.#damageTransfers.set(target, transfersTo(target) + 1);
-      this.#transferAndCount(target);
-    }
-    return target !== null || status.conf.voters.length > 1;
+    const standingOf = (id: MemberId) => ({ ...this.#successor(id), tries: transfersTo(id) });
+    const target = bestSuccessor(status, standingOf);
+    if (target === null) return status.conf.voters.length > 1;
+    if (isDamaged) this.#damageTransfers.set(target, transfersTo(target) + 1);
+    this.#transferAndCount(target);
+    return true;
   }
 
   readonly #successor = (id: MemberId): Successor => {

@@ -122,10 +122,8 @@ export class Membership {
   get lacksVote(): boolean {
     const { log, orderer } = this.#channel;
     const { members, nodes, outgoing } = log.config;
-    const isVoter = members.some(
-      ({ name, role }) => name === orderer.ordererName && role === 'voter',
-    );
-    if (!isVoter) return false;
+    const role = members.find(({ name }) => name === orderer.ordererName)?.role;
+    if (role !== 'voter') return false;
     const node = nodes.find((each) => each.directory === orderer.directory);
     return node?.votes !== true || (outgoing.length > 0 && !outgoing.includes(node.id));
   }

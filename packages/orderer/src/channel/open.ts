@@ -63,8 +63,7 @@ export function openChannel(context: ChannelContext): Channel {
   const idSeed = random.below(SEEDS);
   const channelId = store.channelId as Hash;
   const authors = new AuthorSignatures(crypto, channelId, host.verifySignatures);
-  const recovered = recover(store, crypto, authors, idSeed, clock.monotonicMs());
-  const { log, ids, backlog, configs, raftInit } = recovered;
+  const { log, ids, backlog, configs, raftInit } = recover(context, authors, idSeed);
   const damage = new KnownDamage(
     (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
     (record) => channel.repair.found(record),
@@ -84,27 +83,18 @@ export function openChannel(context: ChannelContext): Channel {
   const chain = { channelId, crypto, store, log, nodes, ids, backlog, damage, fetcher, configs };
   const quiescence = new Quiescence();
   const { id } = ownNodeOf(orderer, configs);
+  const unreadable = (error: unknown) => channel.leadership.noteDamage(error);
+  const missing = (number: number) => channel.fetchForMember(number);
   const raft = new RaftCore(raftOptions(id, log.config, link), raftInit, {
-    reader: logReader({
-      log,
-      store,
-      fetcher,
-      unreadable: (error) => channel.leadership.noteDamage(error),
-      missing: (number) => channel.fetchForMember(number),
-    }),
+    reader: logReader({ log, store, fetcher, unreadable, missing }),
     random,
     confChangeOf: confChangeReader(crypto),
     idleHeartbeatIn: (ticksMax) => quiescence.ticksToBeat(ticksMax),
   });
-  const group = {
-    ...context,
-    raft,
-    log,
-    nodes,
-    blocks: new ChannelBlocks(chain, new ProvedBlocks(host.cache, clock)),
-  };
+  const blocks = new ChannelBlocks(chain, new ProvedBlocks(host.cache, clock));
+  const group = { ...context, raft, log, nodes, blocks };
   const peers = new PeerActivity(group);
-  const transactions = new TransactionLookup(chain, group.blocks);
+  const transactions = new TransactionLookup(chain, blocks);
   const channel: Channel = new Channel({
     ...chain,
     ...group,
@@ -113,12 +103,15 @@ export function openChannel(context: ChannelContext): Channel {
     idSeed,
     peers,
     transactions,
-    keys: new KeyVersions(chain, group.blocks, transactions),
+    keys: new KeyVersions(chain, blocks, transactions),
     leader: new LeaderStatus(group, () => channel.state),
     time: new ChannelTime(group, peers),
     visible: new VisibleBlocks(group),
     quorumChecks: new QuorumChecks(raft),
-    recoveries: recoveriesIn(store, crypto, configs),
+    recoveries: configs
+      .filter(({ config }) => config.outgoing.length > 0)
+      .map(({ number }) => readBlock(store, crypto, number))
+      .filter((block) => orThrow(documentOf(block)).recovered),
     counters: newChannelCounters(),
     state: 'active',
     problem: null,
@@ -132,25 +125,27 @@ export function openChannel(context: ChannelContext): Channel {
 /**
  * Loads the state that must be in memory: the log's tail and the blocks that are not indexed yet.
  */
-function recover(
-  store: ChannelStore,
-  crypto: Crypto,
-  { isAuthentic, isSignedBy }: AuthorSignatures,
-  idSeed: number,
-  nowMs: number,
-) {
+function recover(context: ChannelContext, authors: AuthorSignatures, idSeed: number) {
+  const { store, host, clock } = context;
+  const { crypto } = host;
+  const nowMs = clock.monotonicMs();
   const { hard, configBlocks, indexMark, terms, first, last } = store.load();
   const { commit } = hard;
   const newest = store.numberAtIndex(commit) ?? 0;
-  const committed = configBlocks.map(({ number }) => number).filter((number) => number <= newest);
-  const configs = readConfigs(store, crypto, committed);
+  const configs: ConfigAt[] = [];
+  for (const { number } of configBlocks.filter((each) => each.number <= newest)) {
+    const block = readBlock(store, crypto, number);
+    const config = configOf(block);
+    if (config instanceof LedgerError) throw damaged(`config block ${number}: ${config.message}`);
+    configs.push(configAfter(configs.at(-1) ?? null, block, config));
+  }
   const base = readBlock(store, crypto, newest);
   const state = resumeChain(store.channelId as Hash, base, configs.at(-1)!);
   // A log index has the term of the last run that begins at or below that index.
   const run = terms.findLast((each) => each.first <= commit);
   if (run === undefined) throw damaged(`no term is known for log index ${commit}`);
   const committedAt = { index: commit, term: run.term, state };
-  const log = new ChainLog(crypto, isAuthentic, committedAt, isSignedBy);
+  const log = new ChainLog(crypto, authors.isAuthentic, committedAt, authors.isSignedBy);
   const ids = new TransactionIds(idSeed);
   const backlog = new IndexBacklog();
   for (let number = indexMark + 1; number <= newest; number++) {
@@ -169,25 +164,6 @@ function recover(
   const conf = confStateOf(log.config);
   const raftInit = { hard, conf, terms, first, last, applied: commit };
   return { log, ids, backlog, configs, raftInit };
-}
-
-function readConfigs(store: ChannelStore, crypto: Crypto, numbers: readonly number[]): ConfigAt[] {
-  const configs: ConfigAt[] = [];
-  for (const number of numbers) {
-    const block = readBlock(store, crypto, number);
-    const config = configOf(block);
-    if (config instanceof LedgerError) throw damaged(`config block ${number}: ${config.message}`);
-    configs.push(configAfter(configs.at(-1) ?? null, block, config));
-  }
-  return configs;
-}
-
-/** Returns the blocks that recovered the channel after a loss of quorum. */
-function recoveriesIn(store: ChannelStore, crypto: Crypto, configs: readonly ConfigAt[]): Block[] {
-  return configs
-    .filter(({ config }) => config.outgoing.length > 0)
-    .map(({ number }) => readBlock(store, crypto, number))
-    .filter((block) => orThrow(documentOf(block)).recovered);
 }
 
 function readBlock(store: ChannelStore, crypto: Crypto, number: number): Block {

@@ -26,17 +26,13 @@ interface PinContext {
  * contradicts the disk.
  */
 export function checkPins(pins: readonly Pin[], context: PinContext): string[] {
-  const named = new Set(pins.map(({ name }) => name));
-  const unnamed = context.store
-    .channels()
-    .filter(({ name }) => pins.length > 0 && !named.has(name));
-  return [
-    ...pins.map((pin) => whyMissing(pin, context)).filter((why) => why !== null),
-    ...unnamed.map(
-      ({ name }) =>
-        `This data directory holds channel ${name}, which the configuration does not name: it is served anyway.`,
-    ),
-  ];
+  const warnings = pins.flatMap((pin) => whyMissing(pin, context) ?? []);
+  for (const { name } of context.store.channels()) {
+    if (pins.length === 0 || pins.some((pin) => pin.name === name)) continue;
+    const text = `This data directory holds channel ${name}, which the configuration does not name: it is served anyway.`;
+    warnings.push(text);
+  }
+  return warnings;
 }
 
 /** Returns a warning if the pinned channel is not in the data directory, and null if it is. */

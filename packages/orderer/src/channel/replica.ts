@@ -24,6 +24,7 @@ import {
 } from '@cairn/raft';
 import type { ChannelWrite, IndexBatch } from '@cairn/store';
 import type { AppendMessage, AppendVerdict, ChainLog, LogEntry } from '../blocks/chain-log.ts';
+import { toStored } from '../blocks/damage.ts';
 import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
@@ -81,10 +82,8 @@ export class Replica {
     if (first === undefined || raft.termAt(first.index) !== first.term) return;
     if (first.index <= log.newest.index) this.#truncateFrom(first.index, from);
     for (const entry of fresh) this.append(entry);
-    assert(
-      log.newest.index === raft.lastIndex,
-      'the chain and the Raft log must end at the same index',
-    );
+    const isInSync = log.newest.index === raft.lastIndex;
+    assert(isInSync, 'the chain and the Raft log must end at the same index');
     const newest = fresh.at(-1)!;
     // Blocks received during catch-up are expected to be old, so they do not indicate clock skew.
     if (newest.index > leaderCommit) this.#checkClock(newest);
@@ -159,13 +158,8 @@ export class Replica {
    */
   writeIndex(index: IndexBatch): void {
     const { host, store } = this.#channel;
-    host.write(this.#issuedSeq, {
-      channel: store,
-      hard: null,
-      truncateFrom: toIndex(0),
-      entries: [],
-      index,
-    });
+    const write = { channel: store, hard: null, truncateFrom: toIndex(0), entries: [], index };
+    host.write(this.#issuedSeq, write);
   }
 
   /** Sends the messages once all writes issued so far are on disk. */
@@ -197,8 +191,5 @@ export class Replica {
 function storedEntry(log: ChainLog, { index, term, kind }: Entry): ChannelWrite['entries'][number] {
   const entry = log.entryAt(index);
   assert(entry?.term === term, 'an entry must be verified and chained before it is written');
-  const { block } = entry;
-  if (block === null) return { index, term, kind, block: null };
-  const { header, bytes, hash } = block;
-  return { index, term, kind, block: { number: header.number, bytes, hash } };
+  return { index, term, kind, block: entry.block && toStored(entry.block) };
 }

@@ -160,7 +160,10 @@ export class SettingsChanges {
     // The previous change is still in progress: either its block is not applied yet, or its
     // membership change has not completed.
     if (log.newest.state.config !== before || before.config.outgoing.length > 0) {
-      return { code: 'CHANGE_IN_PROGRESS', message: this.#delayMessage };
+      const delay = this.#certification.delay();
+      if (delay === null) return { code: 'CHANGE_IN_PROGRESS' };
+      const message = `${delay.message} Nothing else can be changed until it completes. If they cannot sign, repeat the last membership change with --force.`;
+      return { code: 'CHANGE_IN_PROGRESS', message };
     }
     const next = attempt(() => changeSettings(before.config, settings));
     if (next instanceof LedgerError) {
@@ -172,12 +175,6 @@ export class SettingsChanges {
     if (unapproved !== null) return notApproved(unapproved);
     const risk = force ? null : this.#describeQuorumRisk(next);
     return risk === null ? next : { code: 'QUORUM_AT_RISK', message: risk };
-  }
-
-  get #delayMessage(): string | undefined {
-    const delay = this.#certification.delay();
-    if (delay === null) return undefined;
-    return `${delay.message} Nothing else can be changed until it completes. If they cannot sign, repeat the last membership change with --force.`;
   }
 
   /**
@@ -194,16 +191,9 @@ export class SettingsChanges {
 
   #receiptOf({ number, settledBy }: ConfigAt, duplicate: boolean): Receipt {
     const { log, channelId } = this.#channel;
-    return {
-      status: 200,
-      channel: log.config.channel,
-      channelId: toHex(channelId),
-      id: configTxId(number),
-      block: number,
-      index: 0,
-      blockHash: toHex(settledBy),
-      duplicate,
-    };
+    const identity = { channel: log.config.channel, channelId: toHex(channelId) };
+    const place = { block: number, index: 0, blockHash: toHex(settledBy) };
+    return { status: 200, ...identity, id: configTxId(number), ...place, duplicate };
   }
 }
 

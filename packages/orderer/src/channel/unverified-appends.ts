@@ -22,8 +22,8 @@ import {
   signingBytes,
   verifierOf,
 } from '@cairn/ledger';
-import type { Entry } from '@cairn/raft';
 import type { AppendMessage } from '../blocks/chain-log.ts';
+import { orNull } from '../errors.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
 type ChannelFields = Pick<ChannelRecord, 'crypto' | 'log' | 'raft' | 'authors'>;
@@ -120,9 +120,12 @@ export class UnverifiedAppends {
     const { raft, crypto } = this.#channel;
     const isLong = entries.length >= OFFLOAD_ENTRIES_MIN;
     const blocks: SignedBlock[] = [];
-    for (const entry of entries) {
-      const { index, term, kind, data: bytes } = entry;
-      if (kind === 'config') this.#config = this.#configIn(entry);
+    for (const { index, term, kind, data: bytes } of entries) {
+      if (kind === 'config') {
+        // The channel drops an invalid block later.
+        const block = orNull(decodeBlock(crypto, bytes));
+        this.#config = block && orNull(configOf(block));
+      }
       const hasWriters = this.#config?.policies.writers !== undefined;
       if (kind !== 'data' || !(isLong || hasWriters) || raft.termAt(index) === term) continue;
       const block = decodeBlock(crypto, bytes);
@@ -132,13 +135,6 @@ export class UnverifiedAppends {
         blocks.push({ bytes, signed: this.#signedByAuthors(block), signer: 'authors' });
     }
     return blocks.filter(({ signed }) => signed.length > 0);
-  }
-
-  /** Returns null for an invalid block, which the channel drops later. */
-  #configIn({ data }: Entry): ChannelConfig | null {
-    const block = decodeBlock(this.#channel.crypto, data);
-    const config = block instanceof LedgerError ? block : configOf(block);
-    return config instanceof LedgerError ? null : config;
   }
 
   #signedByProposer({ header, hash, signature }: Block): readonly SignedMessage[] {

@@ -19,9 +19,9 @@
  * Otherwise, a request that waits for one item could keep that item in the queue after the rest of
  * the batch has expired.
  */
-import { bodyBytesMax, utf8, type WriteRules } from '@cairn/ledger';
+import { bodyBytesMax, equalBytes, utf8, type WriteRules } from '@cairn/ledger';
 import { type BatchConflict, errorRow } from '@cairn/transport';
-import { equalMarks, leafMarkOf } from '../blocks/leaf-mark.ts';
+import { leafMarkOf } from '../blocks/leaf-mark.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
 import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts';
@@ -92,7 +92,7 @@ export class AtomicBatches {
       const id = request.idOf(item);
       if (found.kind === 'committed') {
         const mark = leafMarkOf(crypto, request.bytes, request.startOf(item), request.endOf(item));
-        const sameBytes = equalMarks(mark, found.leafMark);
+        const sameBytes = equalBytes(mark, found.leafMark);
         const { block, index, blockHash } = found;
         conflicts.push({ item, id, block, index, blockHash, sameBytes });
         timestampMs = found.timestampMs;

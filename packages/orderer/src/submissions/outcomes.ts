@@ -23,6 +23,7 @@
  * A confirmed leader's log contains every entry that can still commit, and the leader has already
  * searched that log for the id (`state/quorum-checks.ts`).
  */
+import { equalBytes } from '@cairn/ledger';
 import {
   type BatchConflict,
   errorRow,
@@ -32,7 +33,7 @@ import {
   trueOfId,
   whatHappened,
 } from '@cairn/transport';
-import { equalMarks, type LeafMark } from '../blocks/leaf-mark.ts';
+import type { LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
@@ -88,15 +89,11 @@ export class Outcomes {
     if (finality === 'always') this.#end(transaction, code, details);
     else if (finality === 'confirmed leader' && this.#unconfirmed < this.#unconfirmedMax) {
       request.refused(position);
-      this.#endOnceConfirmed(transaction, code, details);
+      this.#confirmAndEnd(transaction, code, details);
     } else this.#endUnknown(transaction, code, details);
   }
 
-  #endOnceConfirmed(
-    transaction: TransactionRef,
-    code: SubmissionCode,
-    details: RefusalReason,
-  ): void {
+  #confirmAndEnd(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason): void {
     this.#unconfirmed += 1;
     this.#channel.quorumChecks.request((isLeader) => {
       this.#unconfirmed -= 1;
@@ -105,11 +102,8 @@ export class Outcomes {
     });
   }
 
-  #end(
-    { request, position, id }: TransactionRef,
-    code: SubmissionCode,
-    details: RefusalDetails,
-  ): void {
+  #end(transaction: TransactionRef, code: SubmissionCode, details: RefusalDetails): void {
+    const { request, position, id } = transaction;
     const leader = code === 'NOT_LEADER' ? this.#channel.leader.name : undefined;
     request.end(position, id, { refused: this.#refused(code, { leader, ...details }) });
   }
@@ -155,7 +149,7 @@ export class Outcomes {
     const { id, request, position } = waiter;
     const { block, index, blockHash, timestampMs } = place;
     const duplicate = waiter.isDuplicate && request.isFirstSentAfter(timestampMs);
-    if (equalMarks(waiter.leafMark, leafMark)) {
+    if (equalBytes(waiter.leafMark, leafMark)) {
       request.end(position, id, { place: { block, index, blockHash, timestampMs }, duplicate });
     } else this.refuse(waiter, 'ID_CONFLICT');
   }

@@ -17,7 +17,7 @@ import { IdTable, NO_PLACE, POSITIONS } from '../blocks/id-table.ts';
 import { assert } from '../errors.ts';
 import type { QueueLimits } from '../state/orderer-services.ts';
 import { type BlockCapacity, countToCut } from './batcher.ts';
-import type { SubmitRequest } from './request.ts';
+import type { SubmitRequest, SubmittedFrame, TransactionRef } from './request.ts';
 
 /**
  * How much one user may add to a block before the next user's turn. It is always at least one
@@ -75,11 +75,7 @@ export class SubmissionQueue {
   }
 
   /** Finds the queued transaction whose id is at [start, start + length) in `bytes`. */
-  find(
-    bytes: Uint8Array,
-    start: number,
-    length: number,
-  ): { readonly request: SubmitRequest; readonly position: number } | null {
+  find(bytes: Uint8Array, start: number, length: number): TransactionRef | null {
     const place = this.#places.find(bytes, start, length);
     if (place === NO_PLACE) return null;
     const position = place % POSITIONS;
@@ -101,14 +97,10 @@ export class SubmissionQueue {
    * check is cheap, whereas looking up every id would let a flood of requests exhaust the CPU.
    * Returns null if the prefix that fits should be admitted.
    */
-  refusalOfFrame(
-    user: string,
-    { bytes, bounds }: { readonly bytes: Uint8Array; readonly bounds: Uint32Array },
-  ): 'OVERLOADED' | 'THROTTLED' | null {
-    const isTaken =
-      this.#lanes.find(user) === undefined ||
-      this.hasRoomFor(user, bytes.length, bounds.length - 1);
-    return isTaken ? null : this.refusalFor(user);
+  refusalOfFrame(user: string, frame: SubmittedFrame): 'OVERLOADED' | 'THROTTLED' | null {
+    if (this.#lanes.find(user) === undefined) return null;
+    const hasRoom = this.hasRoomFor(user, frame.bytes.length, frame.bounds.length - 1);
+    return hasRoom ? null : this.refusalFor(user);
   }
 
   /**
@@ -214,12 +206,11 @@ export class SubmissionQueue {
   }
 }
 
+type TestedRun = Run & { readonly holds: boolean };
+
 /** Splits a run where the result of `test` changes. */
-export function partsOf(
-  run: Run,
-  test: (position: number) => boolean,
-): readonly (Run & { readonly holds: boolean })[] {
-  const parts: (Run & { readonly holds: boolean })[] = [];
+export function partsOf(run: Run, test: (position: number) => boolean): readonly TestedRun[] {
+  const parts: TestedRun[] = [];
   let from = run.from;
   for (let position = run.from; position < run.to; position++) {
     const holds = test(position);

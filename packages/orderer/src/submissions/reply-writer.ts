@@ -59,35 +59,23 @@ export function linesOf(
   const names = `"channel":"${channel}","channelId":"${channelId}"`;
   const lines: string[] = [];
   for (const { count, verdict, idAt } of parts) {
+    const status = 'refused' in verdict ? verdict.refused.status : 200;
     for (let offset = 0; offset < count; offset++) {
-      const id = idAt(offset);
-      const named = id === undefined ? names : `${names},"id":${JSON.stringify(id)}`;
-      lines.push(lineOf(named, verdict, offset, isDated));
+      const result = resultText(verdict, offset, isDated);
+      lines.push(`{"status":${status},${names}${idText(idAt(offset))},${result}}`);
     }
   }
   return lines.join('\n');
 }
 
-function lineOf(
-  named: string,
-  verdict: SubmissionResult,
-  offset: number,
-  isDated: boolean,
-): string {
-  if ('refused' in verdict) {
-    const { status, error } = verdict.refused;
-    return `{"status":${status},${named},"error":${error}}`;
-  }
-  const place = isDated ? verdict.place : { ...verdict.place, timestampMs: 0 };
-  return `{"status":200,${named},${placeText(place, offset)},"duplicate":${verdict.duplicate}}`;
-}
+const idText = (id: string | undefined): string =>
+  id === undefined ? '' : `,"id":${JSON.stringify(id)}`;
 
-function placeText(
-  { block, index, blockHash, timestampMs }: TransactionLocation,
-  offset = 0,
-): string {
-  const time = timestampMs === 0 ? '' : `,"timestampMs":${timestampMs}`;
-  return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time}`;
+function resultText(verdict: SubmissionResult, offset: number, isDated: boolean): string {
+  if ('refused' in verdict) return `"error":${verdict.refused.error}`;
+  const { block, index, blockHash, timestampMs } = verdict.place;
+  const time = isDated && timestampMs !== 0 ? `,"timestampMs":${timestampMs}` : '';
+  return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time},"duplicate":${verdict.duplicate}`;
 }
 
 /** Returns a serialized `RangesReply`. */
@@ -123,12 +111,6 @@ function continues({ verdict: before, idAt }: Part, count: number, next: Part): 
 }
 
 function rangeOf({ verdict, idAt }: Part, count: number): string {
-  const id = idAt(0);
-  const named =
-    id === undefined ? `"count":${count}` : `"count":${count},"id":${JSON.stringify(id)}`;
-  if ('refused' in verdict) {
-    const { status, error } = verdict.refused;
-    return `{${named},"status":${status},"error":${error}}`;
-  }
-  return `{${named},${placeText(verdict.place)},"duplicate":${verdict.duplicate}}`;
+  const status = 'refused' in verdict ? `,"status":${verdict.refused.status}` : '';
+  return `{"count":${count}${idText(idAt(0))}${status},${resultText(verdict, 0, true)}}`;
 }

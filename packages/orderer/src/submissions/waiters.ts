@@ -90,31 +90,21 @@ export class Waiters {
     const { crypto, outcomes, answered } = this.#needs;
     const ids = block === null ? [] : idsOf(block.body);
     for (const [position, id] of ids.entries()) {
-      for (const waiter of this.#take(id)) {
+      const waiters = this.#byId.get(id);
+      if (waiters === undefined) continue;
+      this.#byId.delete(id);
+      for (const waiter of waiters.filter(isOpen)) {
         const leafMark = leafMarkIn(crypto, block!, position);
         outcomes.endWithPlace(waiter, locationIn(block!, position), leafMark);
         answered(waiter.request, nowMs);
       }
     }
-    for (const waiter of this.#replacedBy(index, term)) this.#handleReplacedEntry(waiter);
-  }
-
-  #take(id: string): readonly Waiter[] {
-    const waiters = this.#byId.get(id);
-    if (waiters === undefined) return [];
-    this.#byId.delete(id);
-    return waiters.filter(isOpen);
-  }
-
-  /** Returns the waiters whose entry at `index` was replaced by an entry from `term`. */
-  #replacedBy(index: Index, term: Term): readonly Waiter[] {
-    const replaced: Waiter[] = [];
     for (const waiters of this.#byId.values()) {
       for (const waiter of waiters) {
-        if (waiter.at?.index === index && waiter.at.term !== term) replaced.push(waiter);
+        if (waiter.at?.index === index && waiter.at.term !== term)
+          this.#handleReplacedEntry(waiter);
       }
     }
-    return replaced;
   }
 
   /** Looks the id up again, because the client may have resubmitted it in the meantime. */
