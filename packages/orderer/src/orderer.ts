@@ -127,20 +127,15 @@ export class Orderer {
   #endpoints: Subscription | null = null;
 
   constructor(options: OrdererOptions, ports: Ports, telemetry: OrdererTelemetry = {}) {
-    const { newDirectory = () => drawDirectory(ports.random.bytes(8)) } = options;
-    const { newIndexKey = (length) => ports.random.bytes(length) } = options;
     this.name = options.name;
     this.#options = options;
     this.store = Store.open(ports.disk, {
-      directory: newDirectory,
-      randomBytes: newIndexKey,
+      directory: options.newDirectory ?? (() => drawDirectory(ports.random.bytes(8))),
+      randomBytes: options.newIndexKey ?? ((length) => ports.random.bytes(length)),
       isSpaceLow: () => this.#record.diskReserve.isLow,
     });
-    this.identity = {
-      ordererName: this.name,
-      publicKey: encodeKey(options.signer.publicKey),
-      directory: this.store.directory,
-    };
+    const publicKey = encodeKey(options.signer.publicKey);
+    this.identity = { ordererName: this.name, publicKey, directory: this.store.directory };
     this.bootstrap = this.#createBootstrap();
     this.#record = this.#createRecord(ports, telemetry);
     this.#shared = this.#createSharedComponents();
@@ -148,8 +143,7 @@ export class Orderer {
     this.#leaderTransfers = new LeaderTransfers(this.#record);
     this.#certifier = new Certifier({
       ordererName: this.name,
-      fetch: (orderer, channel, request, done) =>
-        this.#shared.peers.fetch(orderer, channel, request, done),
+      fetch: (...request) => this.#shared.peers.fetch(...request),
       channels: () => this.channels,
       monotonicMs: () => ports.clock.monotonicMs(),
       guard: (channel, work) => this.#record.turns.guard(channel, work),
@@ -160,7 +154,7 @@ export class Orderer {
 
   #createRecord(ports: Ports, telemetry: OrdererTelemetry) {
     const { store, identity, bootstrap, traffic } = this;
-    const { crypto, signer, limits, version, prefix, release = thisRelease } = this.#options;
+    const { crypto, signer, limits, version, archive, release = thisRelease } = this.#options;
     const { clock } = ports;
     const logOf = (channel: string | null) => telemetry.logOf?.(channel) ?? silentLogger;
     return {
@@ -186,7 +180,7 @@ export class Orderer {
         const text = `${finding}. It was saved under evidence/ in the data directory.`;
         logOf(channel).warn({}, text);
       },
-      subjects: subjectsOf(prefix),
+      subjects: subjectsOf(this.#options.prefix),
       bootstrap,
       turns: new TurnScheduler({
         clock,
@@ -213,9 +207,7 @@ export class Orderer {
       }),
       diskGrowth: new DiskGrowth({ clock, store, disk: ports.disk }),
       cache: new BlockCache(clock),
-      archives: new Archives(ports, this.#options.archive, (address, wanted) =>
-        this.#shared.pruner.missed(address, wanted),
-      ),
+      archives: new Archives(ports, archive, (...miss) => this.#shared.pruner.missed(...miss)),
       traces: new Traces(clock, logOf, (channel, notice) =>
         this.#shared.peers.outbound.sendTraceNotice(channel, notice),
       ),
@@ -223,6 +215,7 @@ export class Orderer {
       spread: new LeaderSpread(),
       catchUp: new CatchUp(() => clock.monotonicMs()),
       channels: () => this.channels,
+      channel: (name: string) => this.channel(name),
       leads: () => this.#leaderTransfers.leads,
       problemOf: (name: string) => this.#registry.problemOf(name),
     };
@@ -241,7 +234,7 @@ export class Orderer {
       begin: (genesis, done) => this.#registry.create(genesis, done),
       open: (channelId) => this.#registry.open(channelId),
       end: (name, done) => this.#registry.close(name, done),
-      fetchBlock: (from, done) => this.#shared.peers.fetchBlock(from, done),
+      fetch: (...request) => this.#shared.peers.fetch(...request),
     });
   }
 

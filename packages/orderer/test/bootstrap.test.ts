@@ -133,7 +133,7 @@ function invited(
     dataLostMs: null,
     hasOperators: false,
     pinnedId: () => undefined,
-    fetchBlock: ({ orderer, channel }, done) =>
+    fetch: (orderer, channel, _request, done) =>
       done(toFetchResult(fetchable.includes(orderer) ? genesis.get(channel)!.bytes : null)),
     channel: (name) => (named.has(name) ? ({ membership: { isNamed: true } } as never) : undefined),
     problemOf: () => undefined,

@@ -32,73 +32,59 @@ export interface SharedComponents {
   readonly endpointServices: EndpointServices;
 }
 
-export class HostedChannel {
-  readonly channel: Channel;
-  readonly endpoints: ChannelEndpoints;
-  #hasEnded = false;
+export type HostedChannel = ReturnType<typeof hostChannel>;
 
-  constructor(store: ChannelStore, orderer: OrdererRecord, shared: SharedComponents) {
-    const { clock, random } = orderer.ports;
-    const host = this.#createHost(store.name, orderer, shared);
-    const link = createLink(orderer, shared.peers, () => this.channel);
-    const identity = { ...orderer.identity, directory: store.directory };
-    this.channel = openChannel({ store, orderer: identity, host, link, clock, random });
-    this.endpoints = new ChannelEndpoints({
-      ...shared.endpointServices,
-      channel: this.channel,
-      guard: host.guard,
-      readFailed: (error) => {
-        const { code, message } = problemOf(error);
-        host.logger.error({ code }, message);
-      },
-      pruningInfo: () => shared.pruner.infoOf(this.channel, store),
-    });
-  }
-
+export function hostChannel(store: ChannelStore, orderer: OrdererRecord, shared: SharedComponents) {
+  const { name } = store;
+  const { turns, telemetry, ports, subjects } = orderer;
+  const { clock, random } = ports;
+  // Once the channel has ended, a late event must not reopen its endpoints.
+  let hasEnded = false;
+  const openEndpoints = () => (hasEnded ? null : endpoints);
+  const guard = (work: () => void): boolean => turns.guard(channel, work);
+  const host: ChannelHost = {
+    ...orderer,
+    logger: orderer.logOf(name),
+    observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
+    guard,
+    markDirty: () => turns.markDirty(channel),
+    write: (seq, write) => turns.issue(channel, seq, write),
+    ticksChanged: (tickMs) => shared.ticker.retime(channel, tickMs),
+    runInBackground: (step) => shared.background.add(() => !hasEnded && guard(step)),
+    verifySignatures: (signed, done) =>
+      shared.signatures.verify(signed, (isValid) => {
+        guard(() => done(isValid));
+        turns.markDirty(channel);
+      }),
+    publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
+    noticed: (event) => {
+      if (event.type === 'leader') shared.peers.probes.leaderChanged();
+      shared.liveStates.noticed(channel, event);
+    },
+    leadershipChanged: (leads) => openEndpoints()?.setLeading(leads),
+    leaveSharedEndpoints: () => openEndpoints()?.leave(),
+    standingChanged: () => openEndpoints()?.standingChanged(),
+    keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
+    keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
+  };
+  const link = createLink(orderer, shared.peers, () => channel);
+  const identity = { ...orderer.identity, directory: store.directory };
+  const channel: Channel = openChannel({ store, orderer: identity, host, link, clock, random });
+  const endpoints = new ChannelEndpoints({
+    ...shared.endpointServices,
+    channel,
+    guard,
+    readFailed: (error) => {
+      const { code, message } = problemOf(error);
+      host.logger.error({ code }, message);
+    },
+    pruningInfo: () => shared.pruner.infoOf(channel, store),
+  });
   /** Stops the channel before it is deleted from this disk. */
-  end(): void {
-    this.channel.leave();
-    this.endpoints.delete();
-    this.#hasEnded = true;
-  }
-
-  /**
-   * Null once the channel has ended, so that a late event cannot reopen the channel's endpoints.
-   */
-  get #openEndpoints(): ChannelEndpoints | null {
-    return this.#hasEnded ? null : this.endpoints;
-  }
-
-  #createHost(name: string, orderer: OrdererRecord, shared: SharedComponents): ChannelHost {
-    const { turns, telemetry, ports, subjects } = orderer;
-    const guard = (work: () => void): boolean => turns.guard(this.channel, work);
-    return {
-      ...orderer,
-      logger: orderer.logOf(name),
-      observer: telemetry.channelObserver?.(name) ?? silentChannelObserver,
-      guard,
-      markDirty: () => turns.markDirty(this.channel),
-      write: (seq, write) => turns.issue(this.channel, seq, write),
-      ticksChanged: (tickMs) => shared.ticker.retime(this.channel, tickMs),
-      runInBackground: (step) =>
-        shared.background.add(() => {
-          if (!this.#hasEnded) guard(step);
-        }),
-      verifySignatures: (signed, done) =>
-        shared.signatures.verify(signed, (isValid) => {
-          guard(() => done(isValid));
-          turns.markDirty(this.channel);
-        }),
-      publishEvent: (payload) => ports.bus.publish(subjects.events(name), payload),
-      noticed: (event) => {
-        if (event.type === 'leader') shared.peers.leaderChanged();
-        shared.liveStates.noticed(this.channel, event);
-      },
-      leadershipChanged: (leads) => this.#openEndpoints?.setLeading(leads),
-      leaveSharedEndpoints: () => this.#openEndpoints?.leave(),
-      standingChanged: () => this.#openEndpoints?.standingChanged(),
-      keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
-      keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
-    };
-  }
+  const end = (): void => {
+    channel.leave();
+    endpoints.delete();
+    hasEnded = true;
+  };
+  return { channel, endpoints, end };
 }

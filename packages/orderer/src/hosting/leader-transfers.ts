@@ -28,6 +28,9 @@ const IMBALANCE_MIN = 2;
 /** Far longer than a write to a healthy disk, but short compared with client timeouts. */
 export const STALLED_MS = 1_000;
 
+const DISK_STALLED =
+  'The disk is not responding: this orderer will not lead until the disk recovers';
+
 /**
  * Detects a disk write that has been pending for so long that another orderer should lead.
  *
@@ -97,11 +100,7 @@ export class LeaderTransfers {
     const wasStalled = this.#isStalled;
     const isStalled = this.#stallWatch.isStalled(this.#orderer.turns.writingMs);
     this.#isStalled = isStalled;
-    if (isStalled && !wasStalled)
-      this.#logger.warn(
-        {},
-        'The disk is not responding: this orderer will not lead until the disk recovers',
-      );
+    if (isStalled && !wasStalled) this.#logger.warn({}, DISK_STALLED);
     if (wasStalled && !isStalled) this.#logger.info({}, 'The disk is responding again');
     if (isStalled || wasStalled) this.#each((channel) => applyDiskStall(channel, isStalled));
   }
@@ -146,25 +145,18 @@ export class LeaderTransfers {
   /** Sets the drained state. A drained orderer leads only channels that no other voter can lead. */
   drain(isDrained: boolean): DrainReply {
     const { ordererName, spread } = this.#orderer;
-    if (isDrained !== spread.isDrained) {
-      this.#logger.info(
-        {},
-        isDrained ? 'Drained: transferring leadership to other orderers' : 'No longer drained',
-      );
-    }
+    const text = isDrained
+      ? 'Drained: transferring leadership to other orderers'
+      : 'No longer drained';
+    if (isDrained !== spread.isDrained) this.#logger.info({}, text);
     spread.isDrained = isDrained;
     this.#applyDrainState();
     const led = this.#ledChannels();
     const stays = led.filter(
       ({ leadership }) => !leadership.isTransferring && !leadership.hasSuccessor,
     );
-    return {
-      status: 200,
-      orderer: ordererName,
-      drained: isDrained,
-      leads: led.map(({ name }) => name),
-      stays: stays.map(({ name }) => name),
-    };
+    const names = { leads: led.map(({ name }) => name), stays: stays.map(({ name }) => name) };
+    return { status: 200, orderer: ordererName, drained: isDrained, ...names };
   }
 
   /**
@@ -172,7 +164,7 @@ export class LeaderTransfers {
    * null on success.
    */
   transfer(name: string, to: string | null): ErrorCode | null {
-    const channel = this.#orderer.channels().find((each) => each.name === name);
+    const channel = this.#orderer.channel(name);
     if (channel === undefined) return 'NOT_FOUNDED';
     const result = this.#attempt(channel, (leadership) => ({ code: leadership.transfer(to) }));
     // Without a result, the channel has failed on this orderer, and no transfer has started.
@@ -199,11 +191,8 @@ function applyDiskStall(channel: Channel, isStalled: boolean): void {
 }
 
 /** Called every 100 ms while this orderer is drained, and once when draining ends. */
-export function applyDrainState(
-  { state, campaigns, leadership }: Channel,
-  isDrained: boolean,
-): void {
-  if (state === 'failed') return;
-  campaigns.setDrained(isDrained);
-  if (isDrained) leadership.transferWhileDrained();
+export function applyDrainState(channel: Channel, isDrained: boolean): void {
+  if (channel.state === 'failed') return;
+  channel.campaigns.setDrained(isDrained);
+  if (isDrained) channel.leadership.transferWhileDrained();
 }

@@ -104,21 +104,17 @@ export class Ticker {
     this.#wake();
     if (known !== undefined) return;
     this.#buckets.set(key, bucket);
-    this.#begin({
+    const beat: Beat = {
       everyMs: tickMs,
-      dueAtMs: this.#nextAfterNow(tickMs, (phase * tickMs) / PHASES),
+      dueAtMs: this.#originMs + (phase * tickMs) / PHASES,
       quietSteps: () => bucket.count.quietTicks,
       work: (_lateMs, steps, nextAtMs) => {
         bucket.count.number = Math.floor((nextAtMs - this.#originMs) / tickMs) - 1;
         for (let step = 0; step < steps; step++) this.#tick(bucket);
       },
-    });
-  }
-
-  #nextAfterNow(everyMs: number, offsetMs: number): number {
-    const firstMs = this.#originMs + offsetMs;
-    const steps = Math.floor((this.#needs.clock.monotonicMs() - firstMs) / everyMs) + 1;
-    return firstMs + steps * everyMs;
+    };
+    skipTo(beat, this.#needs.clock.monotonicMs());
+    this.#begin(beat);
   }
 
   /** Called when a channel's configuration changes its tick length. */
@@ -145,8 +141,7 @@ export class Ticker {
    */
   #begin(beat: Beat): void {
     this.#beats.unshift(beat);
-    if (this.#armed !== null && this.#armed.atMs <= beat.dueAtMs) return;
-    this.#arm();
+    if (this.#armed === null || beat.dueAtMs < this.#armed.atMs) this.#arm();
   }
 
   #arm(): void {

@@ -34,9 +34,9 @@ import {
 } from '@cairn/ledger';
 import type { ChannelPlace, ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
-import { damageIn } from '../blocks/damage.ts';
-import type { Channel } from '../channel/channel.ts';
+import { damageIn, unlessDamaged } from '../blocks/damage.ts';
 import { otherKeyIn } from '../channel/membership.ts';
+import { orNull } from '../errors.ts';
 import type { FetchResult } from '../fetch-result.ts';
 import { type Identity, ownNodeIn } from '../state/channel-record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
@@ -88,10 +88,6 @@ export class ChannelBootstrap {
     this.#invited = new InvitedChannels(needs);
   }
 
-  channel(name: string): Channel | undefined {
-    return this.#needs.channel(name);
-  }
-
   get preparedNames(): string[] {
     return [...this.#needs.store.prepared().keys()];
   }
@@ -115,7 +111,7 @@ export class ChannelBootstrap {
     };
     const active = store.channels().find(({ name }) => name === channel);
     if (active !== undefined) {
-      const genesis = this.#storedGenesis(active.channelId);
+      const genesis = unlessDamaged(() => store.channel(active.channelId).block(0));
       const height = open?.height ?? null;
       return { ...known, state: 'active', height, ...identityOf(active.channelId, genesis) };
     }
@@ -125,16 +121,6 @@ export class ChannelBootstrap {
     }
     const { channelId, genesis } = prepared;
     return { ...known, state: 'prepared', height: null, ...identityOf(channelId, genesis) };
-  }
-
-  /** Returns null if the block or its channel is damaged. */
-  #storedGenesis(channelId: Uint8Array): Uint8Array | null {
-    try {
-      return this.#needs.store.channel(channelId).block(0);
-    } catch (error) {
-      if (damageIn(error) === null) throw error;
-      return null;
-    }
   }
 
   /** Reports the channel's state once no step is in progress for it. */
@@ -195,22 +181,10 @@ export class ChannelBootstrap {
       }
       const held = store.channels().find((place) => place.name === name);
       if (held === undefined) return end(this.#statusOf(name));
-      const message = this.#whyNeeded(name, ended);
+      const message = whyNeeded(this.#needs, name, ended);
       if (message !== null) return end({ code: 'STILL_A_MEMBER', message });
       stop(name, () => store.leaveChannel(held.channelId, () => end(this.#statusOf(name))));
     });
-  }
-
-  /**
-   * Returns why this orderer's data is still needed, or null if it can be deleted. `ended` is an
-   * administrator's statement that the channel was removed.
-   */
-  #whyNeeded(name: string, ended: EndedLedger | null): string | null {
-    const channel = this.#needs.channel(name);
-    if (channel === undefined) return UNOPENED;
-    const { whyNeeded } = channel.membership;
-    if (ended === null || whyNeeded === null) return whyNeeded;
-    return whyNotEnded(this.#needs, channel, ended);
   }
 
   /**
@@ -247,7 +221,7 @@ export class ChannelBootstrap {
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
         return this.renumber(name, channelId, null, () => finish());
       }
-      this.#needs.fetchBlock({ orderer: leader, channel: name, number: EARLY_BLOCK }, (answer) => {
+      this.#needs.fetch(leader, name, `${EARLY_BLOCK}`, (answer) => {
         if (!this.#canServeAllBlocks(answer)) return finish();
         stop(name, () =>
           store.replaceChannel(channelId, () => {
@@ -265,10 +239,9 @@ export class ChannelBootstrap {
    * (BLOCK_NOT_FOUND). Other errors prove nothing.
    */
   #canServeAllBlocks(answer: FetchResult): boolean {
-    if (answer.kind !== 'found')
-      return answer.kind === 'rejected' && answer.code === 'BLOCK_NOT_FOUND';
-    const block = decodeBlock(this.#needs.crypto, answer.bytes);
-    return !(block instanceof LedgerError) && block.header.number === EARLY_BLOCK;
+    if (answer.kind === 'rejected') return answer.code === 'BLOCK_NOT_FOUND';
+    const block = answer.bytes && orNull(decodeBlock(this.#needs.crypto, answer.bytes));
+    return block?.header.number === EARLY_BLOCK;
   }
 
   /**
@@ -411,45 +384,40 @@ export function noDataMessage(orderer: string, channel: string): string {
 }
 
 function hasLeft({ orderer, channel }: JoinReply): StepRefusal {
-  return {
-    code: 'CHANNEL_REMOVED',
-    message: `${orderer} has left channel ${channel} and deleted its blocks. Create a new channel with a new genesis block.`,
-  };
+  const message = `${orderer} has left channel ${channel} and deleted its blocks. Create a new channel with a new genesis block.`;
+  return { code: 'CHANNEL_REMOVED', message };
 }
 
 function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal {
-  const [how, advice] =
+  const other = `a channel named ${channel} with a different block 0 (${channelId})`;
+  const message =
     state === 'active'
-      ? ['serves', 'choose another name']
-      : [
-          'has just prepared',
-          'run the command again, unless another administrator is creating that channel',
-        ];
-  return {
-    code: 'CHANNEL_EXISTS',
-    message: `${orderer} ${how} a channel named ${channel} with a different block 0 (${channelId}): ${advice}.`,
-  };
+      ? `${orderer} serves ${other}: choose another name.`
+      : `${orderer} has just prepared ${other}: run the command again, unless another administrator is creating that channel.`;
+  return { code: 'CHANNEL_EXISTS', message };
 }
 
 /**
- * Checks an administrator's claim that a channel was removed without this orderer's knowledge.
- * Returns why the channel's data must be kept, or null if the data can be deleted.
+ * Returns why this orderer's data is still needed, or null if it can be deleted. `ended` is an
+ * administrator's claim that the channel was removed without this orderer's knowledge.
  *
  * An orderer restored from an old backup may hold a channel that has since been removed, with no
  * member left to report that. An administrator reports it instead, with the approvals that a
  * removal requires. If a majority of voters is still responding, the channel has not been removed.
  * An operator needs no approvals, because they would also be valid for removing the real channel.
  */
-function whyNotEnded(
-  { crypto, hasOperators }: InvitedNeeds,
-  { name, identity, channelId, quorum, configAt }: Channel,
-  { channelId: ended, approvals }: EndedLedger,
-): string | null {
-  if (identity.channelId !== ended) return `This orderer holds a different channel named ${name}.`;
+function whyNeeded(needs: InvitedNeeds, name: string, ended: EndedLedger | null): string | null {
+  const channel = needs.channel(name);
+  if (channel === undefined) return UNOPENED;
+  const { identity, channelId, quorum, configAt, membership } = channel;
+  if (ended === null || membership.whyNeeded === null) return membership.whyNeeded;
+  if (identity.channelId !== ended.channelId)
+    return `This orderer holds a different channel named ${name}.`;
   if (quorum.isResponding)
     return `A majority of the voters of ${name} is still responding. Remove the channel through them instead.`;
-  if (hasOperators) return null;
+  if (needs.hasOperators) return null;
   const config = { ...configAt.config, removed: true as const };
-  const unapproved = checkApprovals(crypto, channelId, configAt, { config, approvals });
+  const { approvals } = ended;
+  const unapproved = checkApprovals(needs.crypto, channelId, configAt, { config, approvals });
   return unapproved === null ? null : sentenceOf(unapproved.message);
 }

@@ -30,12 +30,6 @@ const EVERY_TICKS = 10;
 const INVITATIONS_TO_REJOIN = 5;
 const PAUSE_MS_MAX = 3_000;
 
-interface Invited {
-  readonly from: string;
-  readonly atMs: number;
-  readonly count: number;
-}
-
 export class Invitations {
   readonly #orderer: JoiningOrderer;
   readonly #outbound: NoticeSender;
@@ -46,7 +40,7 @@ export class Invitations {
    */
   readonly #answered = new Set<Channel>();
   /** The current series of consecutive invitations, by channel name. */
-  readonly #invited = new Map<string, Invited>();
+  readonly #invited = new Map<string, { from: string; atMs: number; count: number }>();
 
   constructor(orderer: JoiningOrderer, outbound: NoticeSender) {
     this.#orderer = orderer;

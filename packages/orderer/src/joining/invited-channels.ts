@@ -17,15 +17,14 @@ import {
   decodeGenesis,
   equalBytes,
   type Genesis,
-  type Hash,
-  LedgerError,
   type Member,
   toHex,
   votersOf,
 } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
-import { askInTurn, type FetchCallback } from '../fetch-result.ts';
+import { orNull } from '../errors.ts';
+import { askInTurn, type Fetch } from '../fetch-result.ts';
 import type { Identity } from '../state/channel-record.ts';
 
 /**
@@ -35,15 +34,6 @@ import type { Identity } from '../state/channel-record.ts';
 export const INVITED_MAX = 16;
 const EXPECTED_MAX = 1_000;
 
-export interface BlockSource {
-  readonly orderer: string;
-  readonly channel: string;
-  /** A block number, `config` for the latest config block, or a tile of block hashes. */
-  readonly number: number | 'config' | `tile/${string}`;
-}
-
-export type FetchBlock = (from: BlockSource, done: FetchCallback) => void;
-
 export interface InvitedNeeds {
   readonly store: Store;
   readonly crypto: Crypto;
@@ -52,7 +42,7 @@ export interface InvitedNeeds {
   /** Returns the id with which the orderer's configuration lists a channel, if it does. */
   readonly pinnedId: (name: string) => Uint8Array | undefined;
   readonly channel: (name: string) => Channel | undefined;
-  readonly fetchBlock: FetchBlock;
+  readonly fetch: Fetch;
 }
 
 interface Invitation {
@@ -80,8 +70,15 @@ export class InvitedChannels {
     this.#expected.add(channelId);
   }
 
+  /** Returns whether `orderer` has fewer than `INVITED_MAX` pending invitations. */
   hasRoomFor(orderer: string): boolean {
-    return this.#waitingFor(orderer) < INVITED_MAX;
+    let count = 0;
+    for (const [channel, by] of this.#invitedBy) {
+      if (by !== orderer) continue;
+      if (this.#needs.channel(channel)?.membership.isNamed) this.#invitedBy.delete(channel);
+      else count += 1;
+    }
+    return count < INVITED_MAX;
   }
 
   /** Returns whether the orderer's owner allows it to join this channel. Call before `verify`. */
@@ -96,82 +93,49 @@ export class InvitedChannels {
   /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */
   verify(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
     const { orderer, channel, channelId, isCredible } = invitation;
-    const { store, hasOperators } = this.#needs;
+    const { store, crypto, hasOperators, fetch } = this.#needs;
     const reject = (): void => {
       this.#invitedBy.delete(channel);
       done(null);
     };
     this.#invitedBy.set(channel, orderer);
-    this.#genesisFrom({ orderer, channel, number: 0 }, channelId, (genesis) => {
-      if (genesis === null) return reject();
+    fetch(orderer, channel, '0', ({ bytes }) => {
+      const genesis = bytes && orNull(decodeGenesis(crypto, bytes));
+      if (genesis === null || genesis.config.channel !== channel) return reject();
       const { hash } = genesis.block;
+      if (!equalBytes(hash, channelId)) return reject();
       const isEnough = hasOperators || (isCredible && (store.created || store.hasLeft(hash)));
       if (this.#expected.delete(toHex(hash)) || isEnough) return done(genesis);
-      this.#confirm({ orderer, channel, number: 'config' }, hash, (isConfirmed) =>
-        isConfirmed ? done(genesis) : reject(),
-      );
-    });
-  }
-
-  #genesisFrom(
-    from: BlockSource,
-    channelId: Uint8Array,
-    done: (genesis: Genesis | null) => void,
-  ): void {
-    const { crypto, fetchBlock } = this.#needs;
-    fetchBlock(from, ({ bytes }) => {
-      const genesis = bytes === null ? null : decodeGenesis(crypto, bytes);
-      if (genesis === null || genesis instanceof LedgerError) return done(null);
-      const { config, block } = genesis;
-      done(config.channel === from.channel && equalBytes(block.hash, channelId) ? genesis : null);
+      this.#confirm(invitation, () => done(genesis), reject);
     });
   }
 
   /** Checks whether a voter other than the claimed leader `from` lists this orderer as a member. */
-  #confirm(from: BlockSource, channelId: Hash, done: (isConfirmed: boolean) => void): void {
+  #confirm(from: Invitation, accept: () => void, reject: () => void): void {
     const { ordererName, publicKey } = this.#needs.identity;
-    this.#configFrom(from, channelId, (claimed) => {
+    this.#configFrom(from, (claimed) => {
       const others = (claimed === null ? [] : votersOf(claimed))
         .map(({ name }) => name as string)
         .filter((name) => name !== from.orderer && name !== ordererName);
       const isOwn = ({ name, key }: Member): boolean => name === ordererName && key === publicKey;
       const ask = (orderer: string, next: () => void): void =>
-        this.#configFrom({ ...from, orderer }, channelId, (config) =>
-          config?.members.some(isOwn) ? done(true) : next(),
+        this.#configFrom({ ...from, orderer }, (config) =>
+          config?.members.some(isOwn) ? accept() : next(),
         );
-      askInTurn(others, ask, () => done(false));
+      askInTurn(others, ask, reject);
     });
   }
 
   /** Fetches another orderer's latest configuration, without verifying its signatures. */
-  #configFrom(
-    from: BlockSource,
-    channelId: Hash,
-    done: (config: ChannelConfig | null) => void,
-  ): void {
-    const { crypto, fetchBlock } = this.#needs;
-    fetchBlock({ ...from, number: 'config' }, ({ bytes }) => {
-      const block = bytes === null ? null : decodeBlock(crypto, bytes);
-      if (block === null || block instanceof LedgerError) return done(null);
+  #configFrom(from: Invitation, done: (config: ChannelConfig | null) => void): void {
+    const { crypto, fetch } = this.#needs;
+    const { orderer, channel, channelId } = from;
+    fetch(orderer, channel, 'config', ({ bytes }) => {
+      const block = bytes && orNull(decodeBlock(crypto, bytes));
+      if (block === null) return done(null);
       const { header, hash } = block;
       const isOfChannel = equalBytes(header.number === 0 ? hash : header.channelId, channelId);
-      const config = isOfChannel ? configOf(block) : null;
-      done(config instanceof LedgerError ? null : config);
+      done(isOfChannel ? orNull(configOf(block)) : null);
     });
-  }
-
-  /**
-   * Counts the pending invitations from `orderer`: those to channels whose configuration does not
-   * list this data directory yet.
-   */
-  #waitingFor(orderer: string): number {
-    let count = 0;
-    for (const [channel, by] of this.#invitedBy) {
-      if (by !== orderer) continue;
-      const isNamed = this.#needs.channel(channel)?.membership.isNamed === true;
-      if (isNamed) this.#invitedBy.delete(channel);
-      else count += 1;
-    }
-    return count;
   }
 }

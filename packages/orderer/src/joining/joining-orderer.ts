@@ -32,6 +32,7 @@ export interface JoiningOrderer {
   readonly bootstrap: ChannelBootstrap;
   readonly traffic: { drop(reason: 'badSeal'): void };
   channels(): readonly Channel[];
+  channel(name: string): Channel | undefined;
   problemOf(channel: string): string | undefined;
 }
 

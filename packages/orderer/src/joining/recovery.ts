@@ -34,11 +34,12 @@ import {
   stepOver,
   toHex,
 } from '@cairn/ledger';
-import { type Index, type MemberId, type Term, toIndex } from '@cairn/raft';
+import { type MemberId, type Term, toIndex } from '@cairn/raft';
 import type { ChannelUpdate, EntryToWrite } from '@cairn/store';
 import type { RecoverReply } from '@cairn/transport';
 import type { LogPoint } from '../blocks/chain-log.ts';
-import { nextBlock } from '../blocks/next-block.ts';
+import { toStored } from '../blocks/damage.ts';
+import { nextBlock, type Origin } from '../blocks/next-block.ts';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { noDataMessage, type StepRefusal } from './bootstrap.ts';
@@ -80,31 +81,36 @@ type Done = (outcome: RecoverReply | StepRefusal) => void;
  * Recovers a channel on this orderer alone, or only describes its log if the request has no hash.
  */
 export function recover(survivor: JoiningOrderer, request: RecoveryRequest, done: Done): void {
-  const { bootstrap, ordererName } = survivor;
+  const { bootstrap, ordererName: orderer } = survivor;
   bootstrap.step(request.channel, done, (end) => {
-    const channel = bootstrap.channel(request.channel);
-    if (channel !== undefined) return recoverOpen(survivor, channel, request, end);
-    end({ code: 'NOT_FOUNDED', message: noDataMessage(ordererName, request.channel) });
+    const channel = survivor.channel(request.channel);
+    if (channel === undefined) {
+      return end({ code: 'NOT_FOUNDED', message: noDataMessage(orderer, request.channel) });
+    }
+    const continuation = continuationOf(survivor, channel);
+    const { newest, state } = continuation;
+    // Administrators compare these descriptions of the log to choose an orderer.
+    const standing: RecoverReply = {
+      status: 200,
+      orderer,
+      ...channel.identity,
+      lastTerm: newest.term,
+      lastIndex: newest.index,
+      blocks: newest.state.number + 1,
+      hash: toHex(state.hash),
+      administrators: newest.state.config.config.policies.admins?.keys ?? [],
+      recovered: false,
+    };
+    if (request.hash === null) return end(standing);
+    const refusal = refusalOfRecovery(survivor, channel, state, request);
+    if (refusal !== null) return end(refusal);
+    bootstrap.renumber(
+      channel.name,
+      channel.channelId,
+      ({ directory }) => recoveryUpdate(survivor, continuation, directory, request.approvals),
+      (damage) => end(damage ?? { ...standing, recovered: true }),
+    );
   });
-}
-
-function recoverOpen(
-  survivor: JoiningOrderer,
-  channel: Channel,
-  { hash, approvals }: RecoveryRequest,
-  done: Done,
-): void {
-  const continuation = continuationOf(survivor, channel);
-  const standing = recoverReply(survivor, channel, continuation);
-  if (hash === null) return done(standing);
-  const refusal = refusalOfRecovery(survivor, channel, continuation, { hash, approvals });
-  if (refusal !== null) return done(refusal);
-  survivor.bootstrap.renumber(
-    channel.name,
-    channel.channelId,
-    ({ directory }) => recoveryUpdate(survivor, continuation, directory, approvals),
-    (damage) => done(damage ?? { ...standing, recovered: true }),
-  );
 }
 
 /**
@@ -126,28 +132,14 @@ function recoveryUpdate(
   const recovery = nextBlock({ ...origin, proposer }, state, (number) =>
     configBlockPart(number, recovered, approvals, true),
   );
-  const recoveredState = stepOver(state, recovery);
-  const end = nextBlock({ ...origin, proposer: own }, recoveredState, (number) =>
-    configBlockPart(number, afterMembershipChange(recovered)),
-  );
-  const blocks = [...ended, recovery, end];
-  const at = (offset: number): Index => toIndex(newest.index + offset);
-  return {
-    hard: { term, vote: own as MemberId, commit: at(blocks.length + 1) },
-    truncateFrom: toIndex(0),
-    entries: [
-      { index: at(1), term, kind: 'noop', block: null },
-      ...blocks.map(
-        (block, offset): EntryToWrite => ({
-          index: at(offset + 2),
-          term,
-          kind: 'config',
-          block: { number: block.header.number, bytes: block.bytes, hash: block.hash },
-        }),
-      ),
-    ],
-    index: null,
-  };
+  const end = completingBlock({ ...origin, proposer: own }, stepOver(state, recovery));
+  const entries = [null, ...ended, recovery, end].map((block, offset): EntryToWrite => {
+    const kind = block === null ? 'noop' : 'config';
+    const index = toIndex(newest.index + 1 + offset);
+    return { index, term, kind, block: block && toStored(block) };
+  });
+  const hard = { term, vote: own as MemberId, commit: entries.at(-1)!.index };
+  return { hard, truncateFrom: toIndex(0), entries, index: null };
 }
 
 /**
@@ -155,20 +147,15 @@ function recoveryUpdate(
  * a new block that completes the change. That block's timestamp and term must be known before it is
  * written, because administrators sign its hash.
  */
-function continuationOf(
-  { crypto, signer, ordererName }: JoiningOrderer,
-  channel: Channel,
-): Continuation {
+function continuationOf(survivor: JoiningOrderer, channel: Channel): Continuation {
+  const { crypto, signer, ordererName } = survivor;
   const { newest } = channel.log;
   const { state } = newest;
   const term = (channel.term + TERM_GAP) as Term;
   const { config } = state.config;
   if (config.outgoing.length === 0) return { newest, term, blocks: [], state };
   const proposer = formerNodeOf(config, ordererName);
-  const origin = { crypto, signer, term, wallMs: 0, proposer };
-  const end = nextBlock(origin, state, (number) =>
-    configBlockPart(number, afterMembershipChange(config)),
-  );
+  const end = completingBlock({ crypto, signer, term, wallMs: 0, proposer }, state);
   return { newest, term, blocks: [end], state: stepOver(state, end) };
 }
 
@@ -181,31 +168,11 @@ function formerNodeOf(config: ChannelConfig, name: string): number {
   return (proposersOf(config).find(isOwn) ?? config.nodes.find(isOwn))?.id ?? 0;
 }
 
-/** Describes this orderer's log. Administrators compare these descriptions to choose an orderer. */
-function recoverReply(
-  { ordererName: orderer }: JoiningOrderer,
-  { identity }: Channel,
-  { newest, state }: Continuation,
-): RecoverReply {
-  const { policies } = newest.state.config.config;
-  return {
-    status: 200,
-    orderer,
-    ...identity,
-    lastTerm: newest.term,
-    lastIndex: newest.index,
-    blocks: newest.state.number + 1,
-    hash: toHex(state.hash),
-    administrators: policies.admins?.keys ?? [],
-    recovered: false,
-  };
-}
-
 function refusalOfRecovery(
   { crypto, ordererName: orderer }: JoiningOrderer,
   { name, channelId, quorum }: Channel,
-  { state }: Continuation,
-  { hash, approvals }: Pick<RecoveryRequest, 'hash' | 'approvals'>,
+  state: ChainState,
+  { hash, approvals }: RecoveryRequest,
 ): StepRefusal | null {
   if (quorum.isResponding) {
     const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;
@@ -228,5 +195,8 @@ function refusalOfRecovery(
   return { code: 'NOT_ALLOWED', message };
 }
 
-const afterMembershipChange = (config: ChannelConfig): ChannelConfig =>
-  nextNodes(config, () => false)!;
+/** Builds the block that completes the membership change in progress. */
+function completingBlock(origin: Origin, state: ChainState): Block {
+  const config = nextNodes(state.config.config, () => false)!;
+  return nextBlock(origin, state, (number) => configBlockPart(number, config));
+}

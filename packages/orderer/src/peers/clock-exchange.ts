@@ -75,11 +75,8 @@ export class ClockExchange {
    * configured.
    */
   #peersIn(channels: readonly Channel[]): ReadonlySet<Peer> {
-    return new Set(
-      channels.flatMap((channel) => {
-        const { members, nodes } = channel.config;
-        return this.#table.othersIn(channel, [...members, ...nodes]);
-      }),
-    );
+    const othersIn = (channel: Channel) =>
+      this.#table.othersIn(channel, [...channel.config.members, ...channel.config.nodes]);
+    return new Set(channels.flatMap(othersIn));
   }
 }

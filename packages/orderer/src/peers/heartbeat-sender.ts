@@ -20,11 +20,6 @@ import type { Publisher } from './publisher.ts';
 /** Maximum number of challenges sent to one orderer per tick. */
 const GREETINGS_MAX = 5;
 
-interface Beats {
-  readonly to: Peer;
-  readonly writer: HeartbeatFrameWriter;
-}
-
 export interface HeartbeatSenderNeeds {
   readonly versions: PeerVersions;
   readonly starts: Pick<Starts<Peer>, 'marksFor'>;
@@ -38,7 +33,7 @@ export class HeartbeatSender {
    * Keyed by receiver. The key also includes the number that identifies the channel's data (its
    * directory number), if that differs from the store's number.
    */
-  readonly #collected = new Map<string, Beats>();
+  readonly #collected = new Map<string, { to: Peer; writer: HeartbeatFrameWriter }>();
   /** Orderers that have been sent a heartbeat frame since the last `takeReached`. */
   #reached = new Set<Peer>();
   /** Number of challenges sent to each orderer in this tick. */
@@ -114,7 +109,7 @@ export class HeartbeatSender {
    */
   #beatsFor(to: Peer, directory: number): HeartbeatFrameWriter {
     const key = directory === this.#orderer.store.directory ? to.id : `${to.id}/${directory}`;
-    const begin = (): Beats => ({ to, writer: new HeartbeatFrameWriter(directory) });
+    const begin = () => ({ to, writer: new HeartbeatFrameWriter(directory) });
     return getOrCreate(this.#collected, key, begin).writer;
   }
 

@@ -55,9 +55,8 @@ export class HeldVotes {
    * the peer's process started before this one.
    */
   take(to: Peer, wasRunning: boolean): readonly HeldVote[] {
-    const held = [this.#ofLastTick, this.#ofThisTick].flatMap((all) => [
-      ...(all.get(to)?.values() ?? []),
-    ]);
+    const [older, newer] = [this.#ofLastTick.get(to), this.#ofThisTick.get(to)];
+    const held = [...(older?.values() ?? []), ...(newer?.values() ?? [])];
     this.#ofLastTick.delete(to);
     this.#ofThisTick.delete(to);
     const preVotesSinceMs = this.#clock.monotonicMs() - PRE_VOTE_HELD_MS;

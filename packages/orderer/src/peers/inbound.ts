@@ -268,16 +268,14 @@ export class Inbound {
       const checked = this.#open(address, payload, peers);
       if (checked === null || typeof checked === 'string') return checked;
       const { peer, frame } = checked;
-      const { channelId, kind } = frame;
-      if (kind === 'invitation') this.#receiveInvitation(channel, from, peer, channelId);
-      else bootstrap.heardOf(peer, channelId);
+      if (frame.kind === 'invitation') this.#receiveInvitation(address, peer, frame);
+      else bootstrap.heardOf(peer, frame.channelId);
     } else if (to === this.#orderer.ordererName && from !== to) {
       const frame = this.#unchecked(from, payload);
       if (typeof frame === 'string') return frame;
       if (frame.kind === 'invitation') {
         const checked = this.#check(from, payload, peers);
-        const peer = typeof checked === 'string' ? null : checked.peer;
-        this.#receiveInvitation(channel, from, peer, frame.channelId);
+        this.#receiveInvitation(address, typeof checked === 'string' ? null : checked.peer, frame);
       }
     }
     return 'unknownChannel';
@@ -291,12 +289,8 @@ export class Inbound {
    * invitation to a new channel needs independent confirmation if the sender looks like an
    * impostor: other local channels list a key for its name, and that key did not create the MAC.
    */
-  #receiveInvitation(
-    channel: string,
-    from: string,
-    peer: Peer | null,
-    channelId: Uint8Array,
-  ): void {
+  #receiveInvitation({ channel, from }: RaftAddress, peer: Peer | null, frame: Frame): void {
+    const { channelId } = frame;
     const { bootstrap, store } = this.#orderer;
     const { table, newerConfigs, invitations } = this.#needs;
     const held = store.channels().find(({ name }) => name === channel);
@@ -331,8 +325,7 @@ export class Inbound {
     traffic.count(message.type, 'in', length);
     const refusal = this.#deliver(channel, message);
     if (refusal === null && seal !== null && isAcknowledgement(message)) {
-      const { directory } = frame;
-      this.#needs.lostData.acknowledged(channel, message, { directory, seal });
+      this.#needs.lostData.acknowledged(channel, message, { directory: frame.directory, seal });
     }
     return refusal;
   }
@@ -342,20 +335,15 @@ export class Inbound {
     if (typeof notice === 'string') return notice;
     this.#orderer.traffic.count('notice', 'in', frame.bytes.length);
     const { lostData, invitations } = this.#needs;
-    switch (notice.kind) {
-      case 'acknowledged':
-        lostData.receiveProof(channel, notice);
-        return null;
-      case 'invitation':
-        invitations.received(channel, from, notice.replaced);
-        return null;
-      case 'removed':
-        return this.#guard(channel, () => channel.receiveRemoval(from, notice.block));
-      case 'joinRequest': {
-        const request = { ...notice, directory: frame.directory };
-        return this.#guard(channel, () => channel.receiveJoinRequest(from, request));
-      }
+    if (notice.kind === 'acknowledged') lostData.receiveProof(channel, notice);
+    else if (notice.kind === 'invitation') invitations.received(channel, from, notice.replaced);
+    else if (notice.kind === 'removed')
+      this.#guard(channel, () => channel.receiveRemoval(from, notice.block));
+    else {
+      const request = { ...notice, directory: frame.directory };
+      this.#guard(channel, () => channel.receiveJoinRequest(from, request));
     }
+    return null;
   }
 
   /** Delivers a message to its channel if a correct member could have sent it. */
@@ -379,8 +367,7 @@ export class Inbound {
     if (checked === null || typeof checked === 'string') return checked;
     const { frame, peer } = checked;
     if (frame.kind === 'heads') return this.#receiveHeads(peer, frame);
-    const beatsMax = HEARTBEATS_MAX + 4 * this.#byName.size;
-    const state = decodeHeartbeats(frame, beatsMax);
+    const state = decodeHeartbeats(frame, HEARTBEATS_MAX + 4 * this.#byName.size);
     if (typeof state === 'string') return state;
     this.#orderer.traffic.count('heartbeat', 'in', payload.length);
     this.#receiveState(checked, state);
@@ -435,11 +422,9 @@ export class Inbound {
       return this.#deliver(channel, messageOf(heartbeat, from, channel.nodeId));
     }
     if (heartbeat.type === 'heartbeat') {
-      const answer = { channelId, node: membership.idInFrames, term, probe };
-      this.#needs.outbound.heartbeats.add(sender, channel, {
-        type: 'heartbeatResponse',
-        ...answer,
-      });
+      const type = 'heartbeatResponse';
+      const answer = { type, channelId, node: membership.idInFrames, term, probe } as const;
+      this.#needs.outbound.heartbeats.add(sender, channel, answer);
       this.#orderer.turns.endSoon();
     }
     return null;

@@ -13,15 +13,14 @@ import {
   decodeBlock,
   decodeBlockHead,
   equalBytes,
-  LedgerError,
   orThrow,
   startChain,
   type WalkedBlock,
   walkConfigs,
 } from '@cairn/ledger';
 import type { ChannelPlace } from '@cairn/store';
-import type { Channel } from '../channel/channel.ts';
-import type { FetchBlock } from '../joining/invited-channels.ts';
+import { orNull } from '../errors.ts';
+import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { ORDERERS_MAX, type PeerTable } from './peer-table.ts';
 
@@ -37,16 +36,16 @@ type ChannelRef = Pick<ChannelPlace, 'name' | 'channelId'>;
 export class NewerConfigs {
   readonly #orderer: OrdererFields;
   readonly #table: PeerTable;
-  readonly #fetchBlock: FetchBlock;
+  readonly #fetch: Fetch;
   /** Ticks remaining until each orderer may be queried again. */
   readonly #pauses = new Map<string, number>();
   readonly #waiting = new Set<string>();
   #isAsking = false;
 
-  constructor(orderer: OrdererFields, table: PeerTable, fetchBlock: FetchBlock) {
+  constructor(orderer: OrdererFields, table: PeerTable, fetch: Fetch) {
     this.#orderer = orderer;
     this.#table = table;
-    this.#fetchBlock = fetchBlock;
+    this.#fetch = fetch;
   }
 
   /** Called when no locally known key of an orderer authenticates its frame. */
@@ -66,18 +65,14 @@ export class NewerConfigs {
   }
 
   #askNext(): void {
-    if (this.#isAsking) return;
-    for (const orderer of this.#waiting) {
-      this.#waiting.delete(orderer);
-      const places = this.#leaderlessChannels();
-      if (places.length === 0) continue;
-      this.#isAsking = true;
-      this.#ask(orderer, places, () => {
-        this.#isAsking = false;
-        this.#askNext();
-      });
-      return;
-    }
+    const [orderer] = this.#waiting;
+    if (this.#isAsking || orderer === undefined) return;
+    this.#waiting.delete(orderer);
+    this.#isAsking = true;
+    this.#ask(orderer, this.#leaderlessChannels(), () => {
+      this.#isAsking = false;
+      this.#askNext();
+    });
   }
 
   /**
@@ -102,20 +97,14 @@ export class NewerConfigs {
     if (channel === undefined) return this.#walk(orderer, place, null, next);
     let known: ChainState | null = null;
     this.#orderer.turns.guard(channel, () => {
-      known = this.#stateOf(channel);
+      // The hash of the applied config block is known even if the local block is damaged.
+      // Timestamps and terms are irrelevant for keys.
+      const { configAt: config, blocks, channelId } = channel;
+      const { number } = config;
+      known = { channelId, number, hash: blocks.hashOf(number), timestampMs: 0, term: 0, config };
     });
     if (known === null) next();
     else this.#walk(orderer, place, known, next);
-  }
-
-  /**
-   * Returns the chain state after the applied config block. Its hash is known even if the local
-   * block is damaged, and timestamps and terms are irrelevant for keys.
-   */
-  #stateOf({ configAt: config, blocks, channelId }: Channel): ChainState {
-    const { number } = config;
-    const hash = blocks.hashOf(number);
-    return { channelId, number, hash, timestampMs: 0, term: 0, config };
   }
 
   /**
@@ -126,7 +115,7 @@ export class NewerConfigs {
     const { name: channel, channelId } = place;
     let pathBytes = 0;
     const fetch = (number: number | 'config', take: (block: WalkedBlock) => void): void =>
-      this.#fetchBlock({ orderer, channel, number }, ({ bytes }) => {
+      this.#fetch(orderer, channel, `${number}`, ({ bytes }) => {
         const block = bytes === null ? null : this.#read(bytes);
         if (block === null || (number !== 'config' && block.header.number !== number))
           return done();
@@ -159,9 +148,7 @@ export class NewerConfigs {
   /** Decodes a config block in full, but only the head of a data block. */
   #read(bytes: Uint8Array): WalkedBlock | null {
     const { crypto } = this.#orderer;
-    const head = decodeBlockHead(crypto, bytes);
-    if (head instanceof LedgerError) return null;
-    const block = head.header.kind === 'data' ? head : decodeBlock(crypto, bytes);
-    return block instanceof LedgerError ? null : block;
+    const head = orNull(decodeBlockHead(crypto, bytes));
+    return head === null || head.header.kind === 'data' ? head : orNull(decodeBlock(crypto, bytes));
   }
 }

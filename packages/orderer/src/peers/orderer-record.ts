@@ -34,6 +34,7 @@ export interface OrdererRecord extends OrdererServices {
   /** Returns a channel's logger, or the orderer's own if `channel` is null. */
   logOf(channel: string | null): Logger;
   channels(): readonly Channel[];
+  channel(name: string): Channel | undefined;
   /** Number of channels that this orderer leads. */
   leads(): number;
   /** Returns the code of the problem that keeps a channel from running here, if there is one. */

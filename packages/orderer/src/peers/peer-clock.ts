@@ -18,19 +18,15 @@ const NEAR_MS = 1_000;
  */
 const JUMP_HOLDS_MS = 2_000;
 
-interface Estimate {
+export class PeerClock {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
   /**
    * The peer's wall clock minus the local monotonic clock. Network delays can only lower this
    * offset, so the maximum is kept.
    */
-  offsetMs: number;
+  #offsetMs: number | null = null;
   /** The candidate offset after an apparent clock jump, or null if recent frames show no jump. */
-  jump: { offsetMs: number; readonly sinceMs: number } | null;
-}
-
-export class PeerClock {
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
-  #estimate: Estimate | null = null;
+  #jump: { offsetMs: number; readonly sinceMs: number } | null = null;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
@@ -38,30 +34,27 @@ export class PeerClock {
 
   /** The peer's current wall clock, or null until a frame has arrived from it. */
   get wallMs(): number | null {
-    return this.#estimate === null ? null : this.#estimate.offsetMs + this.#clock.monotonicMs();
+    return this.#offsetMs === null ? null : this.#offsetMs + this.#clock.monotonicMs();
   }
 
   /** Records a frame that the peer sent when its clock read `wallMs`. */
   received(wallMs: number): void {
     const nowMs = this.#clock.monotonicMs();
     const offsetMs = wallMs - nowMs;
-    const estimate = this.#estimate;
-    if (estimate === null) {
-      this.#estimate = { offsetMs, jump: null };
-    } else if (isNear(offsetMs, estimate)) {
-      estimate.offsetMs = Math.max(estimate.offsetMs, offsetMs);
-      estimate.jump = null;
-    } else if (estimate.jump === null || !isNear(offsetMs, estimate.jump)) {
-      estimate.jump = { offsetMs, sinceMs: nowMs };
+    const jump = this.#jump;
+    this.#offsetMs ??= offsetMs;
+    if (isNear(offsetMs, this.#offsetMs)) {
+      this.#offsetMs = Math.max(this.#offsetMs, offsetMs);
+      this.#jump = null;
+    } else if (jump === null || !isNear(offsetMs, jump.offsetMs)) {
+      this.#jump = { offsetMs, sinceMs: nowMs };
     } else {
-      const { jump } = estimate;
       jump.offsetMs = Math.max(jump.offsetMs, offsetMs);
       if (nowMs - jump.sinceMs < JUMP_HOLDS_MS) return;
-      estimate.offsetMs = jump.offsetMs;
-      estimate.jump = null;
+      this.#offsetMs = jump.offsetMs;
+      this.#jump = null;
     }
   }
 }
 
-const isNear = (offsetMs: number, known: { readonly offsetMs: number }): boolean =>
-  Math.abs(offsetMs - known.offsetMs) <= NEAR_MS;
+const isNear = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= NEAR_MS;

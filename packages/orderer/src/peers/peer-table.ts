@@ -9,16 +9,11 @@
  * lists an orderer's name with another key would let the holder of that key impersonate the orderer
  * in every channel.
  */
-import {
-  type ChannelConfig,
-  type ConfigAt,
-  decodeGenesis,
-  equalBytes,
-  LedgerError,
-} from '@cairn/ledger';
+import { type ChannelConfig, type ConfigAt, decodeGenesis, equalBytes } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
 import type { Channel } from '../channel/channel.ts';
 import { keyIn } from '../channel/membership.ts';
+import { orNull } from '../errors.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 
@@ -79,7 +74,8 @@ export class PeerTable {
     }
     const peer = known.byName.get(name);
     if (peer !== undefined) return peer;
-    const key = this.#keyIn(channel, name);
+    const newer = this.#newerConfig(channel);
+    const key = (newer && keyIn(newer, name)) ?? channel.membership.keyOf(name);
     if (key === null) return null;
     const found = this.#peerWith(name, key);
     known.byName.set(name, found);
@@ -97,11 +93,6 @@ export class PeerTable {
   /** Returns an orderer's id in the tables that all channels share. */
   idOf(channel: Channel, name: string): string {
     return this.of(channel, name)?.id ?? name;
-  }
-
-  #keyIn(channel: Channel, name: string): string | null {
-    const newer = this.#newerConfig(channel);
-    return (newer && keyIn(newer, name)) ?? channel.membership.keyOf(name);
   }
 
   /** Returns whether the latest verified configuration of a channel lists this peer. */
@@ -127,26 +118,18 @@ export class PeerTable {
   }
 
   #listed(name: string): readonly Peer[] {
-    const inChannels = this.#orderer.channels().flatMap((channel) => this.of(channel, name) ?? []);
-    const outside = Array.from(this.#keysOutside(name), (key) => this.#peerWith(name, key));
-    return [...new Set([...inChannels, ...outside])];
-  }
-
-  /**
-   * Yields the keys for this name in channels that are not open, either because they are only
-   * prepared or because they are damaged.
-   */
-  *#keysOutside(name: string): Generator<string> {
-    const open = new Set(this.#orderer.channels().map((channel) => channel.name));
-    for (const [channel, { config }] of this.#learned) {
-      const key = open.has(channel) ? null : keyIn(config.config, name);
-      if (key !== null) yield key;
-    }
-    for (const { genesis } of this.#orderer.store.prepared().values()) {
-      const decoded = decodeGenesis(this.#orderer.crypto, genesis);
-      const key = decoded instanceof LedgerError ? null : keyIn(decoded.config, name);
-      if (key !== null) yield key;
-    }
+    const { channels, store, crypto } = this.#orderer;
+    const open = new Set(channels().map((channel) => channel.name));
+    const inChannels = channels().flatMap((channel) => this.of(channel, name) ?? []);
+    // A channel that is not open is either damaged or only prepared.
+    const ofDamaged = [...this.#learned].flatMap(([channel, { config }]) =>
+      open.has(channel) ? [] : config,
+    );
+    const ofPrepared = [...store.prepared().values()].flatMap(
+      ({ genesis }) => orNull(decodeGenesis(crypto, genesis)) ?? [],
+    );
+    const keys = [...ofDamaged, ...ofPrepared].flatMap(({ config }) => keyIn(config, name) ?? []);
+    return [...new Set([...inChannels, ...keys.map((key) => this.#peerWith(name, key))])];
   }
 
   /**

@@ -136,14 +136,11 @@ export class PeerVersions implements OtherReleases {
       const unread = this.#unread.get(name);
       if (unread === undefined || this.#ticks - unread.sinceTick < UNREAD_TICKS) return [];
       const { version } = unread;
-      return [{ name, version, message: this.#describeMismatch(name, version) }];
+      const known = this.#release.frames.map(({ number }) => number).join(' and ');
+      const older = version > this.newest.number ? this.#ordererName : name;
+      const message = `${name} sends frames of version ${version}, and ${this.#ordererName} reads only version ${known}: they cannot order together. Upgrade ${older}.`;
+      return [{ name, version, message }];
     });
-  }
-
-  #describeMismatch(name: string, version: number): string {
-    const known = this.#release.frames.map(({ number }) => number).join(' and ');
-    const older = version > this.newest.number ? this.#ordererName : name;
-    return `${name} sends frames of version ${version}, and ${this.#ordererName} reads only version ${known}: they cannot order together. Upgrade ${older}.`;
   }
 }
 

@@ -12,7 +12,6 @@ import type { Channel } from '../channel/channel.ts';
 import { type FetchCallback, toFetchResult } from '../fetch-result.ts';
 import { AcknowledgementSeal } from '../joining/acknowledgements.ts';
 import { Invitations } from '../joining/invitations.ts';
-import type { BlockSource } from '../joining/invited-channels.ts';
 import { LostData } from '../joining/lost-data.ts';
 import { Starts } from '../joining/starts.ts';
 import { Repairs } from '../repair/repairs.ts';
@@ -33,15 +32,13 @@ export class Peers {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
   readonly outbound: Outbound;
+  readonly probes: Probes;
   readonly #orderer: OrdererRecord;
   readonly #clockExchange: ClockExchange;
   readonly #starts: Starts<Peer>;
-  readonly #invitations: Invitations;
   readonly #inbound: Inbound;
-  readonly #probes: Probes;
-  readonly #repairs: Repairs;
-  readonly #scrub: Scrub;
-  readonly #newerConfigs: NewerConfigs;
+  /** The components that have periodic work, in the order in which it runs. */
+  readonly #ticking: readonly { tick(): void }[];
 
   constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
@@ -66,21 +63,27 @@ export class Peers {
     const outbound = new Outbound(orderer, { ...common, seal });
     const lostData = new LostData(orderer, seal, outbound);
     this.outbound = outbound;
-    this.#invitations = new Invitations(orderer, outbound);
-    this.#newerConfigs = new NewerConfigs(orderer, this.table, this.fetchBlock.bind(this));
-    this.#probes = new Probes(orderer);
-    this.#clockExchange = new ClockExchange(orderer, this.table, outbound.heartbeats);
-    this.#inbound = new Inbound(orderer, {
-      ...common,
+    const invitations = new Invitations(orderer, outbound);
+    const newerConfigs = new NewerConfigs(orderer, this.table, this.fetch.bind(this));
+    const probes = new Probes(orderer);
+    const clocks = new ClockExchange(orderer, this.table, outbound.heartbeats);
+    const receivers = { outbound, lostData, clocks, probes, invitations, newerConfigs };
+    this.probes = probes;
+    this.#clockExchange = clocks;
+    this.#inbound = new Inbound(orderer, { ...common, ...receivers });
+    this.#ticking = [
       outbound,
-      lostData,
-      clocks: this.#clockExchange,
-      probes: this.#probes,
-      invitations: this.#invitations,
-      newerConfigs: this.#newerConfigs,
-    });
-    this.#repairs = new Repairs(() => orderer.channels());
-    this.#scrub = new Scrub(orderer);
+      this.versions,
+      this.table,
+      clocks,
+      this.#inbound,
+      invitations,
+      probes,
+      new Scrub(orderer),
+      new Repairs(() => orderer.channels()),
+      this.#starts,
+      newerConfigs,
+    ];
   }
 
   /**
@@ -106,31 +109,12 @@ export class Peers {
     this.table.changed();
   }
 
-  leaderChanged(): void {
-    this.#probes.leaderChanged();
-  }
-
   tick(): void {
-    this.outbound.tick();
-    this.versions.tick();
-    this.table.tick();
-    this.#clockExchange.tick();
-    this.#inbound.tick();
-    this.#invitations.tick();
-    this.#probes.tick();
-    this.#scrub.tick();
-    this.#repairs.tick();
-    this.#starts.tick();
-    this.#newerConfigs.tick();
+    for (const component of this.#ticking) component.tick();
   }
 
   close(): void {
     this.#inbound.close();
-  }
-
-  /** Fetches a block's canonical bytes from another orderer. */
-  fetchBlock(from: BlockSource, done: FetchCallback): void {
-    this.fetch(from.orderer, from.channel, `${from.number}`, done);
   }
 
   /** Sends a `fetch` request to another orderer. */

@@ -14,11 +14,6 @@
 import type { Cancellable } from '@cairn/platform';
 import type { OrdererRecord } from './orderer-record.ts';
 
-type OrdererFields = Pick<
-  OrdererRecord,
-  'ordererName' | 'ports' | 'subjects' | 'turns' | 'channels'
->;
-
 /** Number of ticks after connecting during which no probes are sent. */
 const CONNECTED_TICKS = 10;
 const NO_RESPONDERS_REQUIRED = 2;
@@ -44,7 +39,7 @@ const TIMEOUT_MS = 60_000;
 export const PROBE: Uint8Array = new Uint8Array(0);
 
 export class Probes {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecord;
   /** Number of consecutive "no responders" replies, by orderer name. */
   readonly #answers = new Map<string, number>();
   #connectedTicks = 0;
@@ -58,7 +53,7 @@ export class Probes {
   /** Pending probes, oldest first. */
   readonly #open: { readonly untilTick: number; readonly request: Cancellable }[] = [];
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
   }
 

@@ -12,11 +12,6 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { TrafficKind } from './traffic.ts';
 
-type OrdererFields = Pick<
-  OrdererRecord,
-  'crypto' | 'ordererName' | 'ports' | 'subjects' | 'traffic'
->;
-
 /** The subject, version and receivers of an outgoing frame. */
 interface Route {
   readonly subject: string;
@@ -25,7 +20,7 @@ interface Route {
 }
 
 export class Publisher {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecord;
   readonly #versions: PeerVersions;
   /** The random id of this process, included in its frames. */
   readonly #start: number;
@@ -33,7 +28,7 @@ export class Publisher {
   /** Number of authenticated frames sent. */
   #count = 0;
 
-  constructor(orderer: OrdererFields, versions: PeerVersions) {
+  constructor(orderer: OrdererRecord, versions: PeerVersions) {
     this.#orderer = orderer;
     this.#versions = versions;
     this.#start = readU32(orderer.ports.random.bytes(4), 0);
@@ -51,24 +46,15 @@ export class Publisher {
    * Multicasts one append. Every member of the channel receives it, so all of them must read
    * `version`.
    */
-  toMembers(
-    receivers: readonly Peer[],
-    channel: Channel,
-    version: FrameVersion,
-    frame: Payload,
-  ): void {
+  toMembers(to: readonly Peer[], channel: Channel, version: FrameVersion, frame: Payload): void {
     const { subjects, ordererName } = this.#orderer;
     const subject = subjects.raftToMembers(channel.name, ordererName);
-    this.#publish({ subject, version, receivers }, 'append', frame);
+    this.#publish({ subject, version, receivers: to }, 'append', frame);
   }
 
   /** Sends a frame that several channels share. It must not be longer than `frameBytesMax(1)`. */
-  toOrderer(
-    to: Peer,
-    kind: TrafficKind,
-    frame: Payload,
-    version = this.#versions.versionFor(to),
-  ): void {
+  toOrderer(to: Peer, kind: TrafficKind, frame: Payload, forced?: FrameVersion): void {
+    const version = forced ?? this.#versions.versionFor(to);
     const { subjects, ordererName: from } = this.#orderer;
     const subject = subjects.heartbeat({ to: to.name, from });
     this.#publishOne({ subject, version, receivers: [to] }, kind, frame);
