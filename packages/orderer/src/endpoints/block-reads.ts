@@ -20,7 +20,7 @@ import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
 import type { FetchFailure } from '../archive/block-fetcher.ts';
 import { damageIn, prunedBlockIn } from '../blocks/damage.ts';
-import type { ChannelServices, EndpointContext, PendingRead, Reader } from './context.ts';
+import type { ChannelServices, PendingRead, Reader } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
 /**
@@ -34,19 +34,13 @@ const NOT_HERE =
 const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
 /** Calls `answerOrFetch` once the block is visible on this orderer. */
-export function answerWhenVisible(
-  context: EndpointContext,
-  request: ServiceRequest,
-  number: number,
-  pending: PendingRead,
-  answer: () => void,
-): void {
+export function answerWhenVisible(pending: PendingRead, number: number, answer: () => void): void {
+  const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
-  const { user, waitMs } = pending;
   const respond = (): void => answerOrFetch(context, request, pending, answer);
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
-    if (!isVisible) rejectMissing(context, request, number, pending);
+    if (!isVisible) rejectMissing(pending, number);
     // Thousands of requests might be waiting for the same block, so each reply is scheduled in its
     // user's time slice.
     else if (hasWaited) slices.resume(user, respond);
@@ -61,12 +55,9 @@ export function answerWhenVisible(
  * Rejects a request for a missing block. A request addressed to this orderer by name is answered
  * from local state. For any other request, the leader must confirm that the block does not exist.
  */
-function rejectMissing(
-  { channel, askLeader }: EndpointContext,
-  request: ServiceRequest,
-  number: number,
-  { user, isShared, whyLeft }: PendingRead,
-): void {
+function rejectMissing(pending: PendingRead, number: number): void {
+  const { context, request, user, isShared, whyLeft } = pending;
+  const { channel, askLeader } = context;
   const { identity } = channel;
   const left = whyLeft();
   if (left !== null) return respondRefusal(request, identity, 'STOPPING', { message: left });
@@ -95,15 +86,24 @@ export function answerOrFetch(
   try {
     answer();
   } catch (error) {
-    const { clock, slices } = context;
+    const { channel, clock, ordererName, slices } = context;
     const sinceMs = clock.monotonicMs();
     const again = (): void => {
       const leftMs = waitMs - (clock.monotonicMs() - sinceMs);
       answerOrFetch(context, request, reader, answer, Math.max(0, leftMs));
     };
     fetchMissing(context, error, reader, waitMs, (failure) => {
-      if (failure === null) slices.resume(reader!.user, again);
-      else rejectRead(context, request, reader, failure);
+      if (failure === null) return slices.resume(reader!.user, again);
+      const { code, message, damaged } = failure;
+      const { name, identity } = channel;
+      if (damaged !== undefined) {
+        const sentence = `On the disk of ${ordererName}, ${damaged} of ${name} is damaged: ask another orderer.`;
+        respondRefusal(request, identity, code, { message: sentence });
+      } else if (code === 'ARCHIVE_DAMAGED' && reader?.isShared !== true) {
+        // Orderers of release 0.4 delete their own damaged copy if a peer returns an error code
+        // that they do not know.
+        respondRefusal(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
+      } else respondRefusal(request, identity, code, { message });
     });
   }
 }
@@ -154,34 +154,13 @@ export function fetchMissing(
  * Builds the error for a block that could not be fetched. Archive addresses are not disclosed to
  * readers.
  */
-function describeArchiveFailure(
-  ordererName: string,
-  number: number,
-  { isLost, failure }: FetchFailure = { isLost: false, failure: null },
-): ReadFailure {
-  if (failure === null) return { code: 'ARCHIVE_UNREACHABLE' };
-  const clause = clauseOf(failure.cause);
-  if (!isLost) {
-    const message = `Block ${number} is in an archive that ${ordererName} cannot read now: ${clause}. Newer blocks and submissions are not affected.`;
+function describeArchiveFailure(orderer: string, number: number, why?: FetchFailure): ReadFailure {
+  if (!why?.failure) return { code: 'ARCHIVE_UNREACHABLE' };
+  const clause = clauseOf(why.failure.cause);
+  if (!why.isLost) {
+    const message = `Block ${number} is in an archive that ${orderer} cannot read now: ${clause}. Newer blocks and submissions are not affected.`;
     return { code: 'ARCHIVE_UNREACHABLE', message };
   }
   const message = `Block ${number} is lost in the archive (${clause}), and no orderer has it on disk: restore it from a copy of the archive.`;
   return { code: 'ARCHIVE_DAMAGED', message };
-}
-
-function rejectRead(
-  { channel, ordererName }: ChannelServices,
-  request: ServiceRequest,
-  reader: Reader | null,
-  { code, message, damaged }: ReadFailure,
-): void {
-  const { name, identity } = channel;
-  if (damaged !== undefined) {
-    const sentence = `On the disk of ${ordererName}, ${damaged} of ${name} is damaged: ask another orderer.`;
-    respondRefusal(request, identity, code, { message: sentence });
-  } else if (code === 'ARCHIVE_DAMAGED' && reader?.isShared !== true) {
-    // Orderers of release 0.4 delete their own damaged copy if a peer returns an error code that
-    // they do not know.
-    respondRefusal(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
-  } else respondRefusal(request, identity, code, { message });
 }

@@ -99,15 +99,13 @@ export class ChannelEndpoints {
   }
 
   /**
-   * Creates a submission handler that also logs traced requests. An error while parsing fails only
-   * that request. An error while enqueuing stops the channel on this orderer, because its state may
-   * be partially updated.
+   * Creates a submission handler. An error while parsing fails only that request. An error while
+   * enqueuing stops the channel on this orderer, because its state may be partially updated.
    */
   #submission(read: typeof readBatch): Pick<ServiceEndpoint, 'payloadBytesMax' | 'handle'> {
-    const { channel, traces, bus, guard } = this.#context;
+    const { channel, guard } = this.#context;
     const handle: Handle = (request) => {
-      const answered = traces.follow(channel, request);
-      const admit = read(channel, request, bus.payloadBytesMax, answered);
+      const admit = read(this.#context, request);
       if (admit === null || guard(admit)) return;
       respondRefusal(request, channel.identity, 'INTERNAL');
     };
@@ -139,8 +137,7 @@ export class ChannelEndpoints {
    * request.
    */
   #sharedEndpoints(subjects: Subjects): ServiceEndpoint[] {
-    const { channel } = this.#context;
-    const { name } = channel;
+    const { name } = this.#context.channel;
     const fetch: Handle = (request) =>
       handleFetch(this.#context, request, () => this.#whyAskAnother);
     const transaction: Handle = (request) => handleTransaction(this.#context, request);

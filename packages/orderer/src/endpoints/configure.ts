@@ -36,10 +36,7 @@ const LEVELS_MAX = 100;
 export function handleConfigure(channel: Channel, request: ServiceRequest): void {
   const { identity } = channel;
   const text = utf8Decode(request.payload) ?? '';
-  const body = isTooDeep(text) ? null : parseJson(text);
-  const change = hasTooManyKeys(body, channel.config)
-    ? `A change can add at most ${NEW_KEYS_MAX} new keys of orderers and administrators. Split it into several changes.`
-    : readChange(body);
+  const change = readChange(isTooDeep(text) ? null : parseJson(text), channel.config);
   if (typeof change === 'string') {
     return respondRefusal(request, identity, 'MALFORMED_REQUEST', { message: change });
   }
@@ -68,14 +65,6 @@ function isTooDeep(text: string): boolean {
 }
 
 /**
- * Counts new keys before the documents are parsed, so any text that looks like a key is counted.
- */
-function hasTooManyKeys(body: unknown, config: ChannelConfig): boolean {
-  const known = keysIn(config);
-  return [...keysIn(body)].filter((key) => !known.has(key)).length > NEW_KEYS_MAX;
-}
-
-/**
  * Returns the keys in a document, except for writers' keys, which get only a cheap syntax check.
  */
 function keysIn(document: unknown): ReadonlySet<string> {
@@ -84,7 +73,12 @@ function keysIn(document: unknown): ReadonlySet<string> {
 }
 
 /** Parses the request. Returns the change, or an error message. */
-function readChange(body: unknown): SettingsChange | string {
+function readChange(body: unknown, current: ChannelConfig): SettingsChange | string {
+  // New keys are counted before the documents are parsed, so any text that looks like a key counts.
+  const known = keysIn(current);
+  if ([...keysIn(body)].filter((key) => !known.has(key)).length > NEW_KEYS_MAX) {
+    return `A change can add at most ${NEW_KEYS_MAX} new keys of orderers and administrators. Split it into several changes.`;
+  }
   const found = requestSchema.safeParse(body);
   if (!found.success) return USAGE;
   const { config, approvals: given, ...rest } = found.data;

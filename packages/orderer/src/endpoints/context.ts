@@ -66,16 +66,14 @@ export interface LeaderAnswer {
   readonly info: Uint8Array | null;
 }
 
+export type OnLeaderAnswer = (answer: LeaderAnswer | null) => void;
+
 export interface EndpointContext extends ChannelServices {
   /**
    * Gets the leader's state. `done` receives null if no leader is confirmed (see
    * `linearizable-reads.ts`).
    */
-  readonly askLeader: (
-    request: ServiceRequest,
-    user: string,
-    done: (answer: LeaderAnswer | null) => void,
-  ) => void;
+  readonly askLeader: (request: ServiceRequest, user: string, done: OnLeaderAnswer) => void;
 }
 
 /** The user who is reading from a block, and how the request was addressed. */
@@ -85,8 +83,10 @@ export interface Reader {
   readonly isShared: boolean;
 }
 
-/** How long a request may wait for its block. */
+/** A `fetch` request, and how long it may wait for its block. */
 export interface PendingRead extends Reader {
+  readonly context: EndpointContext;
+  readonly request: ServiceRequest;
   readonly waitMs: number;
   /**
    * Returns why clients must use another orderer for new blocks, or null if this orderer still

@@ -23,9 +23,9 @@ import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { answerWhenVisible } from './block-reads.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
-import { KeyRead } from './key-reads.ts';
-import { respondBytes, respondJson, respondRefusal } from './replies.ts';
-import { formOfTreeRead, handleTreeRead, treeReadOf } from './tree-reads.ts';
+import { handleKeyRead } from './key-reads.ts';
+import { respondJson, respondRefusal } from './replies.ts';
+import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
 
 const NEWEST_UNKNOWN =
   'The newest block is unknown because no leader is reachable. Retry, fetch a block by its number, or ask one orderer by name.';
@@ -62,7 +62,7 @@ export function handleFetch(
   const number = (treeRead ?? keyQuery) === null ? blockNumberOf(channel, text) : 0;
   const waitMs = waitMsOf(request);
   if (number === null) {
-    return respondRefusal(request, identity, 'BAD_NUMBER', formOfTreeRead(text));
+    return respondRefusal(request, identity, 'BAD_NUMBER', { message: usageOfTreeRead(text) });
   }
   if (waitMs === null) {
     const message = `${headerNames.waitMs} must be a whole number of milliseconds`;
@@ -76,23 +76,24 @@ export function handleFetch(
   // request if their own copy of the block is damaged.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
   const user = senderOf(request);
-  const pending = { user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
+  const pending = { context, request, user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
   const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
   request.release();
-  if (treeRead !== null) return handleTreeRead(context, request, treeRead, pending);
-  if (keyQuery !== null) return new KeyRead(context, request, keyQuery, pending).start();
+  if (treeRead !== null) return handleTreeRead(pending, treeRead);
+  if (keyQuery !== null) return handleKeyRead(pending, keyQuery);
   const answer = (known: number): void =>
-    answerWhenVisible(context, request, known, pending, () => {
+    answerWhenVisible(pending, known, () => {
       if (!wantsBytes) {
         const reply = blockReply(visible.with(known).blockOf(known), context.channel.naming);
         return respondJson(request, identity, reply);
       }
       const { payload, count } = fillBatch(context, known, visible.bytesOf(known), blocksMax);
-      if (count === 1) return respondBytes(request, identity, payload);
-      request.respond(payload, {
-        [headerNames.contentType]: contentTypes.bytes,
-        [headerNames.blockCount]: String(count),
-      });
+      const headers = { [headerNames.contentType]: contentTypes.bytes };
+      if (count > 1) request.respond(payload, { ...headers, [headerNames.blockCount]: `${count}` });
+      else if (!request.respond(payload, headers)) {
+        const message = `The block has ${payload.length} bytes, which exceeds the max_payload of this NATS server: set it to 1MB.`;
+        respondRefusal(request, identity, 'REPLY_TOO_LARGE', { message });
+      }
     });
   if (whyLeft === null || !['newest', 'config'].includes(text)) return answer(number);
   context.askLeader(request, user, (known) => {

@@ -1,12 +1,11 @@
 /** The `info` endpoint, which reports the state of a channel. */
-import { type ChannelConfig, type Member, nodeOf, toHex, votersOf } from '@cairn/ledger';
+import { nodeOf, toHex, votersOf } from '@cairn/ledger';
 import type { MemberId, Role } from '@cairn/raft';
 import {
   diskHeaders,
   type HeaderRecord,
   headerNames,
   type InfoMember,
-  type InfoProblem,
   type InfoReply,
   networkHeaders,
   type RaftState,
@@ -24,7 +23,7 @@ import { respondJson, respondRefusal } from './replies.ts';
 export function handleInfo(context: EndpointContext, request: ServiceRequest): void {
   if (allowsStale(request)) return respondInfo(context, request);
   context.askLeader(request, senderOf(request), (answer) => {
-    if (answer === null) respondInfo(context, request, { leader: null });
+    if (answer === null) respondInfo(context, request, false);
     else if (answer.info === null) respondInfo(context, request);
     else if (!request.respond(answer.info, headersOf(context))) {
       respondRefusal(request, context.channel.identity, 'REPLY_TOO_LARGE');
@@ -39,7 +38,7 @@ export function handleInfo(context: EndpointContext, request: ServiceRequest): v
 export function handleInfoHere(context: EndpointContext, request: ServiceRequest): void {
   if (!context.channel.isLeader || allowsStale(request)) return respondInfo(context, request);
   context.askLeader(request, senderOf(request), (answer) =>
-    respondInfo(context, request, answer === null ? { leader: null } : {}),
+    respondInfo(context, request, answer !== null),
   );
 }
 
@@ -50,13 +49,9 @@ export function handleInfoHere(context: EndpointContext, request: ServiceRequest
 const allowsStale = (request: ServiceRequest): boolean =>
   request.header(headerNames.waitMs) === '0';
 
-function respondInfo(
-  context: EndpointContext,
-  request: ServiceRequest,
-  known: Partial<Pick<InfoReply, 'leader'>> = {},
-): void {
+function respondInfo(context: EndpointContext, request: ServiceRequest, hasLeader = true): void {
   const { channel, pruningInfo } = context;
-  const info = { ...channelInfo(channel), ...pruningInfo(), ...known };
+  const info = { ...channelInfo(channel), ...pruningInfo(), ...(!hasLeader && { leader: null }) };
   respondJson(request, channel.identity, info, headersOf(context));
 }
 
@@ -76,27 +71,10 @@ function headersOf({ channel, clock, diskOutlook, networkView }: EndpointContext
   };
 }
 
-/**
- * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
- * healthy.
- */
-function problemIn({ problem, repair, isOutOfSpace }: Channel): InfoProblem | null {
-  return problem ?? repair.problem ?? (isOutOfSpace ? DISK_FULL : null);
-}
-
 const DISK_FULL = { code: 'DISK_FULL', message: 'The disk has no space for new blocks.' };
 
 export const stateOf = (role: Role): RaftState =>
   role === 'preCandidate' ? 'pre-candidate' : role;
-
-/** Returns the members sorted by node id. A member without a node has id 0 and comes last. */
-function membersByNode(config: ChannelConfig): (Member & { readonly id: number })[] {
-  const members = config.members.map((member) => ({
-    ...member,
-    id: nodeOf(config, member.name)?.id ?? 0,
-  }));
-  return members.sort((left, right) => (left.id || Infinity) - (right.id || Infinity));
-}
 
 export function channelInfo(channel: Channel): InfoReply {
   const { status, unreadMembers, certification } = channel;
@@ -107,6 +85,10 @@ export function channelInfo(channel: Channel): InfoReply {
   }));
   const { hash, timestampMs } = channel.log.base.state;
   const hasStopped = !channel.takesPart;
+  // A member without a node has id 0 and comes last.
+  const members = channel.config.members
+    .map(({ name, role }) => ({ id: nodeOf(channel.config, name)?.id ?? 0, name, role }))
+    .sort((left, right) => (left.id || Infinity) - (right.id || Infinity));
   return {
     status: 200,
     ...channel.identity,
@@ -124,20 +106,15 @@ export function channelInfo(channel: Channel): InfoReply {
     settledBy: toHex(channel.configAt.settledBy),
     frozen: channel.config.frozen,
     removed: channel.config.removed === true,
-    members: membersByNode(channel.config).map(({ id, name, role }): InfoMember => {
-      const progress = status.progress.find((each) => each.id === id);
-      const isSelf = id === channel.nodeId;
-      return {
-        id,
-        name,
-        role,
-        active: (id !== 0 && id === status.leader) || channel.peers.takesPart(id as MemberId),
-        height: isSelf ? channel.height : channel.blocks.heightHeldBy(progress?.match ?? 0),
-      };
+    members: members.map(({ id, name, role }): InfoMember => {
+      const match = status.progress.find((each) => each.id === id)?.match ?? 0;
+      const active = (id !== 0 && id === status.leader) || channel.peers.takesPart(id as MemberId);
+      const height = id === channel.nodeId ? channel.height : channel.blocks.heightHeldBy(match);
+      return { id, name, role, active, height };
     }),
     voters: votersOf(channel.config).map(({ id, name }) => ({ id, name })),
     node: channel.membership.idInFrames,
-    problem: problemIn(channel),
+    problem: channel.problem ?? channel.repair.problem ?? (channel.isOutOfSpace ? DISK_FULL : null),
     ...(unreadMembers.length > 0 && { unread: unreadMembers }),
   };
 }

@@ -6,11 +6,11 @@
  * depends on a missing version is located after a quorum check (`linearizable-reads.ts`), once this
  * orderer has every block that the leader had committed. All other pages need no leader.
  */
-import type { KeyQuery, KeyReply, KeyReplyEntry, ServiceRequest } from '@cairn/transport';
+import type { KeyQuery, KeyReply, KeyReplyEntry } from '@cairn/transport';
 import type { LocatedVersions } from '../blocks/key-versions.ts';
 import { assert } from '../errors.ts';
 import { answerOrFetch, answerWhenVisible, fetchMissing } from './block-reads.ts';
-import type { EndpointContext, LeaderAnswer, PendingRead } from './context.ts';
+import type { PendingRead } from './context.ts';
 import { respondJson, respondRefusal } from './replies.ts';
 import { whenCaughtUp } from './transaction.ts';
 
@@ -27,128 +27,97 @@ const NO_LEADER =
   'No leader is available to confirm which version of the key is the newest. Retry the request.';
 const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
-export class KeyRead {
-  readonly #context: EndpointContext;
-  readonly #request: ServiceRequest;
-  readonly #query: KeyQuery;
-  readonly #reader: PendingRead;
-  readonly #entries: KeyReplyEntry[] = [];
-  #bytes = 0;
-  /** The channel's height when the versions were located after a quorum check. */
-  #confirmedHeight: number | null = null;
+export function handleKeyRead(pending: PendingRead, query: KeyQuery): void {
+  // Orderers never send key requests, so other members may always be asked for a block.
+  const reader = { ...pending, isShared: true };
+  const { context, request, user } = reader;
+  const { channel, askLeader } = context;
+  const { keys } = channel;
+  // A search by time reads blocks, which may have to be fetched first.
+  const retryAfterFetch = (work: () => void) => answerOrFetch(context, request, reader, work);
 
-  constructor(
-    context: EndpointContext,
-    request: ServiceRequest,
-    query: KeyQuery,
-    reader: PendingRead,
-  ) {
-    this.#context = context;
-    this.#request = request;
-    this.#query = query;
-    // Orderers never send key requests, so other members may always be asked for a block.
-    this.#reader = { ...reader, isShared: true };
-  }
-
-  start(): void {
-    const { keys } = this.#context.channel;
-    this.#retryAfterFetch(() => {
-      const located = keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query);
-      if (located?.needsQuorumCheck === false) this.#read(located);
-      else this.#checkQuorum(located?.places ?? []);
-    });
-  }
-
-  #checkQuorum(known: LocatedVersions['places']): void {
-    const { channel, askLeader } = this.#context;
-    const [request, { user }] = [this.#request, this.#reader];
+  retryAfterFetch(() => {
+    const located = keys.startsAtNewest(query) ? null : keys.locate(query);
+    if (located?.needsQuorumCheck === false) return respondPage(reader, query, located, null);
     // Committed versions stay readable without a leader, as a truncated page.
+    const known = { places: located?.places ?? [], isTruncated: true, needsQuorumCheck: false };
     const giveUp = (code: 'NO_LEADER' | 'NO_ANSWER', message: string): void => {
-      if (known.length === 0) respondRefusal(request, channel.identity, code, { message });
-      else this.#read({ places: known, isTruncated: true, needsQuorumCheck: false });
+      if (known.places.length === 0) respondRefusal(request, channel.identity, code, { message });
+      else respondPage(reader, query, known, null);
     };
     askLeader(request, user, (answer) => {
       if (answer === null) return giveUp('NO_LEADER', NO_LEADER);
-      whenCaughtUp(this.#context, { request, user }, answer.height, () => {
+      const readConfirmed = (): void => {
+        const { height } = channel;
+        assert(height >= answer.height, 'a key must be searched with every committed block');
+        respondPage(reader, query, keys.locate(query), height);
+      };
+      whenCaughtUp(reader, answer.height, () => {
         if (channel.height < answer.height) giveUp('NO_ANSWER', BEHIND);
-        else this.#retryAfterFetch(() => this.#readConfirmed(answer));
+        else retryAfterFetch(readConfirmed);
       });
     });
-  }
+  });
+}
 
-  #readConfirmed(answer: LeaderAnswer): void {
-    const { height, keys } = this.#context.channel;
-    assert(height >= answer.height, 'a key must be searched with every committed block');
-    this.#confirmedHeight = height;
-    this.#read(keys.locate(this.#query));
-  }
-
-  #read(located: LocatedVersions): void {
-    const { clock, keyPages } = this.#context;
-    const { user } = this.#reader;
-    assert(
-      !located.needsQuorumCheck || this.#confirmedHeight !== null,
-      'a version must not be reported as missing without a quorum check',
-    );
-    const newestBlock = Math.max(0, ...located.places.map(({ block }) => block));
-    const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
-    // A failure to read the first block fails the request. Later failures truncate the page.
-    answerWhenVisible(this.#context, this.#request, newestBlock, this.#reader, () => {
-      const isTruncated = this.#addBlock(located);
-      if (isTruncated !== null || !keyPages.take(user)) return this.#respond(isTruncated ?? true);
-      this.#continue(located, deadlineMs);
-    });
-  }
-
-  #continue(located: LocatedVersions, deadlineMs: number): void {
-    const { clock, slices, keyPages } = this.#context;
-    const { user } = this.#reader;
-    const finish = (isTruncated: boolean): void => {
-      keyPages.giveBack(user);
-      this.#respond(isTruncated);
-    };
-    const next = () => this.#continue(located, deadlineMs);
-    slices.resume(user, () => {
-      const leftMs = deadlineMs - clock.monotonicMs();
-      let isTruncated: boolean | null;
-      try {
-        isTruncated = leftMs > 0 ? this.#addBlock(located) : true;
-      } catch (error) {
-        const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
-        return fetchMissing(this.#context, error, this.#reader, leftMs, fetched);
-      }
-      if (isTruncated === null) next();
-      else finish(isTruncated);
-    });
-  }
+/** `height` is the channel's height if the versions were located after a quorum check. */
+function respondPage(
+  reader: PendingRead,
+  query: KeyQuery,
+  { places, isTruncated, needsQuorumCheck }: LocatedVersions,
+  height: number | null,
+): void {
+  const { context, request, user } = reader;
+  const { channel, clock, slices, keyPages } = context;
+  const { keys, identity } = channel;
+  const isConfirmed = !needsQuorumCheck || height !== null;
+  assert(isConfirmed, 'a version must not be reported as missing without a quorum check');
+  const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
+  const entries: KeyReplyEntry[] = [];
+  let bytes = 0;
 
   /**
    * Adds the versions of the next block. Returns null if the page can continue, and otherwise
    * whether it is truncated. Adds nothing if it throws.
    */
-  #addBlock({ places, isTruncated }: LocatedVersions): boolean | null {
-    const { keys } = this.#context.channel;
-    const rest = places.slice(this.#entries.length);
+  const addBlock = (): boolean | null => {
+    const rest = places.slice(entries.length);
     const number = rest[0]?.block;
-    if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
+    if (number === undefined || keys.isPastEnd(query, number)) return false;
     const end = rest.findIndex(({ block }) => block !== number);
-    for (const entry of keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end))) {
-      this.#bytes += entry.payload.length + ENTRY_OVERHEAD_BYTES;
-      if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return true;
-      this.#entries.push(entry);
+    for (const entry of keys.prove(query.key, number, end < 0 ? rest : rest.slice(0, end))) {
+      bytes += entry.payload.length + ENTRY_OVERHEAD_BYTES;
+      if (bytes > PAGE_BYTES_MAX && entries.length > 0) return true;
+      entries.push(entry);
     }
     return end < 0 ? isTruncated : null;
-  }
+  };
+  const respond = (truncated: boolean): void => {
+    const page = { key: query.key, entries, truncated, height };
+    respondJson(request, identity, { status: 200, ...identity, ...page } satisfies KeyReply);
+  };
+  const finish = (truncated: boolean): void => {
+    keyPages.giveBack(user);
+    respond(truncated);
+  };
+  const next = (): void =>
+    slices.resume(user, () => {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      let truncated: boolean | null;
+      try {
+        truncated = leftMs > 0 ? addBlock() : true;
+      } catch (error) {
+        const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
+        return fetchMissing(context, error, reader, leftMs, fetched);
+      }
+      if (truncated === null) next();
+      else finish(truncated);
+    });
 
-  #respond(truncated: boolean): void {
-    const { identity } = this.#context.channel;
-    const page = { entries: this.#entries, truncated, height: this.#confirmedHeight };
-    const reply: KeyReply = { status: 200, ...identity, key: this.#query.key, ...page };
-    respondJson(this.#request, identity, reply);
-  }
-
-  /** A search by time reads blocks, which may have to be fetched first. */
-  #retryAfterFetch(work: () => void): void {
-    answerOrFetch(this.#context, this.#request, this.#reader, work);
-  }
+  // A failure to read the first block fails the request. Later failures truncate the page.
+  answerWhenVisible(reader, Math.max(0, ...places.map(({ block }) => block)), () => {
+    const truncated = addBlock();
+    if (truncated !== null || !keyPages.take(user)) respond(truncated ?? true);
+    else next();
+  });
 }

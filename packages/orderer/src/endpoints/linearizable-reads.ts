@@ -22,7 +22,7 @@ import {
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { answerOrFetch } from './block-reads.ts';
-import type { ChannelServices, LeaderAnswer } from './context.ts';
+import type { ChannelServices, LeaderAnswer, OnLeaderAnswer } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
 /** Shorter than the client library's per-attempt timeout, after which it tries another orderer. */
@@ -30,12 +30,10 @@ const LEADER_TIMEOUT_MS = 500;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
 export const LINEARIZABLE_READS_MAX = 4_000;
 
-type OnAnswer = (answer: LeaderAnswer | null) => void;
-
 export class LinearizableReads {
   readonly #context: ChannelServices;
   readonly #shares = new SoftQuota(LINEARIZABLE_READS_MAX);
-  #waiting: OnAnswer[] = [];
+  #waiting: OnLeaderAnswer[] = [];
   /** The leader to which a request is in flight. */
   #asked: string | null = null;
 
@@ -46,21 +44,21 @@ export class LinearizableReads {
   /**
    * Calls `done` in the user's time slice, or rejects the request if too many queries are waiting.
    */
-  ask(request: ServiceRequest, user: string, done: OnAnswer): void {
+  ask(request: ServiceRequest, user: string, done: OnLeaderAnswer): void {
     const { channel, slices } = this.#context;
     if (!this.#shares.take(user)) {
       const code = this.#shares.refusalFor(user);
       return respondRefusal(request, channel.identity, code, { message: TOO_MANY });
     }
     request.release();
-    const onAnswer: OnAnswer = (answer) => {
+    const onAnswer: OnLeaderAnswer = (answer) => {
       this.#shares.giveBack(user);
       slices.resume(user, () => answerOrFetch(this.#context, request, null, () => done(answer)));
     };
     this.#dispatch([onAnswer]);
   }
 
-  #dispatch(callbacks: readonly OnAnswer[]): void {
+  #dispatch(callbacks: readonly OnLeaderAnswer[]): void {
     const { channel } = this.#context;
     const { isLeader, leaderName } = channel;
     const tell = (answer: LeaderAnswer | null): void => {
@@ -80,15 +78,12 @@ export class LinearizableReads {
    * Answers once this leader has applied everything that was committed at the time of the quorum
    * check.
    */
-  #answerHere(tell: OnAnswer): void {
+  #answerHere(tell: OnLeaderAnswer): void {
     const { channel } = this.#context;
     const { committedHeight } = channel.quorum;
     if (channel.height >= committedHeight) return tell(answerOf(channel));
-    const refusal = channel.visible.whenVisible(
-      committedHeight - 1,
-      LEADER_TIMEOUT_MS,
-      (isVisible) => tell(isVisible ? answerOf(channel) : null),
-    );
+    const done = (isVisible: boolean) => tell(isVisible ? answerOf(channel) : null);
+    const refusal = channel.visible.whenVisible(committedHeight - 1, LEADER_TIMEOUT_MS, done);
     if (refusal !== null) tell(null);
   }
 

@@ -19,7 +19,7 @@ import type { Channel } from '../channel/channel.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { stateOf } from './info.ts';
 
-type OrdererFields = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channels'>;
+type OrdererFields = Pick<OrdererRecord, 'ordererName' | 'ports' | 'subjects' | 'channel'>;
 
 interface Watched {
   untilMs: number;
@@ -50,17 +50,13 @@ export class LiveStates {
     this.#subscription = ports.bus.subscribe(watch, ({ subject }) => this.#watch(subject));
   }
 
-  #channelNamed(name: string): Channel | undefined {
-    return this.#orderer.channels().find((channel) => channel.name === name);
-  }
-
   close(): void {
     this.#subscription.close();
   }
 
   #watch(subject: string): void {
     const name = subject.split('.')[1]!;
-    if (this.#channelNamed(name) === undefined) return;
+    if (this.#orderer.channel(name) === undefined) return;
     const untilMs = this.#orderer.ports.clock.monotonicMs() + WATCHED_MS;
     const fresh = (): Watched => ({ untilMs, publishedAtMs: 0, published: '', steps: [] });
     getOrCreate(this.#watched, name, fresh).untilMs = untilMs;
@@ -79,7 +75,7 @@ export class LiveStates {
   tick(): void {
     const nowMs = this.#orderer.ports.clock.monotonicMs();
     for (const [name, watched] of this.#watched) {
-      const channel = this.#channelNamed(name);
+      const channel = this.#orderer.channel(name);
       if (channel === undefined || nowMs > watched.untilMs) this.#watched.delete(name);
       else this.#publishIfChanged(channel, watched, nowMs);
     }

@@ -36,7 +36,7 @@ import {
   type Subscription,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
+import { noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
 import { recover } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
@@ -139,7 +139,11 @@ export function serveOrderer(admin: AdminContext): Subscription {
     }),
     payloadBytesMax: JOIN_BYTES_MAX,
   });
-  const answerInfo = (request: ServiceRequest) => handleInfo(admin, request);
+  const answerInfo = (request: ServiceRequest): void => {
+    const [, channel = ''] = request.subject.split('.');
+    if (admin.registry.answerInfo(channel, request)) return;
+    refuse(request, 'NOT_FOUNDED', noDataMessage(orderer, channel));
+  };
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));
   return ports.bus.serve({
@@ -147,9 +151,12 @@ export function serveOrderer(admin: AdminContext): Subscription {
     description: 'Cairn: an orderer, independent of its channels',
     metadata: { orderer, ...place },
     endpoints: [
-      jsonEndpoint('join', joinSchema, (body, request) =>
-        join(bootstrap, body, (outcome) => answerTo(request)({ ...outcome, ...place })),
-      ),
+      jsonEndpoint('join', joinSchema, (body, request) => {
+        const answer = (outcome: StepOutcome) => answerTo(request)({ ...outcome, ...place });
+        if (body.step === 'ask') bootstrap.ask(body.channel, answer);
+        else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, answer);
+        else bootstrap[body.step](body.channel, body.channelId, answer);
+      }),
       jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>
         bootstrap.leave(channel, ended ?? null, answerTo(request)),
       ),
@@ -189,16 +196,6 @@ function admit({ operators, orderer }: AdminContext, verb: string, request: Serv
   return false;
 }
 
-function join(
-  bootstrap: ChannelBootstrap,
-  body: z.output<typeof joinSchema>,
-  answer: (outcome: StepOutcome) => void,
-): void {
-  if (body.step === 'ask') bootstrap.ask(body.channel, answer);
-  else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, answer);
-  else bootstrap[body.step](body.channel, body.channelId, answer);
-}
-
 const answerTo =
   (request: ServiceRequest) =>
   (outcome: StepOutcome | RecoverReply): void => {
@@ -206,25 +203,15 @@ const answerTo =
     else respond(request, outcome);
   };
 
-function handleBackup(
-  { orderer: { ordererName: orderer }, backUp, peers }: AdminContext,
-  request: ServiceRequest,
-) {
+function handleBackup({ orderer, backUp, peers }: AdminContext, request: ServiceRequest): void {
   if (backUp === undefined) return refuse(request, 'BACKUP_FAILED');
   backUp((outcome) => {
     if ('fault' in outcome) return refuse(request, 'BACKUP_FAILED', outcome.fault);
-    const reply: BackupReply = { status: 200, orderer, path: outcome.path };
+    const reply: BackupReply = { status: 200, orderer: orderer.ordererName, path: outcome.path };
     // Before replying, make sure that the backup will be recognized as stale if it is ever
     // restored.
     peers.outdateCopies(() => respond(request, reply));
   });
-}
-
-function handleInfo(admin: AdminContext, request: ServiceRequest): void {
-  const [, channel = ''] = request.subject.split('.');
-  if (!admin.registry.answerInfo(channel, request)) {
-    refuse(request, 'NOT_FOUNDED', noDataMessage(admin.orderer.ordererName, channel));
-  }
 }
 
 const respond = (request: ServiceRequest, reply: object) =>

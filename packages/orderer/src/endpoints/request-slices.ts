@@ -121,7 +121,8 @@ export class RequestSlices {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#isScheduled) {
       this.#endsAtMs = nowMs + SLICE_MS;
-      this.#continueSoon();
+      this.#isScheduled = true;
+      this.#clock.soon(this.#nextSlice);
     }
     return nowMs < this.#endsAtMs;
   }
@@ -136,17 +137,12 @@ export class RequestSlices {
     return isShared ? length : buffer.byteLength;
   }
 
-  #continueSoon(): void {
-    this.#isScheduled = true;
-    this.#clock.soon(this.#nextSlice);
-  }
-
   readonly #nextSlice = (): void => {
-    this.#isScheduled = false;
+    this.#isScheduled = this.#lanes.size > 0 && !this.#isClosed;
     this.#lastMemory = null;
     this.#refusals = 0;
-    if (this.#lanes.size === 0 || this.#isClosed) return;
-    this.#continueSoon();
+    if (!this.#isScheduled) return;
+    this.#clock.soon(this.#nextSlice);
     this.#turn += 1;
     let nowMs = this.#clock.monotonicMs();
     this.#endsAtMs = nowMs + SLICE_MS;
@@ -157,9 +153,7 @@ export class RequestSlices {
       this.#serve(user, lane);
       nowMs = this.#clock.monotonicMs();
       lane.servedMs += nowMs - startedAtMs;
-      if (nowMs < this.#endsAtMs) continue;
-      this.#pauseHeaviest();
-      return;
+      if (nowMs >= this.#endsAtMs) return this.#pauseHeaviest();
     }
   };
 

@@ -22,8 +22,8 @@ import { refusalOf } from '../submissions/admission.ts';
 import { linesOf, type Part, rangesOf } from '../submissions/reply-writer.ts';
 import type { SubmittedFrame } from '../submissions/request.ts';
 import { countReason } from '../telemetry.ts';
-import { senderOf } from './context.ts';
-import { respondOutcome, respondRefusal } from './replies.ts';
+import { type ChannelServices, senderOf } from './context.ts';
+import { respondRefusal } from './replies.ts';
 import type { Answered } from './traces.ts';
 
 /**
@@ -31,12 +31,9 @@ import type { Answered } from './traces.ts';
  */
 export type Admission = (() => void) | null;
 
-export function readSubmit(
-  channel: Channel,
-  request: ServiceRequest,
-  _payloadBytesMax: number,
-  answered: Answered,
-): Admission {
+export function readSubmit(context: ChannelServices, request: ServiceRequest): Admission {
+  const { channel, traces } = context;
+  const answered = traces.follow(channel, request);
   const timeoutMs = timeoutMsOf(request);
   const encoded = timeoutMs === null ? badTimeout : encodeBare(channel, request);
   if (!(encoded instanceof Uint8Array)) {
@@ -46,16 +43,12 @@ export function readSubmit(
   }
   const id = request.header(headerNames.transactionId) ? 'chosen' : 'made';
   const bounds = Uint32Array.of(0, encoded.length);
-  const frame: SubmittedFrame = {
-    bytes: encoded,
-    bounds,
-    id,
-    sentWithinMs: sentWithinMsOf(request),
-  };
+  const sentWithinMs = sentWithinMsOf(request);
+  const frame: SubmittedFrame = { bytes: encoded, bounds, id, sentWithinMs };
   const user = senderOf(request);
   request.release();
   const reply = (outcome: readonly Part[]): void => {
-    respondOutcome(request, channel.identity, outcome);
+    respondOutcome(channel, request, outcome);
     answered(outcome);
   };
   return () => channel.submit(frame, timeoutMs!, reply, user);
@@ -76,6 +69,14 @@ function refuse(
   return null;
 }
 
+/** Responds with one transaction's outcome. A rejection is also reported in the headers. */
+function respondOutcome(channel: Channel, request: ServiceRequest, parts: readonly Part[]): void {
+  const line = utf8(linesOf(channel.identity, parts));
+  const { verdict } = parts[0]!;
+  if ('place' in verdict) request.respond(line);
+  else request.respondError(verdict.refused.status, verdict.refused.message, line);
+}
+
 const badTimeout: RequestProblem = {
   code: 'BAD_HEADER',
   message: `${headerNames.timeoutMs} must be a whole number of milliseconds`,
@@ -92,19 +93,13 @@ function encodeBare(channel: Channel, request: ServiceRequest): Uint8Array | Req
   return encoded instanceof LedgerError ? refusalOf(encoded) : encoded;
 }
 
-/**
- * Parses a batch. `payloadBytesMax` is the NATS message size limit, which also applies to the
- * reply.
- */
-export function readBatch(
-  channel: Channel,
-  request: ServiceRequest,
-  payloadBytesMax: number,
-  answered: Answered,
-): Admission {
+/** Parses a batch. The NATS message size limit also applies to the reply. */
+export function readBatch(context: ChannelServices, request: ServiceRequest): Admission {
+  const { channel, traces, bus } = context;
+  const answered = traces.follow(channel, request);
   const timeoutMs = timeoutMsOf(request);
   const form = accepts(request.header(headerNames.accept), contentTypes.ranges) ? 'range' : 'line';
-  const countMax = answersMax(payloadBytesMax, form);
+  const countMax = answersMax(bus.payloadBytesMax, form);
   const frame = timeoutMs === null ? badTimeout : frameIn(request.payload, countMax);
   if ('code' in frame) {
     return refuse(channel, request, answered, frame.code, { message: frame.message });
@@ -122,8 +117,11 @@ export function readBatch(
     const [first] = outcome;
     // An atomic batch has a single rejection, which names its first id.
     if (frame.requiredIds !== undefined && first !== undefined && 'refused' in first.verdict) {
-      respondOutcome(request, channel.identity, [{ ...first, count: 1 }]);
-    } else respondAll(channel, request, form, outcome);
+      respondOutcome(channel, request, [{ ...first, count: 1 }]);
+    } else if (form === 'range') respondAll(channel, request, rangesOf(channel.identity, outcome));
+    // Omit timestamps from the JSON lines. The 0.1 client library passes each line to the
+    // application unchanged, and applications might depend on the exact set of fields.
+    else respondAll(channel, request, linesOf(channel.identity, outcome, false));
     answered(outcome);
   };
   return () => channel.submit({ sentWithinMs, mayLinger, ...frame }, timeoutMs!, reply, user);
@@ -133,15 +131,7 @@ export function readBatch(
  * Sends a batch's reply. The reply might not fit if the server's `max_payload` was lowered after
  * the request.
  */
-function respondAll(
-  { identity }: Channel,
-  request: ServiceRequest,
-  form: 'line' | 'range',
-  parts: readonly Part[],
-): void {
-  // Omit timestamps from the JSON lines. The 0.1 client library passes each line to the application
-  // unchanged, and applications might depend on the exact set of fields.
-  const text = form === 'line' ? linesOf(identity, parts, false) : rangesOf(identity, parts);
+function respondAll({ identity }: Channel, request: ServiceRequest, text: string): void {
   if (request.respond(utf8(text))) return;
   const message =
     'The reply exceeds the max_payload of this NATS server: submit fewer transactions per request.';

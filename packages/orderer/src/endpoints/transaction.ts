@@ -9,11 +9,10 @@
  */
 import { checkTxId, LedgerError, utf8, utf8Decode } from '@cairn/ledger';
 import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transport';
-import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
 import { answerOrFetch } from './block-reads.ts';
-import { type EndpointContext, senderOf } from './context.ts';
+import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { respondJson, respondRefusal, TOO_MANY } from './replies.ts';
 
 /**
@@ -21,6 +20,8 @@ import { respondJson, respondRefusal, TOO_MANY } from './replies.ts';
  * timeout.
  */
 const WAIT_MS = 1_000;
+
+type WaitingRead = Pick<PendingRead, 'context' | 'request' | 'user'>;
 
 export function handleTransaction(context: EndpointContext, request: ServiceRequest): void {
   const { channel, askLeader } = context;
@@ -33,7 +34,7 @@ export function handleTransaction(context: EndpointContext, request: ServiceRequ
   if (reply.state === 'committed') return respondJson(request, channel.identity, reply);
   askLeader(request, user, (answer) => {
     if (answer === null) return refuse('NO_LEADER', NO_LEADER);
-    whenCaughtUp(context, { request, user }, answer.logHeight, () => {
+    whenCaughtUp({ context, request, user }, answer.logHeight, () => {
       if (channel.height < answer.height) refuse('NO_ANSWER', BEHIND);
       else respondJson(request, channel.identity, transactionReply(channel, id));
     });
@@ -43,12 +44,8 @@ export function handleTransaction(context: EndpointContext, request: ServiceRequ
 /**
  * Calls `done` in the user's time slice once this orderer has `height` blocks, or on timeout.
  */
-export function whenCaughtUp(
-  context: EndpointContext,
-  { request, user }: { readonly request: ServiceRequest; readonly user: string },
-  height: number,
-  done: () => void,
-): void {
+export function whenCaughtUp(read: WaitingRead, height: number, done: () => void): void {
+  const { context, request, user } = read;
   const { channel, slices } = context;
   if (channel.height >= height) return done();
   const later = () => slices.resume(user, () => answerOrFetch(context, request, null, done));
@@ -62,27 +59,15 @@ const BEHIND =
   'This orderer does not have the transaction, but it is behind the leader. Try another orderer.';
 
 function transactionReply(channel: Channel, id: string): TransactionReply {
-  const { identity, height } = channel;
+  const { identity, height, transactions, submissions } = channel;
   const base = { status: 200, ...identity, id, height } as const;
-  const place = placeOf(channel, id);
-  if (place === null) return { ...base, state: 'unknown' };
-  if (place === 'pending') return { ...base, state: 'pending' };
-  const { block, index, blockHash, timestampMs } = place;
-  const dated = timestampMs !== 0 && { timestampMs };
-  return { ...base, state: 'committed', block, index, blockHash, ...dated };
-}
-
-/**
- * Returns a committed transaction's position, `pending` if it is queued or proposed, or null if it
- * is unknown.
- */
-function placeOf(
-  { transactions, submissions }: Channel,
-  id: string,
-): TransactionLocation | 'pending' | null {
   const found = transactions.find(id);
-  if (found?.kind === 'committed') return found;
+  if (found?.kind === 'committed') {
+    const { block, index, blockHash, timestampMs } = found;
+    const dated = timestampMs !== 0 && { timestampMs };
+    return { ...base, state: 'committed', block, index, blockHash, ...dated };
+  }
   const bytes = utf8(id);
   const isQueued = submissions.queue.find(bytes, 0, bytes.length) !== null;
-  return found !== null || isQueued ? 'pending' : null;
+  return { ...base, state: found !== null || isQueued ? 'pending' : 'unknown' };
 }

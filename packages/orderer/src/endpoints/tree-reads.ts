@@ -14,7 +14,7 @@ import {
 import { contentTypes, headerNames, type ServiceRequest } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { answerOrFetch, answerWhenVisible } from './block-reads.ts';
-import type { EndpointContext, PendingRead } from './context.ts';
+import type { PendingRead } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
 export type TreeRead =
@@ -50,21 +50,15 @@ const forms: readonly (readonly [start: RegExp, message: string])[] = [
 ];
 
 /** Returns a usage hint for a malformed tree request. */
-export function formOfTreeRead(text: string): { readonly message?: string } {
-  const form = forms.find(([start]) => start.test(text));
-  return form === undefined ? {} : { message: form[1] };
-}
+export const usageOfTreeRead = (text: string): string | undefined =>
+  forms.find(([start]) => start.test(text))?.[1];
 
-export function handleTreeRead(
-  context: EndpointContext,
-  request: ServiceRequest,
-  read: TreeRead,
-  pending: PendingRead,
-): void {
+export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
+  const { context, request } = pending;
   const { channel } = context;
   if (read.kind === 'tile') respondTile(channel, request, read.tile);
   else if (read.kind === 'handover') respondHandover(channel, request, read.block);
-  else if (read.kind === 'proof') answerWhenCertified(context, request, read, pending);
+  else if (read.kind === 'proof') answerWhenCertified(pending, read);
   else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
 }
 
@@ -73,19 +67,15 @@ export function handleTreeRead(
  * that size.
  */
 function respondCheckpoint(channel: Channel, request: ServiceRequest, size: number | null): void {
-  const { certification, identity } = channel;
+  const { certification } = channel;
   const { newest } = certification;
-  if (newest === null) {
-    rejectUncertified(channel, request);
-  } else if (size === null) {
-    respondText(request, formatNote(newest));
-  } else if (size > newest.size) {
+  if (newest === null) return rejectUncertified(channel, request);
+  if (size === null) return respondText(request, formatNote(newest));
+  if (size > newest.size) {
     const message = `The newest checkpoint of this orderer has ${newest.size} blocks, not ${size}. Try another orderer.`;
-    respondRefusal(request, identity, 'NOT_CERTIFIED', { message });
-  } else {
-    const hashes = certification.consistency(size, newest.size);
-    respondText(request, formatUpdate(size, hashes, newest));
+    return rejectUncertified(channel, request, message);
   }
+  respondText(request, formatUpdate(size, certification.consistency(size, newest.size), newest));
 }
 
 function respondHandover(channel: Channel, request: ServiceRequest, block: number): void {
@@ -116,20 +106,15 @@ type ProofRead = Extract<TreeRead, { readonly kind: 'proof' }>;
  * Waits until the block is visible, and then until a majority has signed a checkpoint that covers
  * it.
  */
-function answerWhenCertified(
-  context: EndpointContext,
-  request: ServiceRequest,
-  read: ProofRead,
-  pending: PendingRead,
-): void {
+function answerWhenCertified(pending: PendingRead, read: ProofRead): void {
+  const { context, request, user, waitMs } = pending;
   const { channel, slices } = context;
-  const { user, waitMs } = pending;
   const respond = (): void => respondProof(channel, request, read);
   const done = (isCertified: boolean): void => {
     if (isCertified) slices.resume(user, () => answerOrFetch(context, request, pending, respond));
     else rejectUncertified(channel, request);
   };
-  answerWhenVisible(context, request, read.block, pending, () => {
+  answerWhenVisible(pending, read.block, () => {
     const code = channel.certification.whenCertified(read.block, waitMs, done, user);
     if (code !== null) respondRefusal(request, channel.identity, code, { message: TOO_MANY });
   });
@@ -137,10 +122,8 @@ function answerWhenCertified(
 
 function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead): void {
   const { certification, identity, visible } = channel;
-  const proof = certification.prove(
-    visible.with(read.block).blockToProve(read.block),
-    read.position,
-  );
+  const block = visible.with(read.block).blockToProve(read.block);
+  const proof = certification.prove(block, read.position);
   if (proof.code === undefined) return respondText(request, proof.text);
   if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
   const message = `Block ${read.block} has no transaction at position ${read.position}.`;
@@ -148,12 +131,9 @@ function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead
 }
 
 /** Replies with `NOT_CERTIFIED`, including the cause of the delay if it is known. */
-function rejectUncertified(
-  { certification, identity }: Channel,
-  request: ServiceRequest,
-  message = certification.delay(0)?.message,
-): void {
-  respondRefusal(request, identity, 'NOT_CERTIFIED', { message });
+function rejectUncertified(channel: Channel, request: ServiceRequest, why?: string): void {
+  const message = why ?? channel.certification.delay(0)?.message;
+  respondRefusal(request, channel.identity, 'NOT_CERTIFIED', { message });
 }
 
 function respondText(request: ServiceRequest, text: string): void {

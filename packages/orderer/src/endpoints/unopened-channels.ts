@@ -18,11 +18,6 @@ import { type ChannelProblem, problemOf } from '../state/problem.ts';
 import { forAllSenders } from './context.ts';
 import { respondRefusal } from './replies.ts';
 
-type OrdererFields = Pick<
-  OrdererRecord,
-  'ordererName' | 'version' | 'ports' | 'subjects' | 'store'
->;
-
 interface UnopenedChannel {
   readonly place: ChannelPlace;
   readonly problem: ChannelProblem;
@@ -30,10 +25,10 @@ interface UnopenedChannel {
 }
 
 export class UnopenedChannels {
-  readonly #orderer: OrdererFields;
+  readonly #orderer: OrdererRecord;
   readonly #byName = new Map<string, UnopenedChannel>();
 
-  constructor(orderer: OrdererFields) {
+  constructor(orderer: OrdererRecord) {
     this.#orderer = orderer;
   }
 
