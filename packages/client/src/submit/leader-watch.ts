@@ -63,7 +63,7 @@ export interface LeaderWait {
 type LeaderCallback = (leader: Leader | null) => void;
 
 export class LeaderWatch {
-  readonly #ports: AskingPorts;
+  readonly #ports: Pick<AskingPorts, 'bus' | 'clock'>;
   readonly #subject: string;
   readonly #pin: ChannelPin;
   readonly #open = new Set<LeaderWait>();
@@ -77,7 +77,7 @@ export class LeaderWatch {
   /** The newest leadership that an orderer has reported. */
   #newest: (Leader & { readonly sinceMs: number }) | null = null;
 
-  constructor(ports: AskingPorts, subjects: Subjects, pin: ChannelPin) {
+  constructor(ports: Pick<AskingPorts, 'bus' | 'clock'>, subjects: Subjects, pin: ChannelPin) {
     this.#ports = ports;
     this.#subject = subjects.info(pin.channel);
     this.#pin = pin;
