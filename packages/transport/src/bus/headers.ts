@@ -9,6 +9,7 @@ import type { BusMessage, HeaderRecord } from '../bus.ts';
 import { headerNames } from '../protocol/subjects.ts';
 
 const namePattern = /^[!-9;-~]+$/;
+const nonAscii = /[\x80-\xff]/;
 const versionLine = 'NATS/1.0';
 const lineEnd = '\r\n';
 
@@ -82,15 +83,10 @@ function valueIn(text: string, name: string): string | undefined {
   const start = found + lineStart.length;
   const end = text.indexOf(lineEnd, start);
   const value = text.slice(start, end < 0 ? undefined : end);
-  return (isAscii(value) ? value : Buffer.from(value, 'latin1').toString('utf8')).trim();
+  return (nonAscii.test(value) ? Buffer.from(value, 'latin1').toString('utf8') : value).trim();
 }
 
 /** nats-server puts the status of its own messages into the first line. */
 function statusIn(text: string): string | undefined {
   return /^NATS\/1\.0 +([1-9][0-9]{2})(?![0-9])/.exec(text)?.[1];
-}
-
-function isAscii(text: string): boolean {
-  for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x7f) return false;
-  return true;
 }

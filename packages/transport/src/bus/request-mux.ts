@@ -10,14 +10,7 @@
  */
 
 import type { Cancellable } from '@cairn/platform/clock';
-import type {
-  Bus,
-  BusMessage,
-  RequestOptions,
-  RequestOutcome,
-  SubscribeOptions,
-  Subscription,
-} from '../bus.ts';
+import type { Bus, BusMessage, RequestOptions, RequestOutcome, Subscription } from '../bus.ts';
 import { deniedRequest } from '../protocol/permissions.ts';
 import { headerNames } from '../protocol/subjects.ts';
 import { type ArrivalGate, refusalMessage } from './arrival-gate.ts';
@@ -26,11 +19,7 @@ import { isPublishAcknowledgement } from './publish-acknowledgements.ts';
 /** The bus operations that requests and services depend on. */
 export interface BusCore extends Pick<Bus, 'payloadBytesMax' | 'publish' | 'createInbox'> {
   readonly gate: ArrivalGate;
-  subscribe(
-    subject: string,
-    handle: (message: BusMessage) => void,
-    options?: SubscribeOptions,
-  ): CoreSubscription;
+  subscribe(...asked: Parameters<Bus['subscribe']>): CoreSubscription;
   /** Returns a unique subject token. On a real network it must be unguessable. */
   createToken(): string;
   setTimer(delayMs: number, fire: () => void): Cancellable;

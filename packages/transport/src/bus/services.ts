@@ -20,7 +20,7 @@ import type { ErrorCode } from '../protocol/error-table.ts';
 import { headerNames } from '../protocol/subjects.ts';
 import { refusalMessage } from './arrival-gate.ts';
 import { headerBytesOf } from './headers.ts';
-import type { BusCore, CoreSubscription } from './request-mux.ts';
+import type { BusCore } from './request-mux.ts';
 
 export const serviceName = 'cairn';
 const serviceQueue = 'q';
@@ -49,8 +49,6 @@ interface RunningEndpoint {
   readonly statistics: Statistics;
 }
 
-type Describe = (verb: Verb) => Readonly<Record<string, unknown>>;
-
 /** Starts a service. `id` identifies the instance in discovery, and must be a unique token. */
 export function startService(
   core: BusCore,
@@ -59,7 +57,7 @@ export function startService(
 ): Subscription {
   const started = new Date(core.nowMs()).toISOString();
   const running = endpoints.map((endpoint) => ({ endpoint, statistics: { ...NO_REQUESTS } }));
-  const describe: Describe = (verb) => ({
+  const describe = (verb: Verb) => ({
     type: `io.nats.micro.v1.${verb.toLowerCase()}_response`,
     name: serviceName,
     id,
@@ -69,7 +67,7 @@ export function startService(
     ...(verb === 'STATS' && { started, endpoints: running.map(statisticsOf) }),
   });
   const subscriptions = [
-    ...verbs.flatMap((verb) => subscribeVerb(core, id, verb, describe)),
+    ...verbs.flatMap((verb) => subscribeVerb(core, id, verb, () => describe(verb))),
     ...running.map((each) => subscribeEndpoint(core, each)),
   ];
   return {
@@ -89,33 +87,26 @@ function statisticsOf({ endpoint: { name, subject }, statistics }: RunningEndpoi
   return { name, subject, queue_group: serviceQueue, ...statistics, average_processing_time };
 }
 
-function subscribeVerb(
-  core: BusCore,
-  id: string,
-  verb: Verb,
-  describe: Describe,
-): readonly CoreSubscription[] {
+function subscribeVerb(core: BusCore, id: string, verb: Verb, describe: () => object) {
   let secondOfLast = 0;
   let answers = 0;
   const answersTo = new Map<string, number>();
-  const mayAnswer = (asker: string): boolean => {
+  const answer = ({ reply }: BusMessage): void => {
+    if (reply === null) return;
     const second = Math.floor(core.nowMs() / 1000);
     if (second !== secondOfLast) {
       answers = 0;
       answersTo.clear();
     }
     secondOfLast = second;
+    // The inbox prefix identifies the requester: `_INBOX.<user>` or `_INBOX.<connection>`.
+    const asker = reply.split('.', 2).join('.');
     const own = (answersTo.get(asker) ?? 0) + 1;
     const askers = answersTo.size + (own === 1 ? 1 : 0);
-    if (answers >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / askers)
-      return false;
+    if (answers >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / askers) return;
     answers += 1;
     answersTo.set(asker, own);
-    return true;
-  };
-  const answer = (message: BusMessage) => {
-    if (message.reply === null || !mayAnswer(askerOf(message.reply))) return;
-    core.publish(message.reply, new TextEncoder().encode(JSON.stringify(describe(verb))));
+    core.publish(reply, new TextEncoder().encode(JSON.stringify(describe())));
   };
   const subject = `$SRV.${verb}`;
   return [subject, `${subject}.${serviceName}`, `${subject}.${serviceName}.${id}`].map((name) =>
@@ -123,11 +114,7 @@ function subscribeVerb(
   );
 }
 
-/** Identifies the requester by its inbox prefix: `_INBOX.<user>` or `_INBOX.<connection>`. */
-const askerOf = (reply: string): string => reply.split('.', 2).join('.');
-
-function subscribeEndpoint(core: BusCore, running: RunningEndpoint): CoreSubscription {
-  const { endpoint, statistics } = running;
+function subscribeEndpoint(core: BusCore, { endpoint, statistics }: RunningEndpoint) {
   const bytesMax = endpoint.payloadBytesMax ?? REQUEST_BYTES_MAX;
   const accept = (message: BusMessage) => {
     statistics.num_requests += 1;
@@ -202,9 +189,7 @@ class Request implements ServiceRequest {
     if (payload.length + headerBytesOf(headers) > this.#core.payloadBytesMax) return false;
     const tookMs = this.#core.nowMs() - this.#startedMs;
     this.#statistics.processing_time += Math.round(tookMs * 1e6);
-    if (this.reply !== null) {
-      this.#core.publish(this.reply, payload, headers === undefined ? {} : { headers });
-    }
+    if (this.reply !== null) this.#core.publish(this.reply, payload, headers && { headers });
     return true;
   }
 

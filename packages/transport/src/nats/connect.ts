@@ -115,14 +115,8 @@ export function connectError(
 /** OpenSSL error codes which indicate that the server rejected the client certificate. */
 const REFUSAL_CODES = /ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/;
 
-interface SocketError {
-  readonly code?: string;
-  readonly message: string;
-  /** The description that OpenSSL gives. */
-  readonly reason?: string;
-}
-
-export function dialFailureOf(error: SocketError): DialFailure {
+/** `reason` is the description that OpenSSL gives. */
+export function dialFailureOf(error: Error & { code?: string; reason?: string }): DialFailure {
   const { code = '', message, reason = message } = error;
   if (REFUSAL_CODES.test(code)) {
     return { kind: 'certificateRefused', detail: reason.replace(/^.*alert /, '') };
@@ -152,16 +146,12 @@ export function credentialsOf(options: NatsConnectOptions): NatsCredentials {
   if (options.credentials.kind !== 'none') return options.credentials;
   for (const server of options.servers) {
     const userInfo = beforeHost.exec(server)?.[2] ?? '';
-    if (userInfo !== '') return credentialsIn(userInfo);
+    if (userInfo === '') continue;
+    // Unlike decodeURIComponent, `percentDecode` tolerates a literal "%". The parts after the user
+    // name are joined again, because a password can contain ":".
+    const [user = '', ...rest] = userInfo.split(':').map((part) => percentDecode(part));
+    if (rest.length === 0) return { kind: 'token', token: user };
+    return { kind: 'password', user, password: rest.join(':') };
   }
   return options.credentials;
-}
-
-function credentialsIn(userInfo: string): NatsCredentials {
-  // Unlike decodeURIComponent, `percentDecode` tolerates a literal "%". The parts after the user
-  // name are joined again, because a password can contain ":".
-  const [user = '', ...rest] = userInfo.split(':').map((part) => percentDecode(part));
-  return rest.length === 0
-    ? { kind: 'token', token: user }
-    : { kind: 'password', user, password: rest.join(':') };
 }

@@ -6,6 +6,7 @@
 import dns, { type LookupAddress } from 'node:dns';
 import { createConnection, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { promisify } from 'node:util';
+import { getOrCreate } from '@cairn/platform';
 
 /**
  * A lookup's result is cached for this many times as long as the lookup took, so results from a
@@ -16,17 +17,14 @@ const REUSE_FACTOR = 5;
 const lookups = new Map<string, Promise<LookupAddress[]>>();
 
 export function lookUp(host: string): Promise<LookupAddress[]> {
-  const known = lookups.get(host);
-  if (known !== undefined) return known;
-  const startMs = performance.now();
-  const answer = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
-  const forget = () => lookups.delete(host);
-  lookups.set(host, answer);
-  answer.then(
-    () => setTimeout(forget, REUSE_FACTOR * (performance.now() - startMs)).unref(),
-    forget,
-  );
-  return answer;
+  return getOrCreate(lookups, host, () => {
+    const startMs = performance.now();
+    const answer = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
+    const forget = () => lookups.delete(host);
+    const keep = () => setTimeout(forget, REUSE_FACTOR * (performance.now() - startMs)).unref();
+    answer.then(keep, forget);
+    return answer;
+  });
 }
 
 /** Opens a TCP connection, trying each address of the host. */

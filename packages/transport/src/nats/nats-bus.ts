@@ -28,7 +28,6 @@ import {
   jwtAuthenticator,
   type NatsConnection,
   NatsError,
-  type Subscription as NatsSubscription,
   type NKeyAuth,
   type Status,
   type TlsOptions,
@@ -273,7 +272,12 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     this.protocol = protocolOf(connection);
     this.knownServers = trackServers(this.protocol, options.servers.map(withoutSecrets));
     this.roaming = options.mayRoam === true ? this : undefined;
-    useSocketDirectly(this.protocol, (server, error) => this.acceptDialFailure(server, error));
+    useSocketDirectly(this.protocol, (server, error) => {
+      if (this.closing) return;
+      const dialed = { ...options, servers: [server] };
+      this.problem = connectError(dialed, failureOf(error), error).message;
+      options.onConnection?.(this.problem);
+    });
     if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
     this.gate = new ArrivalGate({
       publish: (subject, payload, publishing) => this.publish(subject, payload, publishing),
@@ -376,7 +380,11 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
         if (error === null) this.gate.receive(receivedOf(message as MsgImpl), handle);
       },
     });
-    return { close: () => native.unsubscribe(), drain: () => drainQuietly(native) };
+    const drain = (): void => {
+      // If the connection is lost, there is nothing left to drain.
+      if (!native.isClosed()) native.drain().catch(() => {});
+    };
+    return { close: () => native.unsubscribe(), drain };
   }
 
   request(...asked: Parameters<Bus['request']>): Cancellable {
@@ -428,13 +436,6 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     if (denied?.operation === 'publish') this.mux.notAllowed(denied.subject);
   }
 
-  private acceptDialFailure(server: string, error: unknown): void {
-    if (this.closing) return;
-    const options = { ...this.options, servers: [server] };
-    this.problem = connectError(options, failureOf(error), error).message;
-    this.options.onConnection?.(this.problem);
-  }
-
   private announce(connected: boolean): void {
     if (this.announced === connected) return;
     this.announced = connected;
@@ -451,13 +452,6 @@ function receivedOf(native: MsgImpl): ReceivedMessage {
   const { subject, data: payload, reply, _msg, _rdata } = native;
   const headerBlock = _msg.hdr > 0 ? _rdata.subarray(0, _msg.hdr) : null;
   return new ReceivedMessage({ subject, payload, reply: reply || null }, headerBlock);
-}
-
-function drainQuietly(subscription: NatsSubscription): void {
-  if (subscription.isClosed()) return;
-  subscription.drain().catch(() => {
-    // The connection was lost, so there is nothing left to drain.
-  });
 }
 
 async function flushWithin(connection: NatsConnection, limitMs: number): Promise<void> {

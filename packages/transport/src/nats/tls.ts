@@ -8,11 +8,9 @@ import { cairnError } from '../protocol/refusals.ts';
 import { systemReasonOf } from './credentials.ts';
 import type { NatsTls } from './tls-settings.ts';
 
-type CheckIdentity = (host: string, certificate: never) => Error | undefined;
-
 /** TLS options in the form that the NATS library and Node.js accept. */
 type TlsOptions = { readonly [Name in keyof NatsTls]?: NonNullable<NatsTls[Name]> } & {
-  readonly checkServerIdentity?: CheckIdentity;
+  readonly checkServerIdentity?: (host: string, certificate: never) => Error | undefined;
 };
 
 /**
@@ -23,16 +21,15 @@ type TlsOptions = { readonly [Name in keyof NatsTls]?: NonNullable<NatsTls[Name]
 export function tlsOptionsOf(servers: readonly string[], tls: NatsTls = {}): TlsOptions | null {
   const { caFile, certFile, keyFile, handshakeFirst = false } = tls;
   const isWanted = handshakeFirst || servers.some((server) => /^\s*tls:/i.test(server));
-  if (!isWanted && caFile === undefined && certFile === undefined && keyFile === undefined) {
-    return null;
-  }
+  if (!isWanted && (caFile ?? certFile ?? keyFile) === undefined) return null;
   checkFiles(tls);
+  const addresses = servers.map(hostOf).filter((host) => isIP(host) !== 0);
   return {
     ...(caFile !== undefined && { caFile }),
     ...(certFile !== undefined && { certFile }),
     ...(keyFile !== undefined && { keyFile }),
     ...(handshakeFirst && { handshakeFirst }),
-    ...identityCheck(servers.map(hostOf).filter((host) => isIP(host) !== 0)),
+    ...(addresses.length > 0 && { checkServerIdentity: identityCheck(addresses) }),
   };
 }
 
@@ -59,16 +56,11 @@ export const hostOf = (server: string): string =>
  * When a server is addressed by IP, the NATS library checks its certificate against the name
  * "localhost". This check requires the certificate to contain one of the IP addresses instead.
  */
-function identityCheck(addresses: readonly string[]): TlsOptions {
-  if (addresses.length === 0) return {};
-  return {
-    checkServerIdentity: (host, certificate) => {
-      const names = host === 'localhost' ? addresses : [host];
-      const errors = names.map((name) => checkServerIdentity(name, certificate));
-      return errors.includes(undefined) ? undefined : errors[0];
-    },
-  };
-}
+const identityCheck = (addresses: readonly string[]) => (host: string, certificate: never) => {
+  const names = host === 'localhost' ? addresses : [host];
+  const errors = names.map((name) => checkServerIdentity(name, certificate));
+  return errors.includes(undefined) ? undefined : errors[0];
+};
 
 function checkFiles({ caFile, certFile, keyFile }: NatsTls): void {
   if ((certFile === undefined) !== (keyFile === undefined)) {

@@ -33,9 +33,8 @@ export function diskDaysLeft({ roomBytes, bytesPerDay }: DiskOutlook): number | 
 export function diskHeaders({ roomBytes, bytesPerDay }: DiskOutlook): Record<string, string> {
   if (!Number.isFinite(roomBytes)) return {};
   const headers = { [headerNames.diskRoomBytes]: String(roomBytes) };
-  return bytesPerDay === null
-    ? headers
-    : { ...headers, [headerNames.diskBytesPerDay]: String(bytesPerDay) };
+  if (bytesPerDay === null) return headers;
+  return { ...headers, [headerNames.diskBytesPerDay]: String(bytesPerDay) };
 }
 
 /** Returns null if the orderer does not report its disk usage. */

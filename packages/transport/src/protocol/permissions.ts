@@ -138,8 +138,6 @@ export function clientPermissions(
 /** An administrator may also change channels and send administrative requests to any orderer. */
 export function administratorPermissions(prefix: string, user: string): SubjectPermissions {
   const client = clientPermissions(prefix, user);
-  return {
-    ...client,
-    publish: [...client.publish, `${prefix}.*.configure`, `${prefix}.admin.*.*`],
-  };
+  const publish = [...client.publish, `${prefix}.*.configure`, `${prefix}.admin.*.*`];
+  return { ...client, publish };
 }

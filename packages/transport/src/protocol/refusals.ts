@@ -23,9 +23,14 @@ export interface RefusalDetails {
 
 /** Creates the rejection for an error code. `DEADLINE_PASSED` implies `proposed: false`. */
 export function refusal(code: ErrorCode, details: RefusalDetails = {}): Refusal {
-  const { channel, channelId, id } = details;
-  const error = refusalError(code, details);
-  return { status: errorRow(code).status, ...definedFields({ channel, channelId, id }), error };
+  const row = errorRow(code);
+  const { channel, channelId, id, leader, height, cause, item, conflicts } = details;
+  const retryable = row.retryable && !permanentCauses.has(cause);
+  const retryAfterMs = retryable ? (details.retryAfterMs ?? row.retryAfterMs) : undefined;
+  const proposed = details.proposed ?? (code === 'DEADLINE_PASSED' ? false : undefined);
+  const more = definedFields({ retryAfterMs, leader, height, proposed, cause, item, conflicts });
+  const error = { code, message: details.message ?? row.meaning, retryable, ...more };
+  return { status: row.status, ...definedFields({ channel, channelId, id }), error };
 }
 
 type Given<T> = { readonly [Name in keyof T]?: Exclude<T[Name], undefined> };
@@ -37,29 +42,14 @@ const definedFields = <T extends object>(fields: T): Given<T> =>
 /** Causes that retrying the same request cannot fix. */
 const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNEL_NOT_FOUND']);
 
-function refusalError(code: ErrorCode, details: RefusalDetails): RefusalError {
-  const row = errorRow(code);
-  const { leader, height, cause, item, conflicts } = details;
-  const retryable = row.retryable && !permanentCauses.has(cause);
-  const retryAfterMs = retryable ? (details.retryAfterMs ?? row.retryAfterMs) : undefined;
-  const proposed = details.proposed ?? (code === 'DEADLINE_PASSED' ? false : undefined);
-  const more = definedFields({ retryAfterMs, leader, height, proposed, cause, item, conflicts });
-  return { code, message: details.message ?? row.meaning, retryable, ...more };
-}
-
 /** Converts a rejection to `OUTCOME_UNKNOWN` when an earlier submission may still be ordered. */
 export function unknownBecauseOf({ error }: Refusal, channel: string, id: string): Refusal {
   const cause = error.cause ?? error.code;
   const submit = permanentCauses.has(cause) ? 'once this is fixed, submit' : 'submit';
-  return refusal('OUTCOME_UNKNOWN', {
-    channel,
-    id,
-    cause,
-    leader: error.leader,
-    message:
-      `${whatHappened(error)} An earlier submission of ${id} may still be in a block: ` +
-      `${submit} it again under the same id, which is always safe.`,
-  });
+  const message =
+    `${whatHappened(error)} An earlier submission of ${id} may still be in a block: ` +
+    `${submit} it again under the same id, which is always safe.`;
+  return refusal('OUTCOME_UNKNOWN', { channel, id, cause, leader: error.leader, message });
 }
 
 /** Returns a rejection's message without its guarantee that the transaction is in no block. */

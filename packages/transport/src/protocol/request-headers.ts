@@ -20,20 +20,14 @@ export const WAIT_MS_MAX = 10_000;
 export type HeaderSource = Pick<BusMessage, 'header'>;
 
 /** Parses milliseconds, capped at `maxMs`. Returns the default if absent, or null if malformed. */
-function millisecondsOf(
-  source: HeaderSource,
-  name: string,
-  defaultMs: number,
-  maxMs: number,
-): number | null {
-  const text = source.header(name);
+function millisecondsIn(text: string | undefined, defaultMs: number, maxMs: number): number | null {
   if (text === undefined || text === '') return defaultMs;
   if (!/^[0-9]+$/.test(text)) return null;
   return Math.min(Number(text), maxMs);
 }
 
 export const timeoutMsOf = (source: HeaderSource): number | null =>
-  millisecondsOf(source, headerNames.timeoutMs, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX);
+  millisecondsIn(source.header(headerNames.timeoutMs), TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX);
 
 /**
  * Returns how long ago a retried request was first sent. Returns undefined for a first attempt, and
@@ -45,7 +39,7 @@ export function sentWithinMsOf(source: HeaderSource): number | undefined {
 }
 
 export const waitMsOf = (source: HeaderSource): number | null =>
-  millisecondsOf(source, headerNames.waitMs, WAIT_MS_DEFAULT, WAIT_MS_MAX);
+  millisecondsIn(source.header(headerNames.waitMs), WAIT_MS_DEFAULT, WAIT_MS_MAX);
 
 export interface RequestProblem {
   readonly code: SubmissionCode;

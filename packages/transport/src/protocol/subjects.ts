@@ -145,8 +145,15 @@ export function subjectsOf(prefix: string = defaultSubjectPrefix, user: string |
     heartbeatFor: (to: string) => `${prefix}.heartbeat.${to}.*`,
     admin: (orderer: string, verb: string) => `${prefix}.admin.${orderer}.${verb}`,
     /** `to` is `members` for the subjects of `raftToMembers`. */
-    parseRaft: memoize((subject) => parseRaft(prefix, subject)),
-    parseHeartbeat: memoize((subject) => parseHeartbeat(prefix, subject)),
+    parseRaft: memoize(([first, channel, verb, to, from, ...rest]): RaftAddress | null => {
+      if (first !== prefix || verb !== 'raft' || rest.length > 0) return null;
+      if (!isNameToken(channel) || !isNameToken(from)) return null;
+      return to === MEMBERS || isNameToken(to) ? { channel, to, from } : null;
+    }),
+    parseHeartbeat: memoize(([first, verb, to, from, ...rest]): PeerAddress | null => {
+      if (first !== prefix || verb !== 'heartbeat' || rest.length > 0) return null;
+      return isNameToken(to) && isNameToken(from) ? { to, from } : null;
+    }),
   };
 }
 
@@ -162,31 +169,17 @@ export function userIn(subject: string): string | null {
 const CACHED_SUBJECTS_MAX = 10_000;
 
 /** Caches parsed subjects, because every frame has a subject and few of them are distinct. */
-function memoize<Address>(parse: (subject: string) => Address | null) {
+function memoize<Address>(parse: (tokens: readonly string[]) => Address | null) {
   const known = new Map<string, Address>();
   return (subject: string): Address | null => {
     const before = known.get(subject);
     if (before !== undefined) return before;
-    const address = parse(subject);
+    const address = parse(subject.split('.'));
     if (address === null) return null;
     if (known.size >= CACHED_SUBJECTS_MAX) known.clear();
     known.set(subject, address);
     return address;
   };
-}
-
-function parseRaft(prefix: string, subject: string): RaftAddress | null {
-  const [first, channel, verb, to, from, ...rest] = subject.split('.');
-  if (first !== prefix || verb !== 'raft' || rest.length > 0) return null;
-  if (!isNameToken(channel) || !isNameToken(from)) return null;
-  return to === MEMBERS || isNameToken(to) ? { channel, to, from } : null;
-}
-
-function parseHeartbeat(prefix: string, subject: string): PeerAddress | null {
-  const [first, verb, to, from, ...rest] = subject.split('.');
-  if (first !== prefix || verb !== 'heartbeat' || rest.length > 0) return null;
-  if (!isNameToken(to) || !isNameToken(from)) return null;
-  return { to, from };
 }
 
 function isNameToken(token: string | undefined): token is string {

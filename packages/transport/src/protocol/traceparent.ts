@@ -13,15 +13,14 @@ export interface Trace {
   readonly isSampled: boolean;
 }
 
-const KNOWN_LENGTH = 55;
 const TRACEPARENT_LENGTH_MAX = 256;
 const pattern = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-[\x21-\x7e]*)?$/;
 const INVALID_VERSION = 'ff';
 
 export function parseTraceparent(text: string | undefined): Trace | null {
   if (text === undefined || text.length > TRACEPARENT_LENGTH_MAX) return null;
-  const [, version = '', traceId = '', spanId = '', flags = ''] = pattern.exec(text) ?? [];
-  const isKnownForm = version !== '00' || text.length === KNOWN_LENGTH;
+  const [, version = '', traceId = '', spanId = '', flags = '', rest] = pattern.exec(text) ?? [];
+  const isKnownForm = version !== '00' || rest === undefined;
   if (version === '' || version === INVALID_VERSION || !isKnownForm) return null;
   if (/^0+$/.test(traceId) || /^0+$/.test(spanId)) return null;
   const isSampled = (Number.parseInt(flags, 16) & 1) === 1;
