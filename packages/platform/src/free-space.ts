@@ -27,7 +27,9 @@ const blockBytesByDirectory = new Map<string, number>();
 
 export function freeBytesAt(directory: string): number {
   const space: FileSystemSpace = statfsSync(directory);
-  const measure = () => blockBytesOf(space, () => outputOfDf(directory));
+  const options = { encoding: 'utf8', timeout: DF_TIMEOUT_MS } as const;
+  const df = () => spawnSync('df', ['-Pk', directory], options).stdout ?? '';
+  const measure = () => blockBytesOf(space, df);
   return space.bavail * getOrCreate(blockBytesByDirectory, directory, measure);
 }
 
@@ -41,9 +43,4 @@ export function blockBytesOf(
   const kibibytes = Number(/\s(\d+)\s+\d+\s+-?\d+\s+\d+%\s/.exec(df())?.[1] ?? 0);
   // `df` rounds its output, and a block size is always a power of two.
   return kibibytes === 0 ? bsize : 2 ** Math.round(Math.log2((kibibytes * 1_024) / blocks));
-}
-
-function outputOfDf(directory: string): string {
-  const options = { encoding: 'utf8', timeout: DF_TIMEOUT_MS } as const;
-  return spawnSync('df', ['-Pk', directory], options).stdout ?? '';
 }

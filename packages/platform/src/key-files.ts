@@ -6,10 +6,8 @@ import { trimmed, withoutSpaces } from './text.ts';
  * distinct seed.
  */
 export function seedIn(text: string): string | null {
-  const seeds = text
-    .split('\n')
-    .map(withoutSpaces)
-    .filter((line) => /^SU[A-Z2-7]{56}$/.test(line));
+  const lines = text.split('\n').map(withoutSpaces);
+  const seeds = lines.filter((line) => /^SU[A-Z2-7]{56}$/.test(line));
   return new Set(seeds).size === 1 ? seeds[0]! : null;
 }
 
@@ -17,13 +15,10 @@ export function seedIn(text: string): string | null {
  * Normalizes a `.creds` file for the NATS library by removing blank lines and surrounding
  * whitespace.
  */
-export const credsIn = (text: string): string =>
-  text
-    .split(/[\r\n]+/)
-    .map(trimmed)
-    .filter((line) => line !== '')
-    .map((line) => `${line}\n`)
-    .join('');
+export function credsIn(text: string): string {
+  const lines = text.split(/[\r\n]+/).map(trimmed);
+  return lines.map((line) => (line === '' ? '' : `${line}\n`)).join('');
+}
 
 const SEED_LIKE = /^S[A-Z][A-Z2-7]{30,}$/;
 

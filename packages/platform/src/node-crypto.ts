@@ -62,8 +62,9 @@ function createSigner(seed: Uint8Array): KeyPair {
   const scalar = createHash('sha512').update(seed).digest().subarray(0, HASH_BYTES);
   const privateKey = privateKeyOf(AGREEMENT_PKCS8_PREFIX, scalar);
   scalar.fill(0);
+  const spki = createPublicKey(key).export({ format: 'der', type: 'spki' });
   return {
-    publicKey: publicBytes(key),
+    publicKey: Uint8Array.from(spki.subarray(SPKI_PREFIX.length)),
     sign: (message) => plain(signEd25519(null, message, key)),
     agree: (other) => {
       const publicKey = publicKeyOf(AGREEMENT_SPKI_PREFIX, agreementKeyOf(other));
@@ -104,11 +105,6 @@ function createVerifier(publicKey: Uint8Array): Verifier {
         : verifyEd25519(null, message, key, signature);
     },
   };
-}
-
-function publicBytes(key: KeyObject): Uint8Array {
-  const der = createPublicKey(key).export({ format: 'der', type: 'spki' });
-  return Uint8Array.from(der.subarray(SPKI_PREFIX.length));
 }
 
 /** Returns a plain `Uint8Array` view, so that callers never depend on `Buffer`. */

@@ -20,11 +20,7 @@ export class TextError extends Error {
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
-/** An encoding and the length of its byte order mark. */
-interface Marked {
-  readonly encoding: Encoding;
-  readonly markBytes: number;
-}
+type Marked = { readonly encoding: Encoding; readonly content: Buffer };
 
 const LINE_FEED = 0x0a;
 
@@ -33,8 +29,7 @@ const LINE_FEED = 0x0a;
  * names the text in a `TextError`.
  */
 export function decodeText(bytes: Uint8Array, source: string): string {
-  const { encoding, markBytes } = encodingOf(bytes, source);
-  const content = viewFrom(bytes, markBytes);
+  const { encoding, content } = detectEncoding(bytes, source);
   if (encoding === 'utf-8') requireUtf8(content, source, 1);
   const text =
     encoding === 'utf-8' ? content.toString() : wellFormed(fromUtf16(content, encoding), source, 1);
@@ -122,39 +117,34 @@ const joined = (parts: readonly Buffer[]): Buffer =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 
 /** Converts UTF-16 to UTF-8. Passes any other input through unchanged. */
-async function* inUtf8(
-  chunks: AsyncIterable<Buffer>,
-  source: string,
-): AsyncGenerator<Buffer, void, undefined> {
-  let marked: Marked | null = null;
+async function* inUtf8(chunks: AsyncIterable<Buffer>, source: string): AsyncGenerator<Buffer> {
+  let encoding: Encoding | null = null;
   let rest: Buffer = Buffer.alloc(0);
   let line = 1;
   for await (const chunk of chunks) {
-    const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    let content = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
     rest = Buffer.alloc(0);
     // A byte order mark or file signature may be split across chunks.
-    if (marked === null && bytes.length < 4 && !bytes.includes(LINE_FEED)) {
-      rest = bytes;
+    if (encoding === null && content.length < 4 && !content.includes(LINE_FEED)) {
+      rest = content;
       continue;
     }
-    const isFirst = marked === null;
-    marked ??= encodingOf(bytes, source);
-    const content = isFirst ? viewFrom(bytes, marked.markBytes) : bytes;
-    if (marked.encoding === 'utf-8') {
+    if (encoding === null) ({ encoding, content } = detectEncoding(content, source));
+    if (encoding === 'utf-8') {
       yield content;
       continue;
     }
-    const end = wholeUnits(content, marked.encoding);
+    const end = wholeUnits(content, encoding);
     rest = Buffer.from(content.subarray(end));
-    const text = fromUtf16(content.subarray(0, end), marked.encoding);
+    const text = fromUtf16(content.subarray(0, end), encoding);
     yield Buffer.from(wellFormed(text, source, line));
     line += text.split('\n').length - 1;
   }
   if (rest.length === 0) return;
-  if (marked !== null) throw cutOff(source, line);
-  const { encoding, markBytes } = encodingOf(rest, source);
-  const content = viewFrom(rest, markBytes);
-  yield encoding === 'utf-8' ? content : Buffer.from(fromUtf16(content, encoding));
+  if (encoding !== null) throw cutOff(source, line);
+  const only = detectEncoding(rest, source);
+  if (only.encoding === 'utf-8') yield only.content;
+  else yield Buffer.from(fromUtf16(only.content, only.encoding));
 }
 
 /** Returns the offset at which the last complete UTF-16 character ends. */
@@ -200,17 +190,17 @@ const foreignContents: readonly (readonly [begins: string, is: string])[] = [
   ['\0\0\xfe\xff', 'text in UTF-32'],
 ];
 
-/** Throws a `TextError` for archives, documents and UTF-32. */
-function encodingOf(bytes: Uint8Array, source: string): Marked {
+/** `content` excludes the byte order mark. Throws for archives, documents and UTF-32. */
+function detectEncoding(bytes: Uint8Array, source: string): Marked {
   const head = String.fromCharCode(...bytes.subarray(0, 10));
   const foreign = foreignContents.find(([begins]) => head.startsWith(begins))?.[1];
   if (foreign !== undefined) {
     throw new TextError(`${source} is not text but ${foreign}: save it as plain text in UTF-8.`);
   }
-  if (head.startsWith('\xef\xbb\xbf')) return { encoding: 'utf-8', markBytes: 3 };
-  if (head.startsWith('\xff\xfe')) return { encoding: 'utf-16le', markBytes: 2 };
-  if (head.startsWith('\xfe\xff')) return { encoding: 'utf-16be', markBytes: 2 };
-  return { encoding: unmarkedUtf16(bytes) ?? 'utf-8', markBytes: 0 };
+  if (head.startsWith('\xef\xbb\xbf')) return { encoding: 'utf-8', content: viewFrom(bytes, 3) };
+  if (head.startsWith('\xff\xfe')) return { encoding: 'utf-16le', content: viewFrom(bytes, 2) };
+  if (head.startsWith('\xfe\xff')) return { encoding: 'utf-16be', content: viewFrom(bytes, 2) };
+  return { encoding: unmarkedUtf16(bytes) ?? 'utf-8', content: viewFrom(bytes, 0) };
 }
 
 /** A sample of this size is enough to distinguish encodings. */
@@ -255,16 +245,11 @@ function withoutCutCharacter(bytes: Buffer): Buffer {
 
 function requireUtf8(bytes: Buffer, source: string, firstLine: number): void {
   if (isUtf8(bytes)) return;
-  let line = firstLine;
-  let start = 0;
-  for (let end = 0; ; start = end + 1, line++) {
-    end = bytes.indexOf(LINE_FEED, start);
-    if (end < 0) end = bytes.length;
-    if (!isUtf8(bytes.subarray(start, end))) break;
-  }
-  const at = firstInvalid(bytes, start);
+  const at = firstInvalid(bytes);
+  const before = bytes.subarray(0, at);
+  const line = firstLine + lineFeedsIn(before);
   const value = bytes[at]!.toString(16).toUpperCase().padStart(2, '0');
-  const where = `line ${line}, byte ${at - start + 1} (0x${value})`;
+  const where = `line ${line}, byte ${at - before.lastIndexOf(LINE_FEED)} (0x${value})`;
   if (bytes.length - at < 4 && isBeginningOfCharacter(bytes.subarray(at))) {
     throw new TextError(`${source} ends in the middle of a character: ${where}. It was truncated.`);
   }
@@ -281,10 +266,10 @@ function characterBytes(first: number): number {
   return first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
 }
 
-function firstInvalid(bytes: Buffer, start: number): number {
-  for (let at = start; ; ) {
+function firstInvalid(bytes: Buffer): number {
+  for (let at = 0; ; ) {
     const length = characterBytes(bytes[at]!);
-    if (length === 0 || !isUtf8(bytes.subarray(at, at + length))) return at;
+    if (length === 0 || (length > 1 && !isUtf8(bytes.subarray(at, at + length)))) return at;
     at += length;
   }
 }

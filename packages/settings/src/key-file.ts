@@ -1,15 +1,12 @@
 /** Reads key files, and rejects those that other users of the machine can read. */
-import { type Stats, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { credsIn, exposureOf, readTextFile, seedIn, TextError } from '@cairn/platform';
 import { SettingsError } from './errors.ts';
 
 /** Throws `SEED_EXPOSED` if other users of the machine can read or write the file. */
-function requirePrivate(path: string, stats: Stats = statSync(path)): void {
-  const exposure = exposureOf(path, stats);
-  if (exposure !== null) throw new SettingsError('SEED_EXPOSED', exposure);
-}
-
 function readSecret(path: string): string {
+  const exposure = exposureOf(path);
+  if (exposure !== null) throw new SettingsError('SEED_EXPOSED', exposure);
   try {
     return readTextFile(path);
   } catch (error) {
@@ -22,14 +19,12 @@ function readSecret(path: string): string {
  * contain a user seed.
  */
 export function readSeedFile(path: string): string {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  if (stats === undefined) {
+  if (statSync(path, { throwIfNoEntry: false }) === undefined) {
     throw new SettingsError(
       'SEED_NOT_FOUND',
       `The key file ${path} does not exist. Check the path, and mount or restore the key. For a new cluster, "cairn init" creates keys.`,
     );
   }
-  requirePrivate(path, stats);
   const seed = seedIn(readSecret(path));
   if (seed !== null) return seed;
   throw new SettingsError(
@@ -39,7 +34,4 @@ export function readSeedFile(path: string): string {
 }
 
 /** Returns the contents of a NATS `.creds` file. Throws if other users can read the file. */
-export function readCredsFile(path: string): string {
-  requirePrivate(path);
-  return credsIn(readSecret(path));
-}
+export const readCredsFile = (path: string): string => credsIn(readSecret(path));

@@ -30,22 +30,18 @@ export function readError(path: string, error: unknown): CommandError {
   return new CommandError('FILE_UNREADABLE', exitCode, sentence);
 }
 
-export function readFileOrFail(path: string): Buffer {
+function readOrFail<Content>(path: string, read: (path: string) => Content): Content {
   try {
-    return readInput(path);
+    return read(path);
   } catch (error) {
     throw readError(path, error);
   }
 }
 
+export const readFileOrFail = (path: string): Buffer => readOrFail(path, readInput);
+
 /** Reads a user-edited text file. Throws `FILE_UNREADABLE` if it cannot be read or decoded. */
-export function readTextOrFail(path: string): string {
-  try {
-    return readTextFile(path);
-  } catch (error) {
-    throw readError(path, error);
-  }
-}
+export const readTextOrFail = (path: string): string => readOrFail(path, readTextFile);
 
 /**
  * Returns the sorted names of the files with this extension, without the extension. Like a shell

@@ -91,10 +91,8 @@ async function syncDirectory(path: string): Promise<void> {
   if (isWindows()) return;
   await withEntry('sync', path, async (pinned) => {
     const directory = await open(pinned, 'r');
-    await directory
-      .sync()
-      .catch(ignoreUnsupported)
-      .finally(() => directory.close());
+    const synced = directory.sync().catch(ignoreUnsupported);
+    await synced.finally(() => directory.close());
   });
 }
 

@@ -33,9 +33,8 @@ function spellingsOf(text: string): unknown[] {
 const issuePaths = (issues: readonly z.core.$ZodIssue[], within: Path = []): Path[] =>
   issues.flatMap((issue) => {
     const path = [...within, ...issue.path];
-    return issue.code === 'invalid_union'
-      ? [path, ...issuePaths(issue.errors.flat(), path)]
-      : [path];
+    const alternatives = issue.code === 'invalid_union' ? issue.errors.flat() : [];
+    return [path, ...issuePaths(alternatives, path)];
   });
 
 const valueAt = (value: unknown, path: Path): unknown =>
@@ -50,17 +49,15 @@ function withValue(value: unknown, [key, ...rest]: Path, next: unknown): unknown
 
 /** Replaces each rejected string with the first normalized form that has fewer violations. */
 export function respellValues(schema: z.ZodType, value: unknown, error: z.ZodError): unknown {
+  const countIssues = (each: unknown): number =>
+    issuePaths(schema.safeParse(each).error?.issues ?? []).length;
   let repaired = value;
   for (const path of issuePaths(error.issues).slice(0, REPAIRS_MAX)) {
     const text = valueAt(repaired, path);
     if (typeof text !== 'string') continue;
-    const issueCount = countIssues(schema.safeParse(repaired));
+    const issueCount = countIssues(repaired);
     const candidates = spellingsOf(text).map((spelling) => withValue(repaired, path, spelling));
-    repaired =
-      candidates.find((each) => countIssues(schema.safeParse(each)) < issueCount) ?? repaired;
+    repaired = candidates.find((each) => countIssues(each) < issueCount) ?? repaired;
   }
   return repaired;
 }
-
-const countIssues = ({ error }: z.ZodSafeParseResult<unknown>): number =>
-  error === undefined ? 0 : issuePaths(error.issues).length;
