@@ -6,7 +6,7 @@
  * An orderer may share this event loop, so the streams of a process take turns to write, and each
  * write carries all the events that are ready.
  */
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { respond } from '@cairn/http';
 
 /** Clients may assume that a connection is dead if it is silent for longer than this. */
@@ -29,10 +29,10 @@ let turnsLeft: number | null = null;
 function takeTurn(write: () => void): void {
   if (turnsLeft === null) {
     turnsLeft = TURNS_PER_ROUND;
-    setTimeout(() => {
+    void sleep(ROUND_MS).then(() => {
       turnsLeft = null;
       waitingTurns.splice(0, TURNS_PER_ROUND).forEach(takeTurn);
-    }, ROUND_MS);
+    });
   }
   if (turnsLeft-- > 0) write();
   else waitingTurns.push(write);
