@@ -81,7 +81,9 @@ def main(gateway, channel, path, key_prefix=None):
     source = f"/v1/channels/{channel}/transaction-events?{urllib.parse.urlencode(query)}"
     database = sqlite3.connect(path)
     database.executescript(SCHEMA)
-    saved = database.execute("SELECT event_id FROM positions WHERE source = ?", [source]).fetchone()
+    saved = database.execute("SELECT event_id, source FROM positions").fetchone()
+    if saved and saved[1] != source:
+        raise Rejected(f"{path} is a copy of {saved[1]}. Use a new database for another filter.")
     for event_id, transactions in follow(gateway + source, saved[0] if saved else ""):
         with database:
             for each in transactions:
@@ -93,7 +95,7 @@ def main(gateway, channel, path, key_prefix=None):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (4, 5):
+    if len(sys.argv) not in (4, 5) or not sys.argv[1].startswith(("http://", "https://")):
         sys.exit(__doc__)
     try:
         main(*sys.argv[1:])

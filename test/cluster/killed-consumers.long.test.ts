@@ -168,6 +168,9 @@ test.skipIf(!existsSync(PYTHON))(
         JSON.parse((await run(PYTHON, ['-c', DUMP, database], { maxBuffer: 2 ** 26 })).stdout),
     );
 
+    await expect(runPython('follow.py', words.slice(0, -1))).rejects.toMatchObject({
+      stderr: expect.stringContaining('Use a new database'),
+    });
     const update = `database.execute("UPDATE positions SET event_id = '1:${'0'.repeat(64)}'")`;
     const open =
       'import sqlite3, sys; database = sqlite3.connect(sys.argv[1], isolation_level=None)';

@@ -69,6 +69,8 @@ export function decideItems(
     versions.map((each) => each && { version: each.version, payload: Buffer.from(each.payload) }),
   );
   if (kindOf(decision) !== 'an object') {
+    // The rejection of an async function would otherwise end the process.
+    Promise.resolve(decision).catch(() => {});
     throw malformed(`decide must return { payload, append? } directly, not ${kindOf(decision)}.`);
   }
   checkOptions<Decision>('A decision', decision, decisionChecks);

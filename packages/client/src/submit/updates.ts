@@ -104,7 +104,8 @@ export class Updates {
 function outcomeUnknown(channel: string, id: string, error: CairnError): CairnError {
   const isUnknown = error.code === 'OUTCOME_UNKNOWN';
   const cause = isUnknown ? error.refusal.error.cause : error.code;
-  const message = `The update ${id} may or may not be committed. Call update again with the same id, which is always safe.`;
+  const why = isUnknown ? '' : ` ${error.message}`;
+  const message = `The update ${id} may or may not be committed (${cause}). Repeating it with the same id is always safe.${why}`;
   const details = { channel, id, cause, message };
   return cairnError('OUTCOME_UNKNOWN', details, isUnknown ? error.cause : error);
 }

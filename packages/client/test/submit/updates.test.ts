@@ -167,6 +167,12 @@ describe('decisions', () => {
     await expect(fail('new')).rejects.toBe(thrown);
   });
 
+  test('an async decide that throws ends only its own call', async () => {
+    const decide = (async () => Promise.reject(new Error('no funds'))) as unknown as Decide;
+    const { message } = await errorOf(channel.update({ id: 'async', keys: ['hot'] }, decide));
+    expect(message).toContain('not a promise');
+  });
+
   test('an error that rests on an uncommitted version is not reported', async () => {
     await addElsewhere('old');
     const atMostTwo: Decide = (newest) => {
@@ -400,5 +406,6 @@ describe('unknown outcomes', () => {
     expect((await sent).code).toBe('OUTCOME_UNKNOWN');
     const closed = { code: 'OUTCOME_UNKNOWN', retryable: false, cause: { code: 'CLIENT_CLOSED' } };
     expect(await waiting).toMatchObject(closed);
+    expect((await waiting).message).toContain('(CLIENT_CLOSED)');
   });
 });
