@@ -31,13 +31,8 @@ export class CatchingUp {
       const share = (member.height ?? 0) / height;
       const done = Math.floor(share * BAR_LENGTH);
       const bar = `${'█'.repeat(done)}${'░'.repeat(BAR_LENGTH - done)}`;
-      const percent = `${Math.floor(share * 100)} %`;
-      return [
-        `  ${member.name} catches up`,
-        paint('cyan', bar),
-        percent,
-        ...this.#speedOf(channel, member),
-      ];
+      const progress = [paint('cyan', bar), `${Math.floor(share * 100)} %`];
+      return [`  ${member.name} catches up`, ...progress, ...this.#speedOf(channel, member)];
     });
     return rows.length === 0 ? [] : [columns(rows)];
   }

@@ -75,14 +75,8 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
  */
 const TEXT_COMMANDS = ['submit', 'prove'];
 
-interface CommandMatch {
-  readonly command: Command;
-  /** The remaining words, without the command name. */
-  readonly rest: readonly string[];
-}
-
-/** Finds the command, whose name can come before or after options. */
-function findCommand({ commands }: CommandLine, words: readonly string[]): CommandMatch | null {
+/** Finds the command, whose name can come before or after options. `rest` has the other words. */
+function findCommand({ commands }: CommandLine, words: readonly string[]) {
   // In `--dir down status`, "down" is a value and not a command.
   const isValue = (flag = ''): boolean => {
     if (!flag.startsWith('-')) return false;
@@ -113,11 +107,8 @@ function rejectUnknownCommand({ commands }: CommandLine, [first = '-']: readonly
   const harmless = commands.filter(({ hidden, isDestructive }) => !hidden && !isDestructive);
   const names = harmless.map(({ name, formerly }) => formerly ?? name);
   const guess = nearestOf(first, names);
-  throw usageError(
-    guess === null
-      ? `Unknown command ${first}. Run "cairn --help" to list the commands.`
-      : `Unknown command ${first}; did you mean ${guess}?`,
-  );
+  if (guess !== null) throw usageError(`Unknown command ${first}; did you mean ${guess}?`);
+  throw usageError(`Unknown command ${first}. Run "cairn --help" to list the commands.`);
 }
 
 interface Word {
@@ -240,10 +231,7 @@ function optionRow({ flag, alias, key, positional, ...option }: Option): string[
 
 function helpOf(line: CommandLine, { name, positionals, summary, options, examples }: Command) {
   const below = line.commands.filter((command) => command.name.startsWith(`${name} `));
-  const others = below.map((command) => [
-    `  cairn ${command.name} ${command.positionals}`,
-    command.summary,
-  ]);
+  const others = below.map((each) => [`  cairn ${each.name} ${each.positionals}`, each.summary]);
   const places = options.filter(({ positional }) => positional).map(optionRow);
   const flags = options.filter(({ positional }) => !positional).map(optionRow);
   // Print each example on its own line, because a command wrapped in a column cannot be copied.

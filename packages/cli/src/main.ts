@@ -79,8 +79,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
   };
   let json = words.includes('--json');
   try {
-    const names = (kind: Named, directory: string | undefined) =>
-      namesForCompletion(terminal, kind, directory);
+    const names = (kind: Named, directory?: string) => namesForCompletion(own, kind, directory);
     // Exit with a usage error, so that a script with an empty command variable fails visibly.
     if (words.length === 0) {
       return show(terminal, { text: cheatText(terminal), notes, exitCode: exitCodes.usage }, false);

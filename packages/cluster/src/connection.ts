@@ -57,11 +57,11 @@ export function createConnection(
 ): Connection {
   const { prefix, user } = subjects;
   const ports = { clock: realClock, random: realRandom, crypto, timeoutMs };
-  const signers = () =>
-    [
-      ...[clusterDir.signingSeed(administratorName)].filter((path) => existsSync(path)),
-      ...(signWith?.split(',') ?? []).map((path) => path.trim()),
-    ].map((path) => crypto.createSigner(orThrow(decodeSeed(readSeedFile(path)))));
+  const signers = () => {
+    const own = [clusterDir.signingSeed(administratorName)].filter((path) => existsSync(path));
+    const paths = [...own, ...(signWith?.split(',') ?? []).map((path) => path.trim())];
+    return paths.map((path) => crypto.createSigner(orThrow(decodeSeed(readSeedFile(path)))));
+  };
   const operator = { signers, random: realRandom };
   return {
     bus,
@@ -77,9 +77,12 @@ export function createConnection(
   };
 }
 
-export type Work<T> = (connection: Connection) => Promise<T>;
+export type Work<T, Open = Connection> = (connection: Open) => Promise<T>;
 
-export async function runAndClose<T>(connection: Connection, work: Work<T>): Promise<T> {
+export async function runAndClose<T, Open extends Connection>(
+  connection: Open,
+  work: Work<T, Open>,
+): Promise<T> {
   try {
     return await work(connection);
   } finally {
@@ -101,12 +104,9 @@ export async function withClusterUser<T>(
   const user = builtInLogin(clusterDir, role);
   const nkeySeed = readSeedFile(isClient ? cluster.creds : clusterDir.loginSeed(user));
   const servers = [cluster.nats];
-  const bus = await connectNatsBus({
-    servers,
-    name: 'cairn',
-    inboxPrefix: inboxPrefixOf(user),
-    credentials: { kind: 'nkeySeed', nkeySeed },
-  });
+  const credentials = { kind: 'nkeySeed', nkeySeed } as const;
+  const inboxPrefix = inboxPrefixOf(user);
+  const bus = await connectNatsBus({ servers, name: 'cairn', inboxPrefix, credentials });
   const subjects = subjectsOf(prefixInEffect(clusterDir, cluster), isClient ? user : undefined);
   return await runAndClose(createConnection(bus, clusterDir, { servers, subjects, cluster }), work);
 }

@@ -8,7 +8,7 @@ import { variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { ZodBoolean, ZodEnum, ZodNumber, type z } from 'zod';
-import { checkMode, labelOf, type Modes } from './modes.ts';
+import { checkMode, isSet, labelOf, type Modes } from './modes.ts';
 import { type Terminal, warningLine } from './terminal.ts';
 
 export interface Session {
@@ -168,12 +168,6 @@ function describeFault(issue: z.core.$ZodIssue): string {
     : `must be a ${issue.expected}`;
 }
 
-function describeIssue(options: readonly Option[], issue: z.core.$ZodIssue): string {
-  const option = options.find(({ key }) => key === issue.path[0]);
-  const name = option === undefined ? `--${issue.path.join('.')}` : labelOf(option);
-  return `${name} ${describeFault(issue)}`;
-}
-
 export function defineCommand<Schema extends z.ZodObject>(
   definition: CommandDefinition<Schema>,
 ): Command {
@@ -196,7 +190,10 @@ export function defineCommand<Schema extends z.ZodObject>(
       const parsed = schema.safeParse(values);
       if (parsed.success)
         return { input: parsed.data, warnings: checkMode(this, parsed.data, typed) };
-      const faults = parsed.error.issues.map((issue) => describeIssue(this.options, issue));
+      const faults = parsed.error.issues.map((issue) => {
+        const option = this.options.find(({ key }) => key === issue.path[0]);
+        return `${option ? labelOf(option) : `--${issue.path.join('.')}`} ${describeFault(issue)}`;
+      });
       throw usageError(`${faults.join('; ')}. See "cairn ${about.name} --help".`);
     },
     execute(values, session, typed = []) {
@@ -216,9 +213,7 @@ export const shellWord = (text: string): string =>
 export function flagsFor(options: readonly Option[], values: RawValues): string {
   const flags = options.flatMap(({ key, flag, kind, byDefault, positional }) => {
     const value = values[key];
-    if (positional || value === undefined || value === false || String(value) === byDefault) {
-      return [];
-    }
+    if (positional || !isSet(value) || String(value) === byDefault) return [];
     return kind === 'boolean' ? [`--${flag}`] : [`--${flag} ${shellWord(String(value))}`];
   });
   return flags.join(' ');

@@ -18,9 +18,7 @@ export async function confirm(
   { loss, word, yes }: { readonly loss: string; readonly word: string; readonly yes: boolean },
 ): Promise<void> {
   if (yes) return;
-  if (!canAsk(terminal)) {
-    throw usageError(`${loss} Add --yes to proceed without a prompt.`);
-  }
+  if (!canAsk(terminal)) throw usageError(`${loss} Add --yes to proceed without a prompt.`);
   terminal.note(paint('yellow', loss));
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {

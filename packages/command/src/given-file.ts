@@ -152,9 +152,8 @@ export const stateErrorIn = (error: unknown): LedgerError | undefined =>
 /** Adds the file name to an error that was caused by the trusted state. */
 export function withStateFileName(error: unknown, path: string | undefined): unknown {
   const detail = stateErrorIn(error)?.detail;
-  return path === undefined || detail === undefined
-    ? error
-    : verificationFailed(`${path} ${detail}.`);
+  if (path === undefined || detail === undefined) return error;
+  return verificationFailed(`${path} ${detail}.`);
 }
 
 /**

@@ -28,7 +28,7 @@ interface Declared {
 export const labelOf = ({ positional, key, flag }: Option): string =>
   positional ? `<${key}>` : `--${flag}`;
 
-const isSet = (value: unknown): boolean => value !== undefined && value !== false;
+export const isSet = (value: unknown): boolean => value !== undefined && value !== false;
 
 /** Returns the options that select a mode, each with the value that it must have, if any. */
 export function selectorsOf({ options }: Declared, mode: string) {

@@ -21,11 +21,9 @@ export function columns(rows: readonly (readonly string[])[], width?: number): s
   for (const [at, cell] of rows.flatMap((row) => [...row.slice(0, -1).entries()])) {
     widths[at] = Math.max(widths[at] ?? 0, widthOf(cell));
   }
+  const padded = (cell: string, at: number) => cell + ' '.repeat(widths[at]! - widthOf(cell) + 2);
   const lines = rows.map((row) => {
-    const cells = row
-      .slice(0, -1)
-      .map((cell, at) => cell + ' '.repeat(widths[at]! - widthOf(cell)));
-    const before = cells.map((cell) => `${cell}  `).join('');
+    const before = row.slice(0, -1).map(padded).join('');
     const indent = ' '.repeat(widthOf(before));
     const last = width === undefined ? row.at(-1)! : wrapped(row.at(-1)!, width - indent.length);
     return `${before}${last.replaceAll('\n', `\n${indent}`)}`.trimEnd();
@@ -89,13 +87,10 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
   const heading = `${paint('bold', title)}\n${factTable(rows)}\n\n`;
   const [first] = transactions;
   if (kind === 'config' && first !== undefined) return `${heading}${configurationText(first)}`;
+  const preview = (payload: Uint8Array) => payloadPreview(payload, Math.max(20, width - 50));
   const lines = transactions
     .slice(0, shownMax)
-    .map(({ id, payload }, i) => [
-      paint('dim', String(i)),
-      clip(id, 40),
-      payloadPreview(payload, Math.max(20, width - 50)),
-    ]);
+    .map(({ id, payload }, i) => [paint('dim', String(i)), clip(id, 40), preview(payload)]);
   const rest = transactions.length - lines.length;
   const more =
     rest > 0 ? paint('dim', `and ${rest} more; use --json or --out to get all of them`) : '';
@@ -161,11 +156,8 @@ const SHOWN_MAX = 20;
 
 /** Joins the first few error messages and counts the rest. */
 export function summarizeErrors(sentences: readonly string[]): string {
-  const more = sentences.length - SHOWN_MAX;
-  return [
-    ...sentences.slice(0, SHOWN_MAX),
-    ...(more > 0 ? [`${more} more; use --json to see all.`] : []),
-  ].join(' ');
+  const [shown, more] = [sentences.slice(0, SHOWN_MAX).join(' '), sentences.length - SHOWN_MAX];
+  return more > 0 ? `${shown} ${more} more; use --json to see all.` : shown;
 }
 
 /** The message for an empty channel list. If no orderer responded, channels may still exist. */

@@ -90,20 +90,16 @@ function resultOf(
   organizations: readonly Organization[],
 ) {
   const { keys = [], required = 0 } = admins ?? {};
-  const who =
+  const text = [
     keys.length === 0
       ? `Every administrator of the cluster ${dryRun ? 'could' : 'can'} change ${channel}.`
-      : `A change to ${channel} ${dryRun ? 'would need' : 'needs'} ${required} of these ${keys.length} signatures:`;
-  return {
-    json: { channel, administrators: keys, required, own, dryRun },
-    text: [
-      who,
-      ...keys.map(
-        (key) => `  ${describeKey(organizations, key)}${own.includes(key) ? '  (yours)' : ''}`,
-      ),
-      ...own.filter((key) => !keys.includes(key)).map((key) => `  Your key is ${key}.`),
-    ],
-  };
+      : `A change to ${channel} ${dryRun ? 'would need' : 'needs'} ${required} of these ${keys.length} signatures:`,
+    ...keys.map(
+      (key) => `  ${describeKey(organizations, key)}${own.includes(key) ? '  (yours)' : ''}`,
+    ),
+    ...own.filter((key) => !keys.includes(key)).map((key) => `  Your key is ${key}.`),
+  ];
+  return { json: { channel, administrators: keys, required, own, dryRun }, text };
 }
 
 export const adminCommand = defineCommand({
@@ -140,8 +136,7 @@ export const adminCommand = defineCommand({
       const admins = nextPolicy(before, [keys, replaced], own, input, organizations.length > 0);
       return { ...others, ...(admins !== undefined && { admins }) };
     };
-    return await withPolicies(input, session, next, (policies) =>
-      resultOf(input, policies, own, organizations),
-    );
+    const show = (policies: Policies) => resultOf(input, policies, own, organizations);
+    return await withPolicies(input, session, next, show);
   },
 });

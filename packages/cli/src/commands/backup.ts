@@ -16,11 +16,11 @@ import {
   argument,
   commonOptions,
   connectionOptions,
-  option,
   optionalOrdererArgument,
   optionalText,
   ordererArgument,
   setting,
+  text,
   toggle,
 } from '@cairn/command/options';
 import { tick } from '@cairn/command/present';
@@ -50,10 +50,7 @@ export const backupCommand = defineCommand({
   ],
   schema: z.object({
     orderer: ordererArgument,
-    to: option(
-      optionalText,
-      'Move the backup to this directory, such as another disk or a network drive',
-    ),
+    to: text('Move the backup to this directory, such as another disk or a network drive'),
     ...connectionOptions,
   }),
   run: (input, session) =>
@@ -138,20 +135,17 @@ export const restoreCommand = defineCommand({
     const start =
       orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
     const next = `  ${start}. It fetches newer blocks from the other members and then regains its vote.`;
-    const notes = damagedIndexes.map(
-      (name) =>
-        `  The id index of ${name} is damaged. The orderer will rebuild it from the blocks.`,
-    );
-    const text = [
-      ...(damage.length === 0
-        ? [`${tick} Restored the backup to ${to}.`]
-        : [
-            `The backup is damaged: ${damage.join(', ')}. Its intact records were restored to ${to}.`,
-            '  The orderer can repair a block only from another member or an archive. If neither has the block, restore another backup.',
-          ]),
-      ...notes,
-      withTypedCommands(terminal, next),
+    const loss = [
+      `The backup is damaged: ${damage.join(', ')}. Its intact records were restored to ${to}.`,
+      '  The orderer can repair a block only from another member or an archive. If neither has the block, restore another backup.',
     ];
-    return { json: { data: to, from, damagedIndexes, damage }, text };
+    const lines = damage.length === 0 ? [`${tick} Restored the backup to ${to}.`] : loss;
+    for (const name of damagedIndexes) {
+      lines.push(
+        `  The id index of ${name} is damaged. The orderer will rebuild it from the blocks.`,
+      );
+    }
+    lines.push(withTypedCommands(terminal, next));
+    return { json: { data: to, from, damagedIndexes, damage }, text: lines };
   },
 });

@@ -93,13 +93,12 @@ type Input = z.output<typeof schema>;
 /** The file decides which channel is changed, so a different name on the command line is a mistake. */
 function requireSameChannel({ action, file, channel }: Input, { typed }: CommandSession): void {
   if (file === undefined || !typed?.includes('channel')) return;
-  const found =
-    action === 'create'
-      ? readDefinitions(file)
-      : action === 'join'
-        ? [readGenesis(file)]
-        : [readRecoveryFile(file)?.recovery ?? readChangeFile(file).settings];
-  const other = found.find((each) => each.channel !== channel);
+  const definedIn = (): readonly { readonly channel: string }[] => {
+    if (action === 'create') return readDefinitions(file);
+    if (action === 'join') return [readGenesis(file)];
+    return [readRecoveryFile(file)?.recovery ?? readChangeFile(file).settings];
+  };
+  const other = definedIn().find((each) => each.channel !== channel);
   if (other === undefined) return;
   throw usageError(`${file} is for the channel ${other.channel}, but --channel is ${channel}.`);
 }

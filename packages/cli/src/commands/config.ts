@@ -106,11 +106,7 @@ export const configCommand: Command = defineCommand({
   },
   run: async (input, session) => {
     const json = valuesOf(input, session);
-    const rows = json.map(({ key, value, from }) => [
-      key,
-      paint('bold', textOf(value)),
-      paint('dim', from),
-    ]);
+    const rows = json.map((it) => [it.key, paint('bold', textOf(it.value)), paint('dim', it.from)]);
     return { json, text: columns(rows) };
   },
 });

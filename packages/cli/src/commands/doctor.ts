@@ -75,10 +75,7 @@ export const doctorCommand = defineCommand({
         terminal.print(withTypedCommands(terminal, lineOf(line)));
     }
     const ok = !findings.some(isProblem);
-    return {
-      json: { ok, findings },
-      text: summaryOf(shown),
-      exitCode: ok ? exitCodes.done : exitCodes.refused,
-    };
+    const exitCode = ok ? exitCodes.done : exitCodes.refused;
+    return { json: { ok, findings }, text: summaryOf(shown), exitCode };
   },
 });

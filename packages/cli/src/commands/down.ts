@@ -27,9 +27,6 @@ export const downCommand = defineCommand({
     for (const { name, pid } of running) {
       lines.push(`${name} was started manually and is still running. Stop it with "kill ${pid}".`);
     }
-    return {
-      json: { stopped, running },
-      text: lines.length === 0 ? 'Nothing was running.' : lines,
-    };
+    return { json: { stopped, running }, text: lines.length > 0 ? lines : 'Nothing was running.' };
   },
 });

@@ -1,7 +1,9 @@
 /** `cairn orderer drain` and `undrain`: move leadership off an orderer, and allow it back. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestFrom } from '@cairn/cluster';
-import { defineCommand, type Session } from '@cairn/command';
+import { defineCommand } from '@cairn/command';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withAdministration } from '@cairn/command/connection';
 import { connectionOptions, ordererArgument } from '@cairn/command/options';
 import { tick } from '@cairn/command/present';
@@ -12,25 +14,24 @@ const schema = z.object({ orderer: ordererArgument, ...connectionOptions });
 
 const POLL_MS = 100;
 
-const ask = (
+async function ask(
   verb: 'drain' | 'undrain',
-  input: z.output<typeof schema>,
-  session: Session,
-): Promise<DrainReply> =>
-  withAdministration(input, session, async (connection) => {
-    const { orderer, timeoutMs } = input;
-    const deadlineMs = performance.now() + timeoutMs;
-    for (;;) {
-      const reply = (await requestFrom(orderer, verb, {}, connection.patient)) as DrainReply | null;
-      if (!Array.isArray(reply?.leads)) {
-        const text = `The reply for ${orderer} is not from an orderer.`;
-        throw cairnError('BAD_REPLY', { message: text });
-      }
-      const isDone = verb === 'undrain' || reply.leads.length === 0;
-      if (isDone || performance.now() > deadlineMs) return reply;
-      await sleep(POLL_MS, undefined, { signal: session.signal });
+  session: ConnectedSession<z.output<typeof schema>>,
+): Promise<DrainReply> {
+  const { orderer, timeoutMs } = session.input;
+  const deadlineMs = performance.now() + timeoutMs;
+  for (;;) {
+    const reply = (await requestFrom(orderer, verb, {}, session.patient)) as DrainReply | null;
+    if (!Array.isArray(reply?.leads)) {
+      throw cairnError('BAD_REPLY', {
+        message: `The reply for ${orderer} is not from an orderer.`,
+      });
     }
-  });
+    const isDone = verb === 'undrain' || reply.leads.length === 0;
+    if (isDone || performance.now() > deadlineMs) return reply;
+    await sleep(POLL_MS, undefined, { signal: session.signal });
+  }
+}
 
 export const drainCommand = defineCommand({
   name: 'orderer drain',
@@ -50,7 +51,7 @@ export const drainCommand = defineCommand({
   schema,
   run: async (input, session) => {
     const { orderer } = input;
-    const json = await ask('drain', input, session);
+    const json = await withAdministration(input, session, (open) => ask('drain', open));
     if (json.leads.length === 0) {
       return { json, text: `${tick} ${orderer} is drained: it leads no channel.` };
     }
@@ -74,7 +75,7 @@ export const undrainCommand = defineCommand({
   ],
   schema,
   run: async (input, session) => {
-    const json = await ask('undrain', input, session);
+    const json = await withAdministration(input, session, (open) => ask('undrain', open));
     return { json, text: `${tick} ${input.orderer} can lead again.` };
   },
 });

@@ -10,6 +10,7 @@ import {
 } from '@cairn/client';
 import type { ClusterDirectory } from '@cairn/cluster';
 import { defineCommand, type Result } from '@cairn/command';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withConnection } from '@cairn/command/connection';
 import {
   argument,
@@ -97,40 +98,34 @@ interface Output {
   readonly text: (width: number) => string;
 }
 
-function blockOutput(found: VerifiedBlock): Output {
-  const { bytes, certified, number } = found;
-  return {
-    bytes,
-    certified,
-    name: `Block ${number}`,
-    json: { status: 200, block: found, certified },
-    text: (width) => blockView(found, SHOWN_TRANSACTIONS_MAX, width),
-  };
-}
+const blockOutput = (found: VerifiedBlock): Output => ({
+  bytes: found.bytes,
+  certified: found.certified,
+  name: `Block ${found.number}`,
+  json: { status: 200, block: found, certified: found.certified },
+  text: (width) => blockView(found, SHOWN_TRANSACTIONS_MAX, width),
+});
 
 /** The name is a convenience, so a directory whose keys are unreadable must not fail the command. */
-function authorNameOf(
-  { author, authorVerified }: CommittedTransaction,
-  clusterDir: ClusterDirectory,
-) {
+function authorNameOf(found: CommittedTransaction, clusterDir: ClusterDirectory) {
   try {
-    return authorVerified ? userNamesByKey(clusterDir).get(encodeKey(author!)) : undefined;
+    return found.authorVerified
+      ? userNamesByKey(clusterDir).get(encodeKey(found.author!))
+      : undefined;
   } catch {
     return undefined;
   }
 }
 
-function transactionOutput(
-  channel: string,
-  found: CommittedTransaction,
-  clusterDir: ClusterDirectory,
-): Output {
+function transactionOutput(found: CommittedTransaction, session: ConnectedSession<Input>): Output {
+  const { channel } = session.input;
   return {
     bytes: found.payload,
     certified: found.certified,
     name: `The payload of ${found.id}`,
     json: { status: 200, transaction: { channel, ...jsonOfCommitted(found) } },
-    text: () => transactionView(found, { ...found, channel }, authorNameOf(found, clusterDir)),
+    text: () =>
+      transactionView(found, { ...found, channel }, authorNameOf(found, session.clusterDir)),
   };
 }
 
@@ -160,10 +155,9 @@ export const fetchCommand = defineCommand({
         'Cannot write binary data to a terminal. Pass a file name to --out, or use a pipe.',
       );
     }
-    const shown = await withConnection(input, session, async ({ client }) => {
-      const channel = client.channel(input.channel);
-      if ('id' in wanted)
-        return transactionOutput(channel.name, await find(channel, wanted.id), session.clusterDir);
+    const shown = await withConnection(input, session, async (connection) => {
+      const channel = connection.client.channel(input.channel);
+      if ('id' in wanted) return transactionOutput(await find(channel, wanted.id), connection);
       if (orderer !== undefined) return blockOutput(await channel.blockOf(orderer, wanted.block));
       return await channel.block(wanted.block).then(blockOutput, async (error: unknown) => {
         const isMissing = error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND';
@@ -172,11 +166,9 @@ export const fetchCommand = defineCommand({
       });
     });
     const { bytes, json, name, certified } = shown;
-    const notes = certified
-      ? []
-      : [
-          'This block is not known to be certified by a majority of the voters. It may be new, or the channel may have been recovered.',
-        ];
+    const caveat =
+      'This block is not known to be certified by a majority of the voters. It may be new, or the channel may have been recovered.';
+    const notes = certified ? [] : [caveat];
     if (out === '-') {
       terminal.printBytes(bytes);
       return { notes };

@@ -141,12 +141,8 @@ export const followCommand = defineCommand({
           terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
         }
         if (input.transactions || keyPrefix !== undefined) {
-          for await (const group of channel.followTransactions({
-            from,
-            since,
-            keyPrefix,
-            signal,
-          })) {
+          const groups = channel.followTransactions({ from, since, keyPrefix, signal });
+          for await (const group of groups) {
             if (json) terminal.print(JSON.stringify(jsonOfGroup(group)));
             else
               for (const each of group.transactions) terminal.print(transactionLine(each.id, each));

@@ -15,12 +15,10 @@ import { z } from 'zod';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
 export const editNotes = (channels: readonly string[]): string[] =>
-  channels.map((channel) =>
-    paint(
-      'yellow',
-      `The definition of channel ${channel} was edited, but its genesis block cannot change, so the edit has no effect.`,
-    ),
-  );
+  channels.map((channel) => {
+    const note = `The definition of channel ${channel} was edited, but its genesis block cannot change, so the edit has no effect.`;
+    return paint('yellow', note);
+  });
 
 export const initCommand = defineCommand({
   name: 'init',
@@ -55,16 +53,16 @@ export const initCommand = defineCommand({
     const organization = organizationOf(clusterDir);
     const text = [
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
-      ...(organization === null
-        ? [
-            `Next, on this machine: cairn up${dir}, which creates the channels`,
-            'For several machines: docs/operations/deploy.md',
-          ]
-        : [
-            `Next: create the certificates (docs/guides/organizations.md), and run cairn organization export --route HOST:PORT --out ${organization}.yaml${dir}`,
-            `Back up ${clusterDir.signingSeed(administratorName)}, the only key that signs for ${organization}.`,
-          ]),
     ];
+    if (organization === null) {
+      text.push(`Next, on this machine: cairn up${dir}, which creates the channels`);
+      text.push('For several machines: docs/operations/deploy.md');
+    } else {
+      text.push(
+        `Next: create the certificates (docs/guides/organizations.md), and run cairn organization export --route HOST:PORT --out ${organization}.yaml${dir}`,
+        `Back up ${clusterDir.signingSeed(administratorName)}, the only key that signs for ${organization}.`,
+      );
+    }
     if (spareAdministrator !== null) {
       text.push(
         `Move to a safe place: ${spareAdministrator}`,

@@ -18,14 +18,7 @@ import {
   waitForMembership,
   withProcessLock,
 } from '@cairn/cluster';
-import {
-  type CommandSession,
-  defineCommand,
-  observerOf,
-  type Result,
-  type Session,
-  show,
-} from '@cairn/command';
+import { type CommandSession, defineCommand, observerOf, type Result, show } from '@cairn/command';
 import {
   changeOptions,
   describeFaultTolerance,
@@ -34,6 +27,7 @@ import {
   outOption,
   savedChangeResult,
 } from '@cairn/command/change-command';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withAdministration } from '@cairn/command/connection';
 import {
   argument,
@@ -43,7 +37,7 @@ import {
   toggle,
 } from '@cairn/command/options';
 import { tick } from '@cairn/command/present';
-import { type Terminal, warningLine } from '@cairn/command/terminal';
+import { warningLine } from '@cairn/command/terminal';
 import { quotedCommand } from '@cairn/command/typed-commands';
 import { type ChannelSettings, type Member, sameSettings } from '@cairn/ledger';
 import {
@@ -77,6 +71,7 @@ const schema = z.object({
 });
 
 type Input = z.output<typeof schema>;
+type MemberSession = ConnectedSession<Input>;
 
 interface MemberChange {
   readonly channel: string;
@@ -98,14 +93,9 @@ function narrowToChannel(
   { leaving, joining }: MemberChange,
 ): MemberChange | null {
   const isMember = (name: string): boolean => members.some((member) => member.name === name);
-  const request =
-    leaving.length === 0
-      ? { channel, leaving, joining: joining.filter((name) => !isMember(name)) }
-      : {
-          channel,
-          leaving: leaving.filter(isMember),
-          joining: joining.filter((_, at) => isMember(leaving[at]!)),
-        };
+  const applies = (name: string, at: number) =>
+    leaving.length === 0 ? !isMember(name) : isMember(leaving[at]!);
+  const request = { channel, leaving: leaving.filter(isMember), joining: joining.filter(applies) };
   return request.leaving.length + request.joining.length === 0 ? null : request;
 }
 
@@ -150,19 +140,12 @@ function nextMembers(
 const WITHOUT_HANDOVER =
   'The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
 
-async function change(
-  input: Input,
-  request: MemberChange,
-  connection: Connection,
-  session: Session,
-): Promise<Result> {
-  const { dryRun } = input;
-  const { clusterDir, client } = connection;
-  const { terminal } = session;
+async function change(request: MemberChange, session: MemberSession): Promise<Result> {
+  const { clusterDir, client, input, terminal } = session;
   const channel = client.channel(request.channel);
   const role = input.learner ? 'learner' : 'voter';
   const added = await Promise.all(
-    request.joining.map((name) => resolveMember(name, role, channel, connection)),
+    request.joining.map((name) => resolveMember(name, role, channel, session)),
   );
   const sent = await sendChange(
     channel,
@@ -175,7 +158,7 @@ async function change(
   for (const warning of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
     terminal.note(warningLine(warning));
   }
-  const saved = savedChangeResult(session, clusterDir, sent);
+  const saved = savedChangeResult(session, sent);
   if (saved !== null) return saved;
   const joins =
     sent.receipt === null ? [] : describeForeignJoins(clusterDir, config, sent.settings);
@@ -191,22 +174,16 @@ async function change(
   const members = sent.settings.members.map(({ name, role }) => ({ name, role }));
   const verb = sent.isUnchanged ? 'are already' : sent.receipt === null ? 'would be' : 'are';
   const shown = members.map(({ name }) => name).join(', ');
-  return {
-    json: { channel: channel.name, ...sent.receipt, dryRun, members },
-    text: [
-      `${tick} The members of ${channel.name} ${verb} ${shown}.`,
-      `  ${describeFaultTolerance(sent.settings)}`,
-    ],
-    notes: [...joins, ...dryRunNotes(sent)],
-  };
+  const json = { channel: channel.name, ...sent.receipt, dryRun: input.dryRun, members };
+  const done = `${tick} The members of ${channel.name} ${verb} ${shown}.`;
+  const text = [done, `  ${describeFaultTolerance(sent.settings)}`];
+  return { json, text, notes: [...joins, ...dryRunNotes(sent)] };
 }
 
 /** Deletes the channel on a removed orderer, which may take a moment to learn of its removal. */
-async function deleteOn(name: string, channel: string, connection: Connection): Promise<void> {
-  const { timeoutMs } = connection.patient;
-  const answer = await retryOnCode('STILL_A_MEMBER', timeoutMs, () =>
-    leaveChannel(name, channel, connection.patient),
-  );
+async function deleteOn(name: string, channel: string, { patient }: Connection): Promise<void> {
+  const request = () => leaveChannel(name, channel, patient);
+  const answer = await retryOnCode('STILL_A_MEMBER', patient.timeoutMs, request);
   if (answer === null) throw noAnswerError(name);
   if (answer.left.length === 0) throw notFound(`${name} has no blocks of channel ${channel}.`);
 }
@@ -215,16 +192,12 @@ async function deleteOn(name: string, channel: string, connection: Connection): 
  * Confirms with the channel's members that the orderer was removed, because an orderer can wrongly
  * believe that it was.
  */
-async function leave(
-  input: Input,
-  { channel, leaving }: MemberChange,
-  connection: Connection,
-): Promise<Result> {
-  const { dryRun } = input;
-  const { stale } = await findChannelCopies(channel, connection, leaving);
+async function leave({ channel, leaving }: MemberChange, session: MemberSession): Promise<Result> {
+  const { dryRun } = session.input;
+  const { stale } = await findChannelCopies(channel, session, leaving);
   const isStale = (name: string) => stale.some(({ orderer }) => orderer === name);
   if (!leaving.every(isStale)) {
-    const { config } = await connection.client.channel(channel).configuration();
+    const { config } = await session.client.channel(channel).configuration();
     const member = config.members.find(({ name }) => leaving.includes(name) && !isStale(name));
     if (member !== undefined && !config.removed) {
       throw cairnError('STILL_A_MEMBER', {
@@ -234,8 +207,8 @@ async function leave(
   }
   for (const name of dryRun ? [] : leaving) {
     const copy = stale.find(({ orderer }) => orderer === name);
-    if (copy === undefined) await deleteOn(name, channel, connection);
-    else await deleteCopy(copy, input, connection);
+    if (copy === undefined) await deleteOn(name, channel, session);
+    else await deleteCopy(copy, session.input, session);
   }
   const what = dryRun ? 'would delete' : 'has deleted';
   return {
@@ -245,17 +218,17 @@ async function leave(
 }
 
 /** Applies the change to every channel. A failure in one channel does not stop the others. */
-async function changeAll(input: Input, connection: Connection, session: Session): Promise<Result> {
-  const { terminal } = session;
+async function changeAll(session: MemberSession): Promise<Result> {
+  const { input, terminal } = session;
   const failures: unknown[] = [];
-  const infos = await describeAllChannels(connection, (sentence) => {
+  const infos = await describeAllChannels(session, (sentence) => {
     terminal.note(sentence);
     failures.push(unavailable('NO_LEADER', sentence));
   });
   const requests = infos.flatMap((info) => narrowToChannel(info, parseChange(input, '')) ?? []);
   const failed = await forEachConcurrently(requests, async (request) => {
     try {
-      show(terminal, await change(input, request, connection, session), input.json);
+      show(terminal, await change(request, session), input.json);
     } catch (error) {
       if (error instanceof CairnError || error instanceof CommandError) {
         terminal.note(`${request.channel}: ${error.message}`);
@@ -269,13 +242,13 @@ async function changeAll(input: Input, connection: Connection, session: Session)
 }
 
 /** Reports whether each removed member still needs its key for other channels. */
-async function keyNotes(names: readonly string[], connection: Connection, terminal: Terminal) {
-  const infos = await describeAllChannels(connection, () => {});
+async function keyNotes(names: readonly string[], session: MemberSession) {
+  const infos = await describeAllChannels(session, () => {});
   return names.map((name) => {
     const serving = infos.filter(({ members }) => members.some((member) => member.name === name));
     const channels = serving.map(({ channel }) => channel).join(', ');
     return channels === ''
-      ? `  ${name} is no longer in any channel. To destroy its signing key, run ${quotedCommand(terminal, `cairn orderer remove ${name}`)}.`
+      ? `  ${name} is no longer in any channel. To destroy its signing key, run ${quotedCommand(session.terminal, `cairn orderer remove ${name}`)}.`
       : `  ${name} keeps its signing key, because it serves ${channels}.`;
   });
 }
@@ -299,16 +272,14 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
   const request = parseChange(input, channel);
   const act = (): Promise<Result> =>
     withAdministration(input, session, async (connection) => {
-      if (action === 'leave') return await leave(input, request, connection);
+      if (action === 'leave') return await leave(request, connection);
       if (action === 'transfer-leader') {
         const leader = await transferLeadership(channel, request.leaving[0] ?? null, connection);
         return { json: { channel, leader }, text: `${tick} ${leader} leads ${channel}.` };
       }
-      const result = all
-        ? await changeAll(input, connection, session)
-        : await change(input, request, connection, session);
+      const result = await (all ? changeAll(connection) : change(request, connection));
       if (request.leaving.length === 0 || dryRun || out !== undefined || input.json) return result;
-      const keys = await keyNotes(request.leaving, connection, session.terminal);
+      const keys = await keyNotes(request.leaving, connection);
       return { ...result, text: [result.text ?? [], keys].flat() };
     });
   const { clusterDir } = session;

@@ -58,11 +58,12 @@ const startTimeout = setting(
   'Maximum time to wait for the next block or vote, in milliseconds',
 );
 
-const stopSchema = z.object({ ...options, force: forceOption });
-const startSchema = z.object({ ...options, timeoutMs: startTimeout });
+const restartSchema = z.object({ ...options, force: forceOption, timeoutMs: startTimeout });
+
+type Input = z.output<typeof restartSchema>;
 
 async function stop(
-  { orderer, force }: z.output<typeof stopSchema>,
+  { orderer, force }: Omit<Input, 'timeoutMs'>,
   { clusterDir }: CommandSession,
 ): Promise<Result> {
   requireOrderer(clusterDir, orderer);
@@ -79,9 +80,10 @@ async function stop(
 }
 
 async function start(
-  { orderer, timeoutMs, json }: z.output<typeof startSchema>,
-  { clusterDir, terminal }: CommandSession,
+  { orderer, timeoutMs, json }: Omit<Input, 'force'>,
+  session: CommandSession,
 ): Promise<Result> {
+  const { clusterDir, terminal } = session;
   requireOrderer(clusterDir, orderer);
   const wasRunning = runningProcess(clusterDir, orderer) !== null;
   if (!(await isNatsRunning(clusterDir))) {
@@ -108,7 +110,7 @@ export const stopCommand = defineCommand({
     ['cairn orderer start orderer3', 'let it rejoin'],
   ],
   isDestructive: true,
-  schema: stopSchema,
+  schema: z.object({ ...options, force: forceOption }),
   run: stop,
 });
 
@@ -142,7 +144,7 @@ export const startCommand = defineCommand({
     ['cairn orderer start orderer3 --json', 'print the result as JSON'],
     ['cairn up', 'start the whole cluster instead'],
   ],
-  schema: startSchema,
+  schema: z.object({ ...options, timeoutMs: startTimeout }),
   run: start,
 });
 
@@ -156,7 +158,7 @@ export const restartCommand = defineCommand({
     ['cairn config print orderer1', 'show the settings of an orderer'],
   ],
   isDestructive: true,
-  schema: z.object({ ...options, force: forceOption, timeoutMs: startTimeout }),
+  schema: restartSchema,
   run: async (input, session) => {
     await stop(input, session);
     return await start(input, session);

@@ -5,13 +5,13 @@
  */
 
 import {
-  type Connection,
   prefixInEffect,
   requireAccess,
   requireClusterFile,
   requireOrderer,
   rotateAll,
   unfinishedRotations,
+  type Work,
   withProcessLock,
 } from '@cairn/cluster';
 import {
@@ -102,7 +102,7 @@ async function add(input: Input, { clusterDir, terminal }: CommandSession): Prom
 async function withClusterLock<T>(
   input: Input,
   session: CommandSession,
-  work: (connection: Connection) => Promise<T>,
+  work: Work<T>,
 ): Promise<T> {
   const { clusterDir } = session;
   if (input.name !== undefined) requireOrderer(clusterDir, input.name);
@@ -122,10 +122,6 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
   return { json: removed, text };
 }
 
-const remoteRotationSteps = ({ terminal }: CommandSession): string =>
-  `  Stop it on its machine, run ${quotedCommand(terminal, 'cairn orderer rotate-key --config FILE')} there, and start it.
-  Then repeat this command to add the orderer back to its channels.`;
-
 async function rotate(input: Input, session: CommandSession): Promise<Result> {
   const { name, json, config, all } = input;
   const { terminal } = session;
@@ -137,26 +133,26 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     return { json: { key }, text: `The signing key is ${key}.` };
   }
   if (!all) nameIn(input);
-  const { checkRotation, refuseRotationInOrganization, rotateKey } = await import(
-    '@cairn/cluster/rotation'
-  );
-  refuseRotationInOrganization(session.clusterDir, name);
+  const rotation = await import('@cairn/cluster/rotation');
+  rotation.refuseRotationInOrganization(session.clusterDir, name);
   return await withClusterLock(input, session, async (connection) => {
-    const common = { connection, input, observer: observerOf(session) };
+    const common = { ...connection, input, observer: observerOf(session) };
     const one = async (orderer: string): Promise<boolean> => {
-      const rotated = await rotateKey({ ...common, name: orderer });
+      const rotated = await rotation.rotateKey({ ...common, name: orderer });
       const { key, channels } = rotated;
       const where = channels.join(', ') || 'no channel';
+      const remoteSteps = `  Stop it on its machine, run ${quotedCommand(terminal, 'cairn orderer rotate-key --config FILE')} there, and start it.
+  Then repeat this command to add the orderer back to its channels.`;
       const text =
         key === null
-          ? `${tick} ${orderer} has left ${where}.\n${remoteRotationSteps(session)}`
+          ? `${tick} ${orderer} has left ${where}.\n${remoteSteps}`
           : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
       terminal.print(json ? JSON.stringify(rotated) : text);
       return key !== null;
     };
     if (all) {
       await rotateAll(connection.clusterDir, name ?? null, {
-        ask: (orderer) => checkRotation({ ...common, name: orderer }),
+        ask: (orderer) => rotation.checkRotation({ ...common, name: orderer }),
         rotate: (orderer, left) => {
           terminal.note(`${left} ${left === 1 ? 'key is' : 'keys are'} left to replace.`);
           return one(orderer);

@@ -71,14 +71,9 @@ function natsNotes({ nats }: OrganizationChange, { clusterDir }: CommandSession)
 async function exportOwn({ route, out }: Input, session: CommandSession): Promise<Result> {
   if (out === undefined) throw usageError('--out is missing. See "cairn organization --help".');
   const { file, ...change } = await exportOrganization(session.clusterDir, route, out);
-  return {
-    json: { ...file, fingerprint: fingerprintOf(file), ...change },
-    text: [
-      `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`,
-      describe(file),
-    ],
-    notes: natsNotes(change, session),
-  };
+  const json = { ...file, fingerprint: fingerprintOf(file), ...change };
+  const done = `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`;
+  return { json, text: [done, describe(file)], notes: natsNotes(change, session) };
 }
 
 async function replaceKey({ yes }: Input, session: CommandSession): Promise<Result> {
@@ -91,22 +86,12 @@ async function replaceKey({ yes }: Input, session: CommandSession): Promise<Resu
     `cairn organization export --out ${name}.yaml`,
     `cairn admin add ${name} --replaces ${oldKey} -c CHANNEL --out change.yaml`,
   ];
-  return {
-    json: report,
-    text: [
-      `${tick} Replaced the administrator key. Each channel accepts the old one until you replace it there too.`,
-      factTable([
-        ['new key', key],
-        ['old seed', oldSeed ?? 'missing'],
-        ...steps.map((step) => ['next', typedCommand(session.terminal, step)]),
-      ]),
-    ],
-    notes: others.map((orderer) =>
-      warningLine(
-        `If ${orderer} runs elsewhere, it obeys the old key until you update "operators" there and restart it.`,
-      ),
-    ),
-  };
+  const done = `${tick} Replaced the administrator key. Each channel accepts the old one until you replace it there too.`;
+  const next = steps.map((step) => ['next', typedCommand(session.terminal, step)]);
+  const facts = factTable([['new key', key], ['old seed', oldSeed ?? 'missing'], ...next]);
+  const warn = (orderer: string) =>
+    `If ${orderer} runs elsewhere, it obeys the old key until you update "operators" there and restart it.`;
+  return { json: report, text: [done, facts], notes: others.map(warn).map(warningLine) };
 }
 
 async function add(path: string, input: Input, session: CommandSession): Promise<Result> {
@@ -114,14 +99,10 @@ async function add(path: string, input: Input, session: CommandSession): Promise
   const consent = (word: string, loss: string) => confirm(session, { loss, word, yes });
   const { file, ...change } = await addOrganization(session.clusterDir, path, fingerprint, consent);
   const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
-  return {
-    json: { ...file, fingerprint: fingerprintOf(file), ...change },
-    text: [`${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`, describe(file)],
-    notes: [
-      ...(change.isNew && fingerprint === undefined ? [check] : []),
-      ...natsNotes(change, session),
-    ],
-  };
+  const json = { ...file, fingerprint: fingerprintOf(file), ...change };
+  const done = `${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`;
+  const notes = change.isNew && fingerprint === undefined ? [check] : [];
+  return { json, text: [done, describe(file)], notes: [...notes, ...natsNotes(change, session)] };
 }
 
 function listAll({ clusterDir }: CommandSession): Result {
@@ -149,9 +130,8 @@ const findRemainingRoles = (organization: Organization, input: Input, session: C
       const { admins, writers } = config.policies;
       const isListed = (keys: readonly string[] = []) =>
         keys.some((key) => ownerOf([organization], key));
-      const roles = [
-        ...new Set([...config.members, ...config.nodes].map(({ name }) => `${name}`)),
-      ].filter((name) => name.startsWith(`${organization.name}-`));
+      const names = new Set([...config.members, ...config.nodes].map(({ name }) => `${name}`));
+      const roles = [...names].filter((name) => name.startsWith(`${organization.name}-`));
       if (isListed(admins?.keys)) roles.push(`the administrator of ${organization.name}`);
       if (isListed(writers?.keys)) roles.push(`a writer key of ${organization.name}`);
       if (roles.length > 0) sentences.push(`${channel} still lists ${roles.join(' and ')}.`);

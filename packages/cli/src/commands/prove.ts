@@ -72,7 +72,7 @@ export const proveCommand = defineCommand({
     const json = { status: 200, channel, id, proof };
     if (out === undefined) return { json, text: proof.trimEnd() };
     writeOutput(out, proof);
-    return { json, notes: howToVerify({ ...input, out }, session.terminal) };
+    return { json, notes: howToVerify(input, session.terminal) };
   },
 });
 
@@ -116,25 +116,18 @@ function scheduleWaitNotice(
   };
 }
 
-function howToVerify(
-  { dir, channel, id, out, state }: Input & { readonly out: string },
-  terminal: Terminal,
-): string[] {
+function howToVerify({ dir, channel, id, out, state }: Input, terminal: Terminal): string[] {
   const typed = (command: string): string => `  ${typedCommand(terminal, command)}`;
   const { file, command } = genesisSourceOf(dir, channel);
   const verify = `cairn verify --proof ${out} --genesis ${file}`;
-  const writeGenesis = command === null ? [] : [typed(command)];
-  const done = `Wrote the proof of ${id} to ${out}.`;
-  if (state !== undefined) {
-    return [
-      `${done} Anyone with the genesis block and this state can verify it offline:`,
-      ...writeGenesis,
-      typed(`${verify} --state ${state}`),
-    ];
-  }
+  const needed = state === undefined ? 'the genesis block' : 'the genesis block and this state';
+  const lines = [
+    `Wrote the proof of ${id} to ${out}. Anyone with ${needed} can verify it offline:`,
+  ];
+  if (command !== null) lines.push(typed(command));
+  if (state !== undefined) return [...lines, typed(`${verify} --state ${state}`)];
   return [
-    `${done} Anyone with the genesis block can verify it offline:`,
-    ...writeGenesis,
+    ...lines,
     typed(verify),
     'If any orderer key has ever been replaced, also pass a trusted state, so that old keys cannot forge a proof:',
     typed(`cairn channel info -c ${channel} --state > ${channel}.state`),

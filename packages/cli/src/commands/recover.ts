@@ -3,6 +3,7 @@
  * complete log. It addresses orderers individually, because after a restore the channel's shared
  * endpoints may have no responder.
  */
+
 import {
   administer,
   askOrderer,
@@ -26,6 +27,7 @@ import {
 import { defineCommand, type Result, type Session } from '@cairn/command';
 import { changeOptions, outOption, savedFileResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withAdministration } from '@cairn/command/connection';
 import {
   connectionOptions,
@@ -137,19 +139,18 @@ async function planRecovery(
 /** Plans the recoveries. With `--all`, a channel that cannot be recovered is skipped. */
 export async function planRecoveries(
   input: RecoveryInput,
-  connection: Connection,
-  { terminal }: Session,
+  session: ConnectedSession,
 ): Promise<Recovery[]> {
-  const orderers = await ordererNames(connection);
+  const orderers = await ordererNames(session);
   const { channel: only } = input;
-  const known = readClusterFile(connection.clusterDir)?.channels ?? [];
+  const known = readClusterFile(session.clusterDir)?.channels ?? [];
   const channels =
     input.all || only === undefined
-      ? new Set([...known, ...(await discoverChannels(connection))].sort())
+      ? new Set([...known, ...(await discoverChannels(session))].sort())
       : [only];
   const recoveries: Recovery[] = [];
   for (const channel of channels) {
-    const asked = await surveyChannel(connection, channel, orderers);
+    const asked = await surveyChannel(session, channel, orderers);
     const { leader, up, quorum } = channelStatus(asked);
     if (input.all && (leader !== null || asked.answers.length === 0)) continue;
     // Reject only the obvious case here. The orderer that performs the recovery checks the other
@@ -159,11 +160,11 @@ export async function planRecoveries(
       throw cairnError('MAJORITY_ANSWERS', { message });
     }
     try {
-      recoveries.push(await planRecovery(channel, input, connection));
+      recoveries.push(await planRecovery(channel, input, session));
     } catch (error) {
       const isKnown = error instanceof CommandError || error instanceof CairnError;
       if (!input.all || !isKnown) throw error;
-      terminal.note(`Skipping ${channel}: ${error.message}`);
+      session.terminal.note(`Skipping ${channel}: ${error.message}`);
     }
   }
   return recoveries;
@@ -177,30 +178,24 @@ export const placeOf = ({ channelId, hash, orderer }: RecoverReply): RecoveryPla
 
 /** Adds the local signatures to `given`, and keeps those of the channel's administrators. */
 async function collectApprovals(
-  input: Pick<Input, 'signWith'>,
-  { chosen }: Recovery,
-  connection: Connection,
+  chosen: RecoverReply,
+  session: ConnectedSession,
   given: readonly Approval[],
 ) {
-  const { config } = await readOwnCopy(chosen, connection);
-  const own = loadSigners(input, connection.clusterDir).map((signer) =>
-    approveRecovery(signer, placeOf(chosen)),
-  );
-  const approvals = mergeApprovals(given, own).filter(({ key }) =>
-    config.policies.admins?.keys.includes(key),
-  );
-  return { config, approvals };
+  const { config } = await readOwnCopy(chosen, session);
+  const signers = loadSigners(session.input, session.clusterDir);
+  const own = signers.map((signer) => approveRecovery(signer, placeOf(chosen)));
+  const keys = config.policies.admins?.keys ?? [];
+  return { config, approvals: mergeApprovals(given, own).filter(({ key }) => keys.includes(key)) };
 }
 
 /** Returns the approvals to send, or throws if this directory cannot perform the recovery. */
 export async function requireApprovals(
-  input: Pick<Input, 'signWith'>,
-  recovery: Recovery,
-  connection: Connection,
+  { channel, chosen }: Recovery,
+  session: ConnectedSession,
   given?: readonly Approval[],
 ): Promise<Approval[]> {
-  const { channel, chosen } = recovery;
-  const { config, approvals } = await collectApprovals(input, recovery, connection, given ?? []);
+  const { config, approvals } = await collectApprovals(chosen, session, given ?? []);
   const lacking = checkRecoveryApprovals(nodeCrypto, config, placeOf(chosen), approvals);
   const viaFile =
     given === undefined ? `run "cairn recover -c ${channel} --out change.yaml", and ` : '';
@@ -209,7 +204,7 @@ export async function requireApprovals(
       `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${howToSign}, or ${viaFile}have the others run "cairn channel config sign".`,
     );
   }
-  if (!isForeignOrderer(connection.clusterDir, chosen.orderer)) return approvals;
+  if (!isForeignOrderer(session.clusterDir, chosen.orderer)) return approvals;
   throw refused(
     `Nothing was recovered, because ${chosen.orderer} belongs to another organization. To proceed, ${viaFile}send the file to that organization, which applies it.`,
   );
@@ -217,14 +212,12 @@ export async function requireApprovals(
 
 async function saveRecovery(
   file: string,
-  input: Input,
   plan: Recovery,
-  connection: Connection,
-  session: Session,
+  session: ConnectedSession,
 ): Promise<Result> {
   const { channelId, channel, orderer, blocks, hash } = plan.chosen;
-  const { approvals } = await collectApprovals(input, plan, connection, []);
-  const review = await reviewRecovery(plan, approvals, connection);
+  const { approvals } = await collectApprovals(plan.chosen, session, []);
+  const review = await reviewRecovery(plan, approvals, session);
   const recovery = { channel, orderer, blocks, hash };
   writeOutput(file, formatRecoveryFile({ channelId, approvals, recovery }));
   return savedFileResult(session, file, review);
@@ -237,21 +230,21 @@ const RECENTLY_STOPPED_MS = 5_000;
 export async function recoverChannel(
   { channel, chosen }: Recovery,
   approvals: readonly Approval[],
-  connection: Connection,
-  { signal }: Session,
+  session: ConnectedSession,
   detach = false,
 ): Promise<void> {
+  const { patient, signal } = session;
   const body = { channel, hash: chosen.hash, approvals };
-  const request = () => administer(chosen.orderer, 'recover', body, connection.patient);
+  const request = () => administer(chosen.orderer, 'recover', body, patient);
   await retryOnCode('MAJORITY_ANSWERS', RECENTLY_STOPPED_MS, request, { signal });
   if (detach) return;
   const leads = async (): Promise<true | null> => {
-    const { info } = await readOwnCopy(chosen, connection);
+    const { info } = await readOwnCopy(chosen, session);
     if (info.leader !== chosen.orderer) return null;
-    const { leader } = channelStatus(await surveyChannel(connection, channel, []));
+    const { leader } = channelStatus(await surveyChannel(session, channel, []));
     return leader === chosen.orderer ? true : null;
   };
-  if (await until(connection.patient.timeoutMs, leads, { signal })) return;
+  if (await until(patient.timeoutMs, leads, { signal })) return;
   throw cairnError('NO_LEADER', { channel });
 }
 
@@ -299,38 +292,30 @@ export function describeNextStep(
   return `  Rename the data directories of the other members, and start them.${join} They will catch up and then vote.`;
 }
 
-async function run(input: Input, session: Session): Promise<Result> {
-  const { terminal } = session;
-  const { json, all } = input;
-  if (input.channel === undefined && !all) {
-    throw usageError('--channel or --all is missing. See "cairn recover --help".');
-  }
-  return await withAdministration(input, session, async (connection) => {
-    const recoveries = await planRecoveries(input, connection, session);
-    if (recoveries.length === 0) return { text: 'No channels need recovery.' };
-    if (input.out !== undefined)
-      return await saveRecovery(input.out, input, recoveries[0]!, connection, session);
-    // Collect the approvals for all channels before changing any of them.
-    const approvals = await Promise.all(
-      recoveries.map((recovery) => requireApprovals(input, recovery, connection)),
-    );
-    await confirmRecovery(recoveries, input, session);
-    let failure: CairnError | null = null;
-    for (const [at, recovery] of recoveries.entries()) {
-      const { channel, chosen, abandoned } = recovery;
-      try {
-        await recoverChannel(recovery, approvals[at]!, connection, session);
-        const text = `${tick} ${chosen.orderer} leads ${channel}.`;
-        terminal.print(json ? JSON.stringify({ ...chosen, recovered: true, abandoned }) : text);
-      } catch (error) {
-        if (!all || !(error instanceof CairnError)) throw error;
-        terminal.note(`${channel}: ${error.message}`);
-        failure = error;
-      }
+async function recover(session: ConnectedSession<Input>): Promise<Result> {
+  const { input, terminal } = session;
+  const { json, all, out } = input;
+  const recoveries = await planRecoveries(input, session);
+  if (recoveries.length === 0) return { text: 'No channels need recovery.' };
+  if (out !== undefined) return await saveRecovery(out, recoveries[0]!, session);
+  // Collect the approvals for all channels before changing any of them.
+  const approvals = await Promise.all(recoveries.map((each) => requireApprovals(each, session)));
+  await confirmRecovery(recoveries, input, session);
+  let failure: CairnError | null = null;
+  for (const [at, recovery] of recoveries.entries()) {
+    const { channel, chosen, abandoned } = recovery;
+    try {
+      await recoverChannel(recovery, approvals[at]!, session);
+      const text = `${tick} ${chosen.orderer} leads ${channel}.`;
+      terminal.print(json ? JSON.stringify({ ...chosen, recovered: true, abandoned }) : text);
+    } catch (error) {
+      if (!all || !(error instanceof CairnError)) throw error;
+      terminal.note(`${channel}: ${error.message}`);
+      failure = error;
     }
-    if (failure !== null) throw failure;
-    return { text: describeNextStep(recoveries, connection) };
-  });
+  }
+  if (failure !== null) throw failure;
+  return { text: describeNextStep(recoveries, session) };
 }
 
 export const recoverCommand = defineCommand({
@@ -350,9 +335,10 @@ export const recoverCommand = defineCommand({
     ['cairn orderer restore PATH orderer4', 'restore first if only a backup remains'],
   ],
   schema,
-  modes: {
-    '--all': [],
-    '--channel': ['out'],
+  modes: { '--all': [], '--channel': ['out'] },
+  run: (input, session) => {
+    if (input.all || input.channel !== undefined)
+      return withAdministration(input, session, recover);
+    throw usageError('--channel or --all is missing. See "cairn recover --help".');
   },
-  run,
 });

@@ -66,11 +66,9 @@ export async function reviewRecovery(
   const copies = survivors.filter(({ orderer }) => names.includes(orderer));
   for (const own of copies) {
     const relation = await compareCopies(own, chosen, connection);
-    if (relation !== null) effects.push(relation);
-    else
-      warnings.push(
-        `Your orderer ${own.orderer} has ${formatCount(own.blocks, 'block')}, and some may be lost: the two copies differ, or end with uncommitted blocks that cannot be compared.`,
-      );
+    const risk = `Your orderer ${own.orderer} has ${formatCount(own.blocks, 'block')}, and some may be lost: the two copies differ, or end with uncommitted blocks that cannot be compared.`;
+    if (relation === null) warnings.push(risk);
+    else effects.push(relation);
   }
   if (copies.length === 0) {
     warnings.push(

@@ -15,7 +15,8 @@ import {
   readClusterFile,
   unfinishedRotations,
 } from '@cairn/cluster';
-import { defineCommand, type Session } from '@cairn/command';
+import { defineCommand, type Result } from '@cairn/command';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withConnection } from '@cairn/command/connection';
 import { connectionOptions, setting, text, toggle } from '@cairn/command/options';
 import { columns, noChannels } from '@cairn/command/present';
@@ -45,6 +46,8 @@ const schema = z.object({
   schema: schemaOption,
   ...connectionOptions,
 });
+
+type StatusSession = ConnectedSession<z.output<typeof schema>>;
 
 const WATCH_EVERY_MS = 500;
 const SAMPLE_INTERVAL_MS = 1_000;
@@ -175,25 +178,26 @@ async function localNotes(connection: Connection, status: ClusterStatus): Promis
   return [...silent, ...notes.map(warningLine)];
 }
 
-function exitCodeFor({ channels }: ClusterStatus): number {
-  const led = channels.length > 0 && channels.every(({ leader }) => leader !== null);
-  return led ? exitCodes.done : exitCodes.unavailable;
+async function sample(session: StatusSession): Promise<ClusterStatus> {
+  const { channel: only } = session.input;
+  const status = await statusOf(session, only);
+  const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
+  return { ...status, channels };
 }
 
 /** Redraws the view on a terminal. For other output, prints each update with a timestamp. */
-async function watch(
-  { terminal, signal }: Session,
-  json: boolean,
-  sample: () => Promise<ClusterStatus>,
-  notesFor: (status: ClusterStatus) => Promise<string[]>,
-): Promise<number> {
+async function watch(session: StatusSession): Promise<number> {
+  const { terminal, signal } = session;
+  const { json } = session.input;
   terminal.endWithReader(exitCodes.done);
   const catchingUp = new CatchingUp();
   try {
     for (;;) {
-      const status = await unlessInterrupted(signal, sample());
+      const status = await unlessInterrupted(signal, sample(session));
       catchingUp.add(status, performance.now());
-      const notes = json ? [] : await unlessInterrupted(signal, notesFor(status));
+      const notes = json
+        ? []
+        : await unlessInterrupted(signal, silentOrdererNotes(session, status));
       const lines = [statusView(status, catchingUp), ...notes];
       const view = withTypedCommands(terminal, lines.join('\n'));
       if (json) terminal.print(JSON.stringify(status));
@@ -206,6 +210,37 @@ async function watch(
     if (signal.aborted) return exitCodes.interrupted;
     throw error;
   }
+}
+
+async function showOnce(session: StatusSession): Promise<Result> {
+  const { terminal, signal, client } = session;
+  const { channel: only, json, postgres: address, schema } = session.input;
+  let status = await sample(session);
+  const isAnyUp = status.orderers.some(({ up }) => up);
+  if (only !== undefined && isAnyUp && status.channels[0]?.channelId === null) {
+    throw cairnError('CHANNEL_NOT_FOUND', {
+      message: `No orderer serves a channel named ${only}. Run "cairn status" to list the channels.`,
+    });
+  }
+  const tables =
+    address === undefined
+      ? null
+      : await withDatabase({ address, schema }, (database) => tablesState(database, client));
+  const catchingUp = new CatchingUp();
+  // Take a second sample to measure the catch-up rate.
+  if (!json && status.channels.some(({ members }) => members.some(isCatchingUp))) {
+    catchingUp.add(status, performance.now());
+    await unlessInterrupted(signal, sleep(SAMPLE_INTERVAL_MS));
+    status = await unlessInterrupted(signal, sample(session));
+    catchingUp.add(status, performance.now());
+  }
+  const isLed = status.channels.length > 0 && status.channels.every((it) => it.leader !== null);
+  const isHealthy = isLed && (tables === null || areTablesHealthy(tables));
+  const exitCode = isHealthy ? exitCodes.done : exitCodes.unavailable;
+  if (json) return { json: { ...status, ...(tables && { tables }) }, exitCode };
+  const lines = [statusView(status, catchingUp), ...(tables ? ['', tablesView(tables)] : [])];
+  lines.push(...(await localNotes(session, status)));
+  return { text: withTypedCommands(terminal, lines.join('\n')), exitCode };
 }
 
 export const statusCommand = defineCommand({
@@ -222,55 +257,7 @@ export const statusCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
-  modes: {
-    '--watch': [],
-    '--postgres': ['schema'],
-    '': [],
-  },
+  modes: { '--watch': [], '--postgres': ['schema'], '': [] },
   run: (input, session) =>
-    withConnection(input, session, async (connection) => {
-      const { terminal, signal } = session;
-      const { channel: only, json } = input;
-      const sample = async (): Promise<ClusterStatus> => {
-        const status = await statusOf(connection, only);
-        const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
-        return { ...status, channels };
-      };
-      if (input.watch) {
-        return await watch(session, json, sample, (status) =>
-          silentOrdererNotes(connection, status),
-        );
-      }
-      let status = await sample();
-      const isAnyUp = status.orderers.some(({ up }) => up);
-      if (only !== undefined && isAnyUp && status.channels[0]?.channelId === null) {
-        throw cairnError('CHANNEL_NOT_FOUND', {
-          message: `No orderer serves a channel named ${only}. Run "cairn status" to list the channels.`,
-        });
-      }
-      const { postgres: address, schema } = input;
-      const tables =
-        address === undefined
-          ? null
-          : await withDatabase({ address, schema }, (database) =>
-              tablesState(database, connection.client),
-            );
-      const exitCode = (): number =>
-        tables === null || areTablesHealthy(tables) ? exitCodeFor(status) : exitCodes.unavailable;
-      if (json) return { json: { ...status, ...(tables && { tables }) }, exitCode: exitCode() };
-      const catchingUp = new CatchingUp();
-      // Take a second sample to measure the catch-up rate.
-      if (status.channels.some(({ members }) => members.some(isCatchingUp))) {
-        catchingUp.add(status, performance.now());
-        await unlessInterrupted(signal, sleep(SAMPLE_INTERVAL_MS));
-        status = await unlessInterrupted(signal, sample());
-        catchingUp.add(status, performance.now());
-      }
-      const lines = [
-        statusView(status, catchingUp),
-        ...(tables === null ? [] : ['', tablesView(tables)]),
-        ...(await localNotes(connection, status)),
-      ];
-      return { text: withTypedCommands(terminal, lines.join('\n')), exitCode: exitCode() };
-    }),
+    input.watch ? withConnection(input, session, watch) : withConnection(input, session, showOnce),
 });

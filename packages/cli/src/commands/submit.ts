@@ -11,6 +11,7 @@ import { defineCommand, flagsFor, type Result, type Session, shellWord } from '@
 import { withConnection } from '@cairn/command/connection';
 import { readTextInput } from '@cairn/command/given-file';
 import {
+  argument,
   channelOption,
   connectionOptions,
   inputFile,
@@ -36,9 +37,7 @@ const idPrefixSchema = z
   );
 
 const schema = z.object({
-  payload: option(z.string().optional(), 'The payload; - reads it from standard input', {
-    positional: true,
-  }),
+  payload: argument(z.string().optional(), 'The payload; - reads it from standard input'),
   channel: channelOption,
   lines: inputFile(
     'Submit each non-blank line of this text file (- for standard input) as a transaction. The payload is the line in UTF-8, including spaces but without the line ending or byte order mark',

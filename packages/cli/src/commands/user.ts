@@ -98,10 +98,8 @@ async function addNatsUser(
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
-    if (place === 'stopped')
-      text.push(
-        `  ${quotedCommand(terminal, 'cairn up')} will load the user. ${externalNatsNote(clusterDir)}`,
-      );
+    const load = `  ${quotedCommand(terminal, 'cairn up')} will load the user.`;
+    if (place === 'stopped') text.push(`${load} ${externalNatsNote(clusterDir)}`);
   }
   return { json: { ...user, place }, text, notes: user.warnings.map(warningLine) };
 }
@@ -143,7 +141,7 @@ const accessFileNote = ({ httpAccess }: ClusterDirectory): string[] =>
   existsSync(httpAccess) ? [`  Wherever you copy the users file, copy ${httpAccess} too.`] : [];
 
 async function rotate(
-  { clusterDir }: CommandSession,
+  clusterDir: ClusterDirectory,
   spec: Parameters<typeof rotateToken>[1],
 ): Promise<Result> {
   const rotated = await rotateToken(clusterDir, spec);
@@ -161,14 +159,12 @@ function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
   const users = listUsers(clusterDir);
   const kinds = { nats: 'NATS', http: 'REST API' };
   const rows = users.map((user) => {
-    const expiries = [
-      ...(user.expiresAt === undefined ? [] : [`token ${describeExpiry(user)}`]),
-      ...(user.rotatedExpireAt ?? []).map(
-        (at) => `old token ${describeExpiry({ expiresAt: at ?? undefined })}`,
-      ),
-    ];
-    const rights = `may ${describeAccess(user.access)}`;
-    return [user.name, kinds[user.kind], [rights, ...expiries].join('; ')];
+    const facts = [`may ${describeAccess(user.access)}`];
+    if (user.expiresAt !== undefined) facts.push(`token ${describeExpiry(user)}`);
+    for (const at of user.rotatedExpireAt ?? []) {
+      facts.push(`old token ${describeExpiry({ expiresAt: at ?? undefined })}`);
+    }
+    return [user.name, kinds[user.kind], facts.join('; ')];
   });
   const none = `No users. Add one for an application with ${quotedCommand(terminal, 'cairn user add NAME')}.`;
   return { json: users, text: users.length === 0 ? none : columns(rows) };
@@ -215,7 +211,8 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
   // A prefix that does not match must not keep a user from being removed.
   if (action === 'remove') return await remove(session, name);
-  if (action === 'rotate') return await rotate(session, { name, lifetimeMs, overlapMs: overlap });
+  if (action === 'rotate')
+    return await rotate(clusterDir, { name, lifetimeMs, overlapMs: overlap });
   const cluster = readClusterFile(clusterDir);
   const spec = { name, prefix, access: accessOf(input), lifetimeMs };
   const channels = [...(input.channels ?? []), ...(input.readChannels ?? [])];

@@ -71,9 +71,7 @@ async function verify(input: Input, session: Session): Promise<Result> {
   const given = genesis === undefined ? null : readGenesis(genesis);
   if (channel !== undefined) {
     stateIn(input.state);
-    return await withConnection(input, session, (connection) =>
-      verifyMembers(connection, channel, input, session),
-    );
+    return await withConnection(input, session, (open) => verifyMembers(open, channel, input));
   }
   if (given !== null) {
     const { channel: name, channelId } = given;

@@ -27,21 +27,16 @@ function keysIn({ writers = [], action }: Input, clusterDir: ClusterDirectory): 
     throw usageError(`${action} requires a user or a public key. See "cairn writer --help".`);
   }
   if (action === 'remove' && writers.join() === 'all') return null;
-  return resolveSigningKeys(
-    clusterDir,
-    writers,
-    (name) =>
-      `${name} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add".`,
-  );
+  const unknown = (name: string) =>
+    `${name} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add".`;
+  return resolveSigningKeys(clusterDir, writers, unknown);
 }
 
-function nextPolicy(
-  before: WriterPolicy | undefined,
-  keys: readonly string[] | null,
+function nextWriters(
+  present: readonly string[],
+  keys: readonly string[],
   { action, channel }: Input,
-): WriterPolicy | undefined {
-  if (keys === null) return undefined;
-  const present = before?.keys ?? [];
+): WriterPolicy {
   if (action === 'add') return { keys: [...new Set([...present, ...keys])].sort() };
   const unknownKey = keys.find((key) => !present.includes(key));
   if (unknownKey !== undefined) {
@@ -96,11 +91,10 @@ export const writerCommand = defineCommand({
   run: async (input, session) => {
     const keys = keysIn(input, session.clusterDir);
     const next = ({ writers: before, ...others }: Policies): Policies => {
-      const writers = nextPolicy(before, keys, input);
-      return { ...others, ...(writers !== undefined && { writers }) };
+      if (keys === null) return others;
+      return { ...others, writers: nextWriters(before?.keys ?? [], keys, input) };
     };
-    return await withPolicies(input, session, next, (policies) =>
-      resultOf(input, policies, session.clusterDir),
-    );
+    const show = (policies: Policies) => resultOf(input, policies, session.clusterDir);
+    return await withPolicies(input, session, next, show);
   },
 });

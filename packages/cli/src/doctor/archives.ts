@@ -129,15 +129,12 @@ export function checkOldBlocks(
   if (members.length === 0 || oldest === 0 || new Set(ids.values()).size !== 1) return incomplete;
   const second =
     'create a second archive in another location and add its URL, or have one member keep all blocks.';
-  const [text, remedy] =
+  const text =
     ids.size === 1
-      ? [
-          `The blocks before ${oldest} exist in only one archive that is configured and readable, and no member has them on disk.`,
-          `For redundancy, ${second}`,
-        ]
-      : [
-          `No member has the blocks before ${oldest} on disk, and ${[...ids.keys()].join(' and ')} may be one archive, because they have the same id in their "place" file.`,
-          `If one is a mirror, exclude "place" from mirroring and run "uuidgen > place" in the mirror. Otherwise, ${second}`,
-        ];
+      ? `The blocks before ${oldest} exist in only one archive that is configured and readable, and no member has them on disk.`
+      : `No member has the blocks before ${oldest} on disk, and ${[...ids.keys()].join(' and ')} may be one archive, because they have the same id in their "place" file.`;
+  const mirror =
+    'If one is a mirror, exclude "place" from mirroring and run "uuidgen > place" in the mirror.';
+  const remedy = ids.size === 1 ? `For redundancy, ${second}` : `${mirror} Otherwise, ${second}`;
   return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
 }

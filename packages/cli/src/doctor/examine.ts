@@ -57,9 +57,8 @@ export async function* examine(
   if (files.length === 0 && input.server === undefined && input.context === undefined) {
     const remedy =
       'Create one with "cairn up", select another with --dir, or check a single orderer with --config.';
-    yield [
-      finding('cluster', clusterDir.directory, 'problem', 'There is no cluster here.', remedy),
-    ];
+    const text = 'There is no cluster here.';
+    yield [finding('cluster', clusterDir.directory, 'problem', text, remedy)];
     return;
   }
   // Apply environment variables only with --config, because the orderers of a local cluster do not
@@ -126,9 +125,8 @@ function localFindings(
     // Report the stopped orderer here, because no other check covers an orderer that is in no
     // channel.
     const text = 'The cluster is up, but this orderer is not running.';
-    found.push(
-      finding('readiness', name, 'warning', text, `Start it with "cairn orderer start ${name}".`),
-    );
+    const remedy = `Start it with "cairn orderer start ${name}".`;
+    found.push(finding('readiness', name, 'warning', text, remedy));
   }
   return found;
 }

@@ -59,11 +59,9 @@ export function collapseSimilar(findings: readonly Finding[]): CollapsedFinding[
     const kind = kindOf(each);
     groups.set(kind, [...(groups.get(kind) ?? []), each]);
   }
-  return [...groups.values()].flatMap((alike) => {
-    const [first, ...others] = alike;
-    return others.length < ALIKE_MAX
-      ? alike.map((each) => ({ ...each, others: [] }))
-      : [{ ...first!, others: others.map(({ subject }) => subject) }];
+  return [...groups.values()].flatMap((alike): CollapsedFinding[] => {
+    if (alike.length <= ALIKE_MAX) return alike.map((each) => ({ ...each, others: [] }));
+    return [{ ...alike[0]!, others: alike.slice(1).map(({ subject }) => subject) }];
   });
 }
 

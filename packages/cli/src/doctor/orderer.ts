@@ -240,9 +240,11 @@ const versionSchema = z.object({ name: z.string() });
 export async function examineListeners(config: OrdererConfig): Promise<Finding[]> {
   const { name, http, operations } = config;
   const base = urlOf(connectableHost(operations.host), operations.port);
-  const version = await tryFetch(`${base}/version`).then((response) =>
-    response?.json().catch(() => null),
-  );
+  const version = await fetch(`${base}/version`, {
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+  })
+    .then((response) => response.json())
+    .catch(() => null);
   const isRunning = versionSchema.safeParse(version).data?.name === name;
   const readiness = isRunning ? await fetchReadiness(base) : null;
   if (readiness !== null) {
@@ -251,9 +253,6 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
   const ports = Object.entries({ http, operations });
   return await Promise.all(ports.map(([setting, place]) => examinePort(name, setting, place)));
 }
-
-const tryFetch = (url: string): Promise<Response | null> =>
-  fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(() => null);
 
 /** Accepts any certificate, because the request goes to a local address and carries no secret. */
 const isServed = (url: string): Promise<boolean> =>

@@ -34,9 +34,8 @@ export function heading({ terminal }: Session, text: string): void {
 }
 
 /** Returns `mychannel` if it exists, and otherwise the first channel. */
-function channelOf({ channels }: ClusterFile): string {
-  return channels.includes('mychannel') ? 'mychannel' : (channels[0] ?? 'mychannel');
-}
+const channelOf = ({ channels }: ClusterFile): string =>
+  channels.includes('mychannel') ? 'mychannel' : (channels[0] ?? 'mychannel');
 
 /** Errors from a channel whose settings forbid the tour's writes. The tour continues anyway. */
 const CLOSED = ['NOT_SIGNED', 'NOT_A_WRITER', 'FROZEN'];
@@ -119,7 +118,9 @@ async function walkOn(connection: Connection, session: CommandSession): Promise<
   terminal.print(indented(blockView(block, SHOWN_TRANSACTIONS_MAX, terminal.columns)));
   heading(session, `Verifying ${channel} from block 0 on every orderer`);
   const genesis = clusterDir.genesis(channel);
-  const { text = [], failure } = await verifyMembers(connection, channel, { genesis }, session);
+  const { text = [], failure } = await verifyMembers({ ...session, ...connection }, channel, {
+    genesis,
+  });
   if (failure !== undefined) throw failure;
   terminal.print(indented([text].flat().join('\n')));
   heading(session, 'Cluster status');

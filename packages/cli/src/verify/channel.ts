@@ -84,14 +84,13 @@ function stoppedOn(answers: readonly InfoAnswer[]): Finding[] {
 }
 
 export async function verifyMembers(
-  connection: Connection,
+  session: Connection & Session,
   channel: string,
   input: TrustInput,
-  { terminal }: Session,
 ): Promise<Result> {
-  const { client, cluster, timeoutMs } = connection;
+  const { client, cluster, timeoutMs, terminal } = session;
   const orderers = cluster?.orderers.map(({ name }) => name) ?? [];
-  const { answers } = await surveyChannel(connection, channel, orderers);
+  const { answers } = await surveyChannel(session, channel, orderers);
   if (answers.length === 0) {
     // Throws if no orderer has the channel.
     await client.channel(channel).info({ timeoutMs });

@@ -19,7 +19,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { type StoreFinding, verifyStore } from '@cairn/store';
+import { type Disk, type StoreFinding, verifyStore } from '@cairn/store';
 import type { Fault } from './faults.ts';
 import { SignatureLookahead } from './signature-lookahead.ts';
 
@@ -38,18 +38,7 @@ export interface DataFinding extends Fault {
   readonly channel: string | null;
 }
 
-export interface DataAudit {
-  readonly channels: readonly ChannelAudit[];
-  readonly findings: readonly DataFinding[];
-}
-
 type Stored<Type extends StoreFinding['type']> = Extract<StoreFinding, { readonly type: Type }>;
-
-/** A config block that changes the set of voters. */
-interface VoterChange {
-  readonly hash: Hash;
-  readonly before: readonly Node[];
-}
 
 /** The verification state of one channel. Nothing after the first bad block is checked. */
 class StoredChannelAuditor {
@@ -60,7 +49,8 @@ class StoredChannelAuditor {
   readonly #channel: Stored<'channel'>['channel'];
   readonly #frontier = new Frontier();
   readonly #roots = new Map<string, Hash>();
-  readonly #voterChanges = new Map<number, VoterChange>();
+  /** The config blocks that change the set of voters, by number. */
+  readonly #voterChanges = new Map<number, { hash: Hash; before: readonly Node[] }>();
 
   constructor({ channel, view }: Stored<'channel'>) {
     this.#channel = channel;
@@ -163,46 +153,37 @@ function checkFinding(
   const auditor = auditors.get(channel)!;
   const found = (number: number | null, message: string | null): DataFinding | null =>
     message === null ? null : { channel, number, message };
-  switch (finding.type) {
-    case 'block':
-      return found(finding.number, auditor.checkBlock(finding, verifying));
-    case 'elsewhere':
-      auditor.skipPruned(finding);
-      return null;
-    case 'subtree':
-      return found(null, auditor.checkRoot(finding));
-    case 'handover':
-      return found(null, auditor.checkHandover(finding));
-    default:
-      return null;
-  }
+  if (finding.type === 'block')
+    return found(finding.number, auditor.checkBlock(finding, verifying));
+  if (finding.type === 'subtree') return found(null, auditor.checkRoot(finding));
+  if (finding.type === 'handover') return found(null, auditor.checkHandover(finding));
+  if (finding.type === 'elsewhere') auditor.skipPruned(finding);
+  return null;
 }
 
 /**
  * Throws a `StoreError` if a running orderer holds the directory, if it contains no store, or if it
  * is too damaged to read at all.
  */
-export const auditData = (
+export function auditData(
   directory: string,
   progress: (verified: number, height: number) => void,
   onCheckProgress: (doneBytes: number, totalBytes: number) => void = () => {},
-): Promise<DataAudit> =>
-  readDisk(
-    directory,
-    async (disk) => {
-      const auditors: Auditors = new Map();
-      const findings: DataFinding[] = [];
-      const lookahead = new SignatureLookahead();
-      for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
-        for (const finding of batch) {
-          const fault = checkFinding(auditors, finding, lookahead.crypto);
-          if (fault !== null) findings.push(fault);
-          if (finding.type !== 'block') continue;
-          const { verified, height } = auditors.get(finding.channel.name)!;
-          progress(verified, height);
-        }
+) {
+  const auditDisk = async (disk: Disk) => {
+    const auditors: Auditors = new Map();
+    const findings: DataFinding[] = [];
+    const lookahead = new SignatureLookahead();
+    for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
+      for (const finding of batch) {
+        const fault = checkFinding(auditors, finding, lookahead.crypto);
+        if (fault !== null) findings.push(fault);
+        if (finding.type !== 'block') continue;
+        const { verified, height } = auditors.get(finding.channel.name)!;
+        progress(verified, height);
       }
-      return { channels: [...auditors.values()].map(({ audit }) => audit), findings };
-    },
-    { onCheckProgress },
-  );
+    }
+    return { channels: [...auditors.values()].map(({ audit }) => audit), findings };
+  };
+  return readDisk(directory, auditDisk, { onCheckProgress });
+}

@@ -35,20 +35,10 @@ export interface MembersAudit {
   readonly findings: readonly Finding[];
 }
 
-interface LedgerMembers {
-  readonly channelId: string;
-  /** Sorted by height, highest first. */
-  readonly members: readonly MemberHeight[];
-  /**
-   * Findings for members that have a different ledger with the same name, for example from an old
-   * backup.
-   */
-  readonly others: readonly Finding[];
-}
-
 /**
  * Selects the members whose channel id is `pinned`, or the most common channel id if `pinned` is
- * null.
+ * null, and sorts them by height, highest first. `others` reports the members that have a different
+ * ledger with the same name, for example from an old backup.
  */
 export function membersOfLedger(
   answers: readonly {
@@ -56,20 +46,16 @@ export function membersOfLedger(
     readonly info: Pick<InfoReply, 'channelId' | 'height' | 'kept'>;
   }[],
   pinned: string | null,
-): LedgerMembers {
+) {
   const ids = answers.map(({ info }) => info.channelId);
   const countOf = (wanted: string) => ids.filter((id) => id === wanted).length;
   const [most = ''] = ids.toSorted((left, right) => countOf(right) - countOf(left));
   const channelId = pinned ?? most;
-  const members = answers
+  const members: MemberHeight[] = answers
     .filter(({ info }) => info.channelId === channelId)
-    .map(({ orderer, info }) => ({
-      name: orderer,
-      height: info.height,
-      ...(info.kept && { kept: info.kept }),
-    }))
+    .map(({ orderer: name, info: { height, kept } }) => ({ name, height, ...(kept && { kept }) }))
     .sort((left, right) => right.height - left.height || left.name.localeCompare(right.name));
-  const others = answers
+  const others: Finding[] = answers
     .filter(({ info }) => info.channelId !== channelId)
     .map(({ orderer, info }) => ({
       member: orderer,
@@ -173,23 +159,14 @@ async function* readRows(
 const firstCopyIn = ({ copies }: Row): Uint8Array | undefined =>
   copies.map(({ fetched }) => fetched).find((fetched) => typeof fetched !== 'string');
 
-interface Comparison {
-  /** The chain state after the block, or null if no valid copy extends the chain. */
-  readonly state: ChainState | null;
-  readonly findings: readonly Finding[];
-  /** The members whose copy extends the chain. */
-  readonly holders: readonly string[];
-  /** The members that have a valid block from a different history. */
-  readonly forked: readonly string[];
-}
-
-/** Verifies every copy of one block against the chain before it, and compares the copies. */
-export function compareCopies(
-  state: ChainState | null,
-  { number, copies }: Row,
-  crypto = nodeCrypto,
-): Comparison {
-  const findings = unreadableIn({ number, copies });
+/**
+ * Verifies every copy of one block against the chain before it, and compares the copies. The
+ * returned `state` is null if no valid copy extends the chain. `holders` have the copy that extends
+ * it, and `forked` members have a valid block from a different history.
+ */
+export function compareCopies(state: ChainState | null, row: Row, crypto = nodeCrypto) {
+  const { number, copies } = row;
+  const findings = unreadableIn(row);
   const versions: { bytes: Uint8Array; state: ChainState; members: string[] }[] = [];
   for (const { member, fetched: bytes } of copies) {
     if (typeof bytes === 'string') continue;
@@ -202,8 +179,8 @@ export function compareCopies(
   if (copies.length === 0) {
     findings.push({ member: 'every member', number, message: 'no member has it' });
   }
-  const [chosen, ...others] = versions.toSorted(
-    (left, right) => right.members.length - left.members.length,
+  const [chosen, ...others] = versions.sort(
+    (one, other) => other.members.length - one.members.length,
   );
   const holders = chosen?.members ?? [];
   const forked = others.flatMap(({ members }) => members);

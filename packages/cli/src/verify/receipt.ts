@@ -59,6 +59,9 @@ const isCertified = (reader: ChannelClient, number: number): Promise<boolean> =>
     },
   );
 
+const UNCHECKED_PROOF =
+  'The proof in the receipt was not checked, because it dates from after a recovery. Check it with --proof and --state.';
+
 /** Reads the files before connecting, so that an invalid file is reported without a connection. */
 export async function verifyReceipt(
   path: string,
@@ -69,34 +72,28 @@ export async function verifyReceipt(
   const { id, channel, channelId, block: number, index } = receipt;
   const genesis = genesisFor(input.genesis, channel, channelId)?.bytes;
   const caveats: string[] = [];
-  const { fault, recovery } = await withConnection(input, session, async ({ client }) => {
+  return await withConnection(input, session, async ({ client }) => {
     const reader = client.channel(channel, { channelId, ...(genesis && { genesis }) });
     const block = await blockOrNull(reader, number);
-    if (block?.hash !== receipt.blockHash) {
-      const recovery = await recoveryBelow(reader, number);
-      if (recovery !== null) return { fault: null, recovery };
+    const recovery = block?.hash === receipt.blockHash ? null : await recoveryBelow(reader, number);
+    if (recovery !== null) {
+      const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} continued from block ${recovery} and discarded the blocks from that number on. The receipt may have been valid until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
+      return { json: { receipt, valid: false, recovery }, failure: verificationFailed(message) };
     }
-    const found = block === null ? `there is no block ${number} yet` : receiptFault(receipt, block);
-    if (found === null && !(await isCertified(reader, number))) {
+    let fault = block === null ? `there is no block ${number} yet` : receiptFault(receipt, block);
+    if (fault === null && !(await isCertified(reader, number))) {
       caveats.push(`Block ${number} is signed by one orderer, but not certified by a majority.`);
     }
-    if (found !== null || receipt.proof === undefined) return { fault: found, recovery: null };
-    const first = genesis ?? (await reader.block(0)).bytes;
-    const fault = checkEmbeddedProof(receipt, first);
-    if (fault !== OTHER_HISTORY) return { fault, recovery: null };
-    caveats.push(
-      'The proof in the receipt was not checked, because it dates from after a recovery. Check it with --proof and --state.',
-    );
-    return { fault: null, recovery: null };
+    if (fault === null && receipt.proof !== undefined) {
+      const verdict = checkEmbeddedProof(receipt, genesis ?? (await reader.block(0)).bytes);
+      if (verdict === OTHER_HISTORY) caveats.push(UNCHECKED_PROOF);
+      else fault = verdict;
+    }
+    const json = { receipt, valid: fault === null, ...(caveats.length > 0 && { caveats }) };
+    if (fault !== null) {
+      return { json, failure: verificationFailed(`The receipt of ${id} is false: ${fault}.`) };
+    }
+    const found = `${tick} ${id} is transaction ${index} of block ${number} of ${channel}.`;
+    return { json, text: [found, ...caveats.map(warningLine)] };
   });
-  if (recovery !== null) {
-    const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} continued from block ${recovery} and discarded the blocks from that number on. The receipt may have been valid until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
-    return { json: { receipt, valid: false, recovery }, failure: verificationFailed(message) };
-  }
-  const json = { receipt, valid: fault === null, ...(caveats.length > 0 && { caveats }) };
-  if (fault !== null) {
-    return { json, failure: verificationFailed(`The receipt of ${id} is false: ${fault}.`) };
-  }
-  const found = `${tick} ${id} is transaction ${index} of block ${number} of ${channel}.`;
-  return { json, text: [found, ...caveats.map(warningLine)] };
 }

@@ -17,7 +17,6 @@ import {
   decodeSeed,
   encodeKey,
   fromHex,
-  type Hash,
   isApprovalOf,
   LedgerError,
   nodeOf,
@@ -111,11 +110,8 @@ async function verifyChangeReceipt(
     const found = parseConfig(block.transactions[0]!.payload);
     if (!(found instanceof LedgerError) && sameSettings(found.config, settings)) return;
   }
-  throw cairnError('FALSE_RECEIPT', {
-    channel: channel.name,
-    id,
-    message: `An orderer reported that the change is in block ${number} of ${channel.name}, but it is not. Run "cairn channel info -c ${channel.name}" to see the current settings.`,
-  });
+  const message = `An orderer reported that the change is in block ${number} of ${channel.name}, but it is not. Run "cairn channel info -c ${channel.name}" to see the current settings.`;
+  throw cairnError('FALSE_RECEIPT', { channel: channel.name, id, message });
 }
 
 /**
@@ -186,10 +182,9 @@ export function loadApprovers(
 
 type ChangePlace = Pick<ChangeFile, 'channelId' | 'settledBy'>;
 
-const hashOf = (hex: string): Hash => asHash(fromHex(hex));
 const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({
-  channelId: hashOf(channelId),
-  settledBy: hashOf(settledBy),
+  channelId: asHash(fromHex(channelId)),
+  settledBy: asHash(fromHex(settledBy)),
 });
 
 /** Signs a change and returns the approvals in the order that a block requires. */
@@ -202,11 +197,7 @@ export const signApprovals = (
     .map((signer) => approveSettings(nodeCrypto, signer, hashesOf(place), settings))
     .sort(byKey);
 
-export const findOutdatedApprovals = (
-  approvals: readonly Approval[],
-  place: ChangePlace,
-  settings: ChannelSettings,
-): Approval[] =>
+export const findOutdatedApprovals = ({ approvals, settings, ...place }: ChangeFile): Approval[] =>
   approvals.filter((each) => !isApprovalOf(nodeCrypto, hashesOf(place), settings, each));
 
 export const byKey = (left: Approval, right: Approval): number => (left.key < right.key ? -1 : 1);
@@ -231,16 +222,15 @@ export async function waitForMembership(
   names?: readonly string[],
 ): Promise<void> {
   const { signal } = observer;
+  const explain = (error: unknown): never => {
+    if (!(error instanceof CairnError)) throw error;
+    const message = `The change to ${channel.name} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
+    throw cairnError(error.code, { channel: channel.name, message }, error);
+  };
   let last = '';
   let noticeAtMs = performance.now() + SLOW_NOTICE_MS;
   for (;;) {
-    const { config, block: newest } = await channel
-      .configuration({ signal })
-      .catch((error: unknown) => {
-        if (!(error instanceof CairnError)) throw error;
-        const message = `The change to ${channel.name} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
-        throw cairnError(error.code, { channel: channel.name, message }, error);
-      });
+    const { config, block: newest } = await channel.configuration({ signal }).catch(explain);
     const waiting = pendingMembershipSteps(config, names);
     // The responding orderer may not have applied the change yet.
     if (waiting.length + config.outgoing.length === 0 && newest >= block) return;

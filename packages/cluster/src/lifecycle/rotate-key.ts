@@ -21,7 +21,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
-import { type Member, parseOrdererName } from '@cairn/ledger';
+import { type ChannelSettings, type Member, parseOrdererName } from '@cairn/ledger';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { parseJsonFile } from '@cairn/settings';
 import { type CommandError, readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
@@ -54,9 +54,8 @@ type Rotation = z.output<typeof rotationSchema>;
 type Membership = Rotation['channels'][number];
 
 /** The orderer whose key is rotated, and the means to query and change its channels. */
-export interface RotationContext {
+export interface RotationContext extends Connection {
   readonly name: string;
-  readonly connection: Connection;
   readonly input: { readonly signWith?: string | undefined };
   readonly observer: Observer;
 }
@@ -90,8 +89,7 @@ export function refuseRotationInOrganization(clusterDir: ClusterDirectory, name 
  * the new key on its own machine.
  */
 export async function rotateKey(context: RotationContext) {
-  const { name, connection, input, observer } = context;
-  const { clusterDir } = connection;
+  const { name, clusterDir, input, observer } = context;
   const rotation = (await resumeRotation(context)) ?? (await beginRotation(context));
   const { key: oldKey, channels, ended } = rotation;
   const names = channels.map(({ channel }) => channel);
@@ -100,8 +98,8 @@ export async function rotateKey(context: RotationContext) {
   if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
   if (isHere) await restartWithNextKey(context, oldKey);
   for (const { channel } of ended) {
-    const holder = await askOrderer(name, channel, connection);
-    if (holder?.state === 'active') await deleteCopy(holder, input, connection);
+    const holder = await askOrderer(name, channel, context);
+    if (holder?.state === 'active') await deleteCopy(holder, input, context);
   }
   const key = await keyNow();
   if (key === oldKey) return { name, key: null, channels: names };
@@ -110,7 +108,7 @@ export async function rotateKey(context: RotationContext) {
   // Record the public key of an orderer on another machine. Otherwise, `cairn init` would generate
   // a second seed for that orderer here.
   if (!isHere) writeFile(clusterDir.signingKey(name), `${key}\n`);
-  const why = await destroyOldKey(oldKey, connection);
+  const why = await destroyOldKey(oldKey, context);
   const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
   if (why !== null) warnKeyKept(observer, kept, why);
   removeFile(clusterDir.rotation(name));
@@ -136,8 +134,7 @@ async function leaveAll(
   key: string,
   channels: readonly Membership[],
 ): Promise<void> {
-  const { name, connection } = context;
-  const { clusterDir } = connection;
+  const { name, clusterDir } = context;
   const leaveEach = () =>
     forEachConcurrently(channels, ({ channel }) => leave(context, channel, key));
   const isRefused = (error: unknown) =>
@@ -158,9 +155,10 @@ async function leaveAll(
   throwFirst(failures);
 }
 
-async function restartWithNextKey(context: RotationContext, oldKey: string): Promise<void> {
-  const { name, connection } = context;
-  const { clusterDir } = connection;
+async function restartWithNextKey(
+  { name, clusterDir }: RotationContext,
+  oldKey: string,
+): Promise<void> {
   const [seed, next] = [clusterDir.signingSeed(name), clusterDir.nextSigningSeed(name)];
   if (existsSync(next)) {
     await stopProcess(clusterDir, name);
@@ -170,8 +168,9 @@ async function restartWithNextKey(context: RotationContext, oldKey: string): Pro
   await startOrderer(clusterDir, name);
 }
 
-async function keyOf({ name, connection }: RotationContext): Promise<string> {
-  const answer = await askOrderer(name, 'mychannel', connection);
+async function keyOf(context: RotationContext): Promise<string> {
+  const { name } = context;
+  const answer = await askOrderer(name, 'mychannel', context);
   if (answer !== null) return answer.key;
   const message = `${name} is not responding. It must be running while its key is rotated, so start it first.`;
   throw cairnError('NO_ANSWER', { message });
@@ -187,8 +186,7 @@ interface ActiveRotation extends Rotation {
 
 /** Returns the remaining work of an interrupted rotation, or null if there is none. */
 async function resumeRotation(context: RotationContext): Promise<ActiveRotation | null> {
-  const { name, connection } = context;
-  const { clusterDir } = connection;
+  const { name, clusterDir } = context;
   const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
   const { key, channels } = parseJsonFile(path, readTextOrFail(path), rotationSchema, (fault) =>
@@ -196,7 +194,7 @@ async function resumeRotation(context: RotationContext): Promise<ActiveRotation 
       `${fault} Delete the file, and add ${name} to any channel that it has left with "cairn member add".`,
     ),
   );
-  const infos = await describeAllChannels(connection);
+  const infos = await describeAllChannels(context);
   const half = infos.find(
     (info) => info.removed && channels.some((each) => each.channel === info.channel),
   );
@@ -209,8 +207,7 @@ async function resumeRotation(context: RotationContext): Promise<ActiveRotation 
 }
 
 async function beginRotation(context: RotationContext): Promise<ActiveRotation> {
-  const { name, connection } = context;
-  const { clusterDir } = connection;
+  const { name, clusterDir } = context;
   const rotation = await checkRotation(context);
   if (hasData(clusterDir, name)) {
     generateSeed(clusterDir.nextSigningSeed(name), clusterDir.signingSeed(name));
@@ -230,15 +227,14 @@ const unfinishedRemoval = (channel: string): CommandError =>
  * without the orderer during the rotation.
  */
 export async function checkRotation(context: RotationContext): Promise<Rotation> {
-  const { name, connection } = context;
-  const { clusterDir } = connection;
+  const { name, clusterDir } = context;
   const key = await keyOf(context);
   if (hasData(clusterDir, name) && runningProcess(clusterDir, name) === null) {
     throw refused(
       `${name} was not started by "cairn up" or "cairn orderer start". Start it with one of those commands first.`,
     );
   }
-  const asked = (await describeAllChannels(connection)).map(async (info): Promise<Membership[]> => {
+  const asked = (await describeAllChannels(context)).map(async (info): Promise<Membership[]> => {
     const { channel, members, removed } = info;
     const member = members.find((each) => each.name === name);
     if (member === undefined) return [];
@@ -255,8 +251,8 @@ export async function checkRotation(context: RotationContext): Promise<Rotation>
  * number of keys needed to sign for the channel.
  */
 async function requireVoters(context: RotationContext, channel: string): Promise<void> {
-  const { name, connection } = context;
-  const asked = await surveyChannel(connection, channel, []);
+  const { name } = context;
+  const asked = await surveyChannel(context, channel, []);
   const { voters, members } = channelStatus(asked);
   if (voters % 2 === 0) throw refused(describeEvenVoters(context, channel, voters));
   if (voters === 1) {
@@ -274,7 +270,7 @@ async function requireVoters(context: RotationContext, channel: string): Promise
 }
 
 function describeEvenVoters(context: RotationContext, channel: string, voters: number): string {
-  const { clusterDir } = context.connection;
+  const { clusterDir } = context;
   const halfDone = unfinishedRotations(clusterDir).find(({ names }) =>
     names.some((name) => existsSync(clusterDir.rotation(name))),
   );
@@ -287,19 +283,15 @@ function describeEvenVoters(context: RotationContext, channel: string, voters: n
 }
 
 async function change(
-  { connection, input, observer, name }: RotationContext,
+  { client, clusterDir, input, observer, name }: RotationContext,
   channelName: string,
   next: (members: readonly Member[]) => readonly Member[],
   dryRun = false,
 ): Promise<void> {
-  const { client, clusterDir } = connection;
   const channel = client.channel(channelName);
-  const { receipt, before } = await sendChange(
-    channel,
-    (settings) => ({ ...settings, members: next(settings.members) }),
-    { ...input, out: null, dryRun },
-    clusterDir,
-  );
+  const edit = (settings: ChannelSettings) => ({ ...settings, members: next(settings.members) });
+  const options = { ...input, out: null, dryRun };
+  const { receipt, before } = await sendChange(channel, edit, options, clusterDir);
   if (dryRun) return;
   const block = receipt?.block ?? before.block;
   await waitForMembership(channel, observer, block, [name]);
@@ -320,9 +312,9 @@ async function join(
   key: string,
   { channel, role }: Membership,
 ): Promise<void> {
-  const { name, connection } = context;
+  const { name } = context;
   // The orderer has just started, so on a busy machine the first request may time out.
-  const ask = () => announceTo(name, connection.client.channel(channel), connection);
+  const ask = () => announceTo(name, context.client.channel(channel), context);
   await ask().catch(ask);
   // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { name: parseOrdererName(name), key, role };

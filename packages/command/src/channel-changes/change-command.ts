@@ -10,7 +10,7 @@ import {
 import type { ChannelSettings, Policies } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
-import type { Result, Session } from '../command.ts';
+import type { CommandSession, Result, Session } from '../command.ts';
 import { type ConnectionInput, withAdministration } from '../connection.ts';
 import { argument, connectionOptions, optionalText, setting, text, toggle } from '../options.ts';
 import { tick } from '../present.ts';
@@ -58,14 +58,11 @@ export function savedFileResult({ terminal }: Session, file: string, review: Rev
 }
 
 /** Returns null if the change was sent instead of written to a file. */
-export function savedChangeResult(
-  session: Session,
-  clusterDir: ClusterDirectory,
-  { before, settings, saved, unwritten }: SentChange,
-): Result | null {
+export function savedChangeResult(session: CommandSession, sent: SentChange): Result | null {
+  const { before, settings, saved, unwritten } = sent;
   if (unwritten !== undefined) session.terminal.note(warningLine(`${unwritten} was not written.`));
   if (saved === undefined) return null;
-  const review = reviewChange(clusterDir, before.config, settings, saved.approvals);
+  const review = reviewChange(session.clusterDir, before.config, settings, saved.approvals);
   return savedFileResult(session, saved.file, review);
 }
 
@@ -76,17 +73,15 @@ export const dryRunNotes = ({ isUnsigned }: Pick<SentChange, 'isUnsigned'>): str
     : [];
 
 /** Lists the new members that join only with their owner's consent, which no command waits for. */
-export const describeForeignJoins = (
+export function describeForeignJoins(
   clusterDir: ClusterDirectory,
   before: ChannelSettings,
   after: ChannelSettings,
-): string[] =>
-  addedMembers(before, after)
-    .filter((name) => isForeignOrderer(clusterDir, name))
-    .map(
-      (name) =>
-        `${name} joins once its owner runs "cairn channel join -f ${after.channel}.genesis".`,
-    );
+): string[] {
+  const foreign = addedMembers(before, after).filter((name) => isForeignOrderer(clusterDir, name));
+  const command = `cairn channel join -f ${after.channel}.genesis`;
+  return foreign.map((name) => `${name} joins once its owner runs "${command}".`);
+}
 
 export const addedMembers = (before: ChannelSettings, after: ChannelSettings): string[] =>
   after.members
@@ -104,14 +99,14 @@ export const withPolicies = (
   next: (policies: Policies) => Policies,
   resultOf: (policies: Policies) => Result,
 ): Promise<Result> =>
-  withAdministration(input, session, async ({ client, clusterDir }) => {
-    const channel = client.channel(input.channel);
+  withAdministration(input, session, async (connected) => {
+    const channel = connected.client.channel(input.channel);
     if (input.action === 'list') {
       return await showConfiguration(channel, ({ config }) => resultOf(config.policies));
     }
     const change = (before: ChannelSettings) => ({ ...before, policies: next(before.policies) });
-    const sent = await sendChange(channel, change, input, clusterDir);
-    const saved = savedChangeResult(session, clusterDir, sent);
+    const sent = await sendChange(channel, change, input, connected.clusterDir);
+    const saved = savedChangeResult(connected, sent);
     return saved ?? { ...resultOf(sent.settings.policies), notes: dryRunNotes(sent) };
   });
 

@@ -46,7 +46,7 @@ import { writeFile } from '@cairn/platform/files';
 import { usageError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { type Result, type Session, show } from '../command.ts';
-import { type ConnectionInput, withAdministration } from '../connection.ts';
+import { type ConnectedSession, type ConnectionInput, withAdministration } from '../connection.ts';
 import { factTable, tick } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { warningLine } from '../terminal.ts';
@@ -74,20 +74,15 @@ export function readDefinitions(path: string): readonly ChannelFile[] {
   return isDirectory ? readChannelFiles(path) : [readChannelFile(path)];
 }
 
-async function planChannels(
-  { file: path, replicas, members }: CreateInput,
-  connection: Connection,
-  session: Session,
-): Promise<ChannelPlan[]> {
-  const { clusterDir } = connection;
+async function planChannels(session: ConnectedSession<CreateInput>): Promise<ChannelPlan[]> {
+  const { clusterDir } = session;
+  const { file: path, replicas, members } = session.input;
   const files = readDefinitions(path);
   if (replicas !== undefined) {
     if (members !== undefined) throw usageError('--members cannot be combined with --replicas.');
-    const places = await assignMembers(files, replicas, connection, session);
-    return places.map((file) => ({
-      ...resolveDefinition(clusterDir, file, []),
-      acceptsAnyMembers: true,
-    }));
+    const placed = await assignMembers(files, replicas, session);
+    const wishes = placed.map((file) => resolveDefinition(clusterDir, file, []));
+    return wishes.map((wish) => ({ ...wish, acceptsAnyMembers: true }));
   }
   const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   const shared = knownOrganizations(clusterDir).flatMap(({ orderers }) => Object.keys(orderers));
@@ -108,20 +103,19 @@ async function planChannels(
 async function assignMembers(
   files: readonly ChannelFile[],
   replicas: number,
-  connection: Connection,
-  { terminal }: Session,
+  session: ConnectedSession,
 ): Promise<ChannelFile[]> {
-  const orderers = await ordererNames(connection);
+  const orderers = await ordererNames(session);
   const open = files.filter(({ members }) => members === 'all');
-  const first = open.length === 0 ? [] : await askOrderers(orderers, open[0]!.channel, connection);
+  const first = open.length === 0 ? [] : await askOrderers(orderers, open[0]!.channel, session);
   const held = new Map(first.map(({ orderer, channels }) => [orderer, channels]));
   const sites = new Map(first.map(({ orderer, site }) => [orderer, site]));
   const names = [...held.keys()];
   /** Returns null if the channel does not exist. */
   const presentMembers = async (channel: string) => {
-    const kept = connection.clusterDir.genesis(channel);
+    const kept = session.clusterDir.genesis(channel);
     if (existsSync(kept)) return readGenesisConfig(kept).members;
-    const answers = await askOrderers(names, channel, connection);
+    const answers = await askOrderers(names, channel, session);
     const found = answers.find(({ genesis }) => genesis !== null);
     if (found === undefined) return null;
     return orThrow(decodeGenesis(nodeCrypto, fromBase64(found.genesis!))).config.members;
@@ -136,7 +130,7 @@ async function assignMembers(
     if (names.length >= replicas) {
       const voters = placeChannel(held, replicas, sites);
       const risk = siteRisk(file.channel, voters, sites);
-      if (risk !== null) terminal.note(warningLine(risk));
+      if (risk !== null) session.terminal.note(warningLine(risk));
       return { ...file, members: voters };
     }
     const who = names.length === 0 ? 'No orderer responded' : `Only ${names.join(', ')} responded`;
@@ -154,18 +148,15 @@ async function rejectNameConflict(
   const voters = status.members.filter(({ role }) => role === 'voter').map(({ name }) => name);
   if (voters.length === 0 || members.some(({ name }) => voters.includes(name))) return;
   const wanted = members.map(({ name }) => name).join(', ');
-  throw cairnError('CHANNEL_EXISTS', {
-    channel,
-    message: `A different channel named ${channel} already exists: its voters are ${voters.join(', ')}, which include none of ${wanted}. Choose another name.`,
-  });
+  const message = `A different channel named ${channel} already exists: its voters are ${voters.join(', ')}, which include none of ${wanted}. Choose another name.`;
+  throw cairnError('CHANNEL_EXISTS', { channel, message });
 }
 
 function differencesFrom(config: ChannelConfig, wish: ChannelPlan): string[] {
   const keyOf = (name: string) => config.members.find((member) => member.name === name)?.key;
-  const members = wish.members.map(({ name, role, key }) => ({
-    name,
-    role,
-    key: key ?? keyOf(name) ?? '',
+  const members = wish.members.map((each) => ({
+    ...each,
+    key: each.key ?? keyOf(each.name) ?? '',
   }));
   return differencesOf(config, {
     ...config,
@@ -204,17 +195,17 @@ const CONCURRENCY = 16;
 async function warnAboutState(
   report: FoundingReport,
   wish: ChannelPlan,
-  connection: Connection,
-  { terminal }: Session,
+  session: ConnectedSession,
 ): Promise<void> {
+  const { client, terminal } = session;
   const { channel } = wish;
-  const { isAble, losses } = await assessChannel(report, connection);
+  const { isAble, losses } = await assessChannel(report, session);
   if (losses.length > 0 && !isAble) {
     throw cairnError('DATA_LOST', { channel, message: losses.join(' ') });
   }
   for (const loss of losses) terminal.note(loss);
   if (report.outcome === 'founded') return;
-  const { config } = await connection.client.channel(channel).configuration();
+  const { config } = await client.channel(channel).configuration();
   const lines = differencesFrom(config, wish);
   if (lines.length === 0) return;
   terminal.note(warningLine(`The settings of ${channel} differ from its definition:`));
@@ -248,30 +239,25 @@ export function describeProposal(
     ['batch', numbers(batch)],
     ['raft', numbers(raft)],
   ];
-  return [factTable(rows), ...governanceWarnings(organizations, config).map(warningLine)].join(
-    '\n',
-  );
+  const warnings = governanceWarnings(organizations, config).map(warningLine);
+  return [factTable(rows), ...warnings].join('\n');
 }
 
 /** Writes the genesis block to a file for `cairn channel join`, and changes no orderer. */
 async function propose(
-  [wish, ...others]: readonly ChannelPlan[],
+  wishes: readonly ChannelPlan[],
   out: string,
   connection: Connection,
 ): Promise<Result> {
-  if (others.length > 0) throw usageError('--out requires the definition of a single channel.');
-  await rejectNameConflict(wish!, connection);
-  const { block, config } = await proposeChannel(wish!, connection);
+  if (wishes.length > 1) throw usageError('--out requires the definition of a single channel.');
+  await rejectNameConflict(wishes[0]!, connection);
+  const { block, config } = await proposeChannel(wishes[0]!, connection);
   const [organizations, channelId] = [knownOrganizations(connection.clusterDir), toHex(block.hash)];
   writeFile(out, block.bytes);
   const warnings = governanceWarnings(organizations, config);
-  return {
-    json: { channel: config.channel, channelId, file: out, config, warnings },
-    text: [
-      describeProposal(organizations, channelId, config),
-      `${tick} Wrote ${out}. To create the channel, every member's owner, including you, runs "cairn channel join -f ${out}".`,
-    ],
-  };
+  const json = { channel: config.channel, channelId, file: out, config, warnings };
+  const done = `${tick} Wrote ${out}. To create the channel, every member's owner, including you, runs "cairn channel join -f ${out}".`;
+  return { json, text: [describeProposal(organizations, channelId, config), done] };
 }
 
 /** Another organization's orderer would refuse, after this one's orderers were already prepared. */
@@ -289,7 +275,7 @@ function requireOwnMembers(wishes: readonly ChannelPlan[], { clusterDir }: Conne
 export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
   withAdministration(input, session, async (connection) => {
     const { terminal } = session;
-    const wishes = await planChannels(input, connection, session);
+    const wishes = await planChannels(connection);
     if (input.out !== undefined) return await propose(wishes, input.out, connection);
     requireOwnMembers(wishes, connection);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
@@ -307,15 +293,14 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
         throw error;
       }
     };
-    const [failure] = await forEachConcurrently(wishes, create, CONCURRENCY).finally(() =>
-      bar?.stop(),
-    );
+    const [failure] = await forEachConcurrently(wishes, create, CONCURRENCY);
+    bar?.stop();
     for (const wish of wishes) {
       const report = reports.get(wish);
       if (report === undefined) continue;
       show(terminal, resultOf(report), input.json);
       await setChannelListed(connection.clusterDir, wish.channel, true);
-      await warnAboutState(report, wish, connection, session);
+      await warnAboutState(report, wish, connection);
     }
     if (failure !== undefined) throw failure;
     return {};

@@ -4,13 +4,10 @@ import { type ChannelSettings, compareSettings, type Member, settingsOf } from '
 export function differencesOf(before: ChannelSettings, after: ChannelSettings): string[] {
   const { members: membersBefore, ...othersBefore } = settingsOf(before);
   const { members: membersAfter, ...othersAfter } = settingsOf(after);
-  const changes = [
+  return [
     ...compareSettings(byName(membersBefore), byName(membersAfter), String),
     ...compareSettings(othersBefore, othersAfter, displayAsJson),
-  ];
-  return changes.map(
-    (change) => `${change.setting}: ${change.before ?? 'none'} -> ${change.after ?? 'none'}`,
-  );
+  ].map((change) => `${change.setting}: ${change.before ?? 'none'} -> ${change.after ?? 'none'}`);
 }
 
 const byName = (members: readonly Member[]) =>

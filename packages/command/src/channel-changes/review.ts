@@ -40,23 +40,17 @@ export function reviewSignatures(
   });
   const [current, next] = [before.policies.admins, after.policies.admins];
   const isNew = next?.required !== current?.required || `${next?.keys}` !== `${current?.keys}`;
-  const counts = [current, isNew ? next : undefined].flatMap((policy) => {
-    if (policy === undefined) return [];
+  const notes = [`Signatures for ${after.channel}:`, ...keyLines];
+  let missing = 0;
+  for (const [which, policy] of Object.entries({ current, new: isNew ? next : undefined })) {
+    if (policy === undefined) continue;
     const { keys, required } = policy;
-    const missing = Math.max(0, required - keys.filter((key) => signedBy.includes(key)).length);
-    const which = policy === current ? 'current' : 'new';
-    const line = `  The ${which} policy requires ${formatCount(required, 'signature')}: ${missing || 'no'} more needed.`;
-    return [{ missing, line }];
-  });
-  return {
-    notes: [
-      `Signatures for ${after.channel}:`,
-      ...keyLines,
-      ...counts.map(({ line }) => line),
-      ...warnings.map(warningLine),
-    ],
-    json: { signedBy, missing: Math.max(0, ...counts.map(({ missing }) => missing)), warnings },
-  };
+    const needed = Math.max(0, required - keys.filter((key) => signedBy.includes(key)).length);
+    const rule = `The ${which} policy requires ${formatCount(required, 'signature')}`;
+    notes.push(`  ${rule}: ${needed || 'no'} more needed.`);
+    missing = Math.max(missing, needed);
+  }
+  return { notes: [...notes, ...warnings.map(warningLine)], json: { signedBy, missing, warnings } };
 }
 
 export function reviewChange(

@@ -6,7 +6,6 @@ import {
   announceTo,
   type ChangeFile,
   type ChangeInput,
-  type Connection,
   changeFileOf,
   configureIfChanged,
   findOutdatedApprovals,
@@ -34,6 +33,7 @@ import {
   savedFileResult,
 } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
 import { showConfiguration } from '@cairn/command/current-configuration';
 import { differencesOf } from '@cairn/command/differences';
@@ -73,32 +73,31 @@ function requireFile({ file }: ChannelInput): string {
   );
 }
 
+interface ChannelSession extends ConnectedSession<ChannelInput> {
+  readonly channel: ChannelClient;
+}
+
 const onChannel = <T>(
   input: ChannelInput,
   name: string,
   session: CommandSession,
-  work: (channel: ChannelClient, connection: Connection) => Promise<T>,
+  work: (session: ChannelSession) => Promise<T>,
 ): Promise<T> =>
-  withAdministration(input, session, (connection) =>
-    work(connection.client.channel(name), connection),
+  withAdministration(input, session, (open) =>
+    work({ ...open, channel: open.client.channel(name) }),
   );
 
-function formatSettings(
-  input: ChannelInput,
-  session: CommandSession,
-  channel: ChannelClient,
-  configuration: Configuration,
-): string {
+function formatSettings(configuration: Configuration, session: ChannelSession): string {
   // Show the administrator's own key, which is needed to write a policy.
-  const [ownKey] = loadSigners(input, session.clusterDir).map(keyOf);
-  return formatChangeFile(changeFileOf(configuration, channel.channelId!), ownKey);
+  const [ownKey] = loadSigners(session.input, session.clusterDir).map(keyOf);
+  return formatChangeFile(changeFileOf(configuration, session.channel.channelId!), ownKey);
 }
 
 export const showConfig = (input: ChannelInput, session: CommandSession): Promise<Result> =>
-  onChannel(input, channelIn(input), session, (channel) =>
-    showConfiguration(channel, (json) => ({
+  onChannel(input, channelIn(input), session, (open) =>
+    showConfiguration(open.channel, (json) => ({
       json,
-      text: formatSettings(input, session, channel, json).trimEnd(),
+      text: formatSettings(json, open).trimEnd(),
     })),
   );
 
@@ -122,7 +121,7 @@ function changeResult(
 /** Returns the approvals that count. Throws if the change was edited after someone signed it. */
 function approvalsIn(change: ChangeFile, { config }: Configuration): Approval[] {
   const { approvals, settings } = change;
-  const [outdated] = findOutdatedApprovals(approvals, change, settings);
+  const [outdated] = findOutdatedApprovals(change);
   if (outdated !== undefined) {
     throw refused(
       `The change was edited after ${outdated.key} signed it. Have it signed again with "cairn channel config sign".`,
@@ -137,10 +136,9 @@ function approvalsIn(change: ChangeFile, { config }: Configuration): Approval[] 
 function allApprovals(
   change: ChangeFile,
   before: Configuration,
-  input: ChannelInput,
-  { clusterDir }: CommandSession,
+  session: ChannelSession,
 ): Approval[] {
-  const signers = loadApprovers(input, clusterDir, before, change.settings);
+  const signers = loadApprovers(session.input, session.clusterDir, before, change.settings);
   const given = approvalsIn(change, before);
   return mergeApprovals(given, signApprovals(signers, change, change.settings));
 }
@@ -153,12 +151,11 @@ function allApprovals(
 async function approvalsToSend(
   change: ChangeFile,
   before: Configuration,
-  input: ChannelInput,
-  session: CommandSession,
+  session: ChannelSession,
 ): Promise<Approval[]> {
-  const { clusterDir, terminal } = session;
+  const { clusterDir, terminal, input } = session;
   const { settings } = change;
-  const all = allApprovals(change, before, input, session);
+  const all = allApprovals(change, before, session);
   if (organizationOf(clusterDir) === null) return all;
   const given = mergeApprovals(approvalsIn(change, before), []);
   // The leader reports a stale file, or repeats the receipt if the file was already applied.
@@ -180,18 +177,12 @@ async function approvalsToSend(
 }
 
 /** Applies a change. Fails if the settings have changed since the file was written. */
-async function apply(
-  change: ChangeFile,
-  channel: ChannelClient,
-  connection: Connection,
-  input: ChannelInput,
-  session: CommandSession,
-): Promise<Result> {
+async function apply(change: ChangeFile, session: ChannelSession): Promise<Result> {
+  const { channel, clusterDir, input, terminal } = session;
   const { dryRun, force } = input;
-  const { clusterDir } = session;
   const { settledBy, settings } = change;
   const before = await channel.configuration();
-  const approvals = await approvalsToSend(change, before, input, session);
+  const approvals = await approvalsToSend(change, before, session);
   const options = { settledBy, approvals, dryRun, force };
   const sent = await configureIfChanged(channel, settings, options, clusterDir);
   // The leader repeats the receipt of a change, even after later changes have undone it.
@@ -207,10 +198,8 @@ async function apply(
   const joining = organizationOf(clusterDir) === null ? [] : addedMembers(before.config, settings);
   for (const name of joining) {
     if (isForeignOrderer(clusterDir, name)) continue;
-    await announceTo(name, channel, connection).catch((error: unknown) =>
-      session.terminal.note(
-        `cairn: ${describeFailure(error).message} Then run "cairn channel join".`,
-      ),
+    await announceTo(name, channel, session).catch((error: unknown) =>
+      terminal.note(`cairn: ${describeFailure(error).message} Then run "cairn channel join".`),
     );
   }
   const joins = describeForeignJoins(clusterDir, before.config, settings);
@@ -218,13 +207,9 @@ async function apply(
     await waitForMembership(channel, observerOf(session), receipt.block);
   }
   const added = approvals.filter(({ key }) => !change.approvals.some((each) => each.key === key));
+  const notes = [...added.map(({ key }) => `Signed as ${key}.`), ...joins];
   const deletion = `To delete your copies of the blocks, run "cairn channel remove -c ${channel.name}".`;
-  const notes = [
-    ...added.map(({ key }) => `Signed as ${key}.`),
-    ...joins,
-    ...(settings.removed ? [deletion] : []),
-  ];
-  return { ...result, notes };
+  return { ...result, notes: settings.removed ? [...notes, deletion] : notes };
 }
 
 const isNotApproved = (error: unknown): error is CairnError =>
@@ -232,22 +217,21 @@ const isNotApproved = (error: unknown): error is CairnError =>
 
 export async function applyConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const change = readChangeFile(requireFile(input));
-  return await onChannel(input, change.settings.channel, session, async (channel, connection) => {
-    try {
-      return await apply(change, channel, connection, input, session);
-    } catch (error) {
+  const { channel } = change.settings;
+  return await onChannel(input, channel, session, (open) =>
+    apply(change, open).catch((error: unknown) => {
       if (!isNotApproved(error)) throw error;
       const sign = `"cairn channel config sign -f ${input.file}"`;
       // Organizations do not share their seeds.
       const how = organizationOf(session.clusterDir) === null ? `${howToSign}, or have` : 'Have';
       const message = `${error.message} ${how} each administrator run ${sign} first.`;
-      throw cairnError('NOT_APPROVED', { channel: channel.name, message });
-    }
-  });
+      throw cairnError('NOT_APPROVED', { channel, message });
+    }),
+  );
 }
 
 function validApprovals(change: ChangeFile): Approval[] {
-  const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
+  const outdated = findOutdatedApprovals(change);
   return change.approvals.filter((approval) => !outdated.includes(approval));
 }
 
@@ -255,7 +239,7 @@ export async function diffConfig(input: ChannelInput, session: CommandSession): 
   const file = requireFile(input);
   const change = readChangeFile(file);
   const { settings } = change;
-  return await onChannel(input, settings.channel, session, (channel) =>
+  return await onChannel(input, settings.channel, session, ({ channel }) =>
     showConfiguration(channel, ({ config, settledBy }) => {
       const valid = validApprovals(change);
       const { effects, notes, json } = reviewChange(session.clusterDir, config, settings, valid);
@@ -275,18 +259,19 @@ const DIFF_TIMEOUT_MS = 2_000;
 
 /** Returns the settings that the change is based on, or null if they are unavailable. */
 async function readBaseSettings(
-  { settings, settledBy }: ChangeFile,
+  change: ChangeFile,
   input: ChannelInput,
   session: CommandSession,
 ): Promise<ChannelSettings | null> {
+  const { channel } = change.settings;
   const timeoutMs = Math.min(input.timeoutMs, DIFF_TIMEOUT_MS);
   try {
-    return await onChannel({ ...input, timeoutMs }, settings.channel, session, async (channel) => {
-      const before = await channel.configuration();
-      if (before.settledBy === settledBy) return before.config;
+    return await onChannel({ ...input, timeoutMs }, channel, session, async (open) => {
+      const before = await open.channel.configuration();
+      if (before.settledBy === change.settledBy) return before.config;
       // Without a leader, the orderer may be the one that is out of date.
       if (!before.confirmed) return null;
-      throw cairnError('CONFIG_STALE', { channel: settings.channel });
+      throw cairnError('CONFIG_STALE', { channel });
     });
   } catch (error) {
     if (error instanceof CairnError && error.code === 'CONFIG_STALE') throw error;
@@ -326,13 +311,10 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
   writeOutput(file, formatChangeFile({ ...change, approvals }));
   const dropped = change.approvals.filter((old) => !approvals.some(({ key }) => key === old.key));
   const unknown = `The current settings are unavailable, so the differences cannot be shown, and signatures were counted against the file's own policy. Review ${file} yourself.`;
-  const notes = [
-    ...review.notes,
-    ...(base === null ? [unknown] : []),
-    ...dropped.map(
-      ({ key }) => `The change was edited after ${key} signed it, so that signature was dropped.`,
-    ),
-  ];
+  const notes = [...review.notes, ...(base === null ? [unknown] : [])];
+  for (const { key } of dropped) {
+    notes.push(`The change was edited after ${key} signed it, so that signature was dropped.`);
+  }
   const differences = base && differencesOf(base, settings);
   return signedResult(file, signers, approvals, { ...review, notes }, { differences });
 }
@@ -340,39 +322,41 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
 export async function editConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const name = channelIn(input);
   // Editing can take a long time, so no connection is kept open.
-  const { before, text } = await onChannel(input, name, session, async (channel) => {
-    const before = await channel.configuration();
-    return { before, text: formatSettings(input, session, channel, before) };
+  const { before, text } = await onChannel(input, name, session, async (open) => {
+    const before = await open.channel.configuration();
+    return { before, text: formatSettings(before, open) };
   });
-  const file = {
-    name: `${name}.yaml`,
-    text,
-    whatToDo: (path: string) => `apply it with "cairn channel config apply -f ${path}"`,
-  };
-  return await editUntilAccepted(session, file, (path, edited) =>
-    onChannel(input, name, session, async (channel, connection) => {
-      const change = parseChange(path, edited);
-      if (typeof input.out === 'string') {
-        const approvals = allApprovals(change, before, input, session);
-        writeOutput(input.out, formatChangeFile({ ...change, approvals }));
-        const review = reviewChange(session.clusterDir, before.config, change.settings, approvals);
-        return savedFileResult(session, input.out, review);
-      }
-      try {
-        // The user wrote this change, so signing it needs no confirmation.
-        return await apply(change, channel, connection, { ...input, yes: true }, session);
-      } catch (error) {
-        if (!isNotApproved(error)) throw error;
-        // An earlier change may still be collecting signatures.
-        let kept = `${name}.change.yaml`;
-        for (let count = 2; existsSync(kept); count++) kept = `${name}.change-${count}.yaml`;
-        const approvals = allApprovals(change, before, input, session);
-        writeFile(kept, formatChangeFile({ ...change, approvals }));
-        const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
-        // Return the error instead of throwing it, because there is nothing to fix in the editor.
-        return { failure: refused(message) };
-      }
-    }),
+  const whatToDo = (path: string) => `apply it with "cairn channel config apply -f ${path}"`;
+  return await editUntilAccepted(
+    session,
+    { name: `${name}.yaml`, text, whatToDo },
+    (path, edited) =>
+      // The user wrote this change, so signing it needs no confirmation.
+      onChannel({ ...input, yes: true }, name, session, async (open) => {
+        const change = parseChange(path, edited);
+        if (typeof input.out === 'string') {
+          const approvals = allApprovals(change, before, open);
+          writeOutput(input.out, formatChangeFile({ ...change, approvals }));
+          const review = reviewChange(
+            session.clusterDir,
+            before.config,
+            change.settings,
+            approvals,
+          );
+          return savedFileResult(session, input.out, review);
+        }
+        return await apply(change, open).catch((error: unknown) => {
+          if (!isNotApproved(error)) throw error;
+          // An earlier change may still be collecting signatures.
+          let kept = `${name}.change.yaml`;
+          for (let count = 2; existsSync(kept); count++) kept = `${name}.change-${count}.yaml`;
+          const approvals = allApprovals(change, before, open);
+          writeFile(kept, formatChangeFile({ ...change, approvals }));
+          const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
+          // Return the error instead of throwing it, because there is nothing to fix in the editor.
+          return { failure: refused(message) };
+        });
+      }),
   );
 }
 
@@ -381,11 +365,8 @@ export const setFrozen = (input: ChannelInput, session: CommandSession, frozen: 
 
 export async function setNumbers(input: ChannelInput, session: CommandSession): Promise<Result> {
   const { numbers } = input;
-  if (numbers !== undefined) {
-    return await changeSettings(input, session, (settings) =>
-      withNumericSettings(settings, numbers),
-    );
-  }
+  const change = (settings: ChannelSettings) => withNumericSettings(settings, numbers!);
+  if (numbers !== undefined) return await changeSettings(input, session, change);
   throw usageError(
     'Specify a setting to change, for example "cairn channel config set batch.maxTransactions=500".',
   );
@@ -396,11 +377,9 @@ async function changeSettings(
   session: CommandSession,
   change: (settings: ChannelSettings) => ChannelSettings,
 ): Promise<Result> {
-  return await onChannel(input, channelIn(input), session, async (channel) => {
-    const sent = await sendChange(channel, change, input, session.clusterDir);
-    return (
-      savedChangeResult(session, session.clusterDir, sent) ??
-      changeResult(input, sent.before.config, sent.settings, sent)
-    );
-  });
+  const sent = await onChannel(input, channelIn(input), session, ({ channel, clusterDir }) =>
+    sendChange(channel, change, input, clusterDir),
+  );
+  const saved = savedChangeResult(session, sent);
+  return saved ?? changeResult(input, sent.before.config, sent.settings, sent);
 }

@@ -2,13 +2,10 @@
  * `cairn channel config diff`, `sign` and `apply` for a file from `cairn recover --out`. Approvals
  * of a recovery never expire, so every step checks that the channel still needs this recovery.
  */
-import {
-  type Connection,
-  formatRecoveryFile,
-  mergeApprovals,
-  type RecoveryFile,
-} from '@cairn/cluster';
+
+import { formatRecoveryFile, mergeApprovals, type RecoveryFile } from '@cairn/cluster';
 import type { CommandSession, Result } from '@cairn/command';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withAdministration } from '@cairn/command/connection';
 import { tick } from '@cairn/command/present';
 import { indented } from '@cairn/command/review';
@@ -33,11 +30,9 @@ async function planFromFile(
   path: string,
   { channelId, approvals, recovery: { channel, orderer, blocks, hash } }: RecoveryFile,
   force: boolean,
-  connection: Connection,
-  session: CommandSession,
+  session: ConnectedSession,
 ): Promise<Recovery> {
-  const input = { channel, orderer, force, all: false };
-  const plan = (await planRecoveries(input, connection, session))[0]!;
+  const plan = (await planRecoveries({ channel, orderer, force, all: false }, session))[0]!;
   const { chosen } = plan;
   if (chosen.channelId !== channelId || chosen.hash !== hash || chosen.blocks !== blocks) {
     const message = `${path} is stale: it does not match the latest block of ${channel} on ${orderer}. Run "cairn recover ${orderer} -c ${channel} --out FILE" again, and collect new signatures.`;
@@ -59,13 +54,11 @@ export const runRecoveryStep = (
     const { file, dryRun, yes, detach } = input;
     // Signers are warned about losses. Only the administrator who applies the file needs --force.
     const force = step !== 'apply' || input.force === true;
-    const plan = await planFromFile(file, request, force, connection, session);
+    const plan = await planFromFile(file, request, force, connection);
     const { channel, chosen, abandoned } = plan;
     const signers = step === 'sign' ? requireSigners(input, session) : [];
-    const signed = mergeApprovals(
-      request.approvals,
-      signers.map((signer) => approveRecovery(signer, placeOf(chosen))),
-    );
+    const own = signers.map((signer) => approveRecovery(signer, placeOf(chosen)));
+    const signed = mergeApprovals(request.approvals, own);
     const review = await reviewRecovery(plan, signed, connection);
     const fields = { recovery: request.recovery, abandoned };
     if (step === 'diff')
@@ -75,14 +68,14 @@ export const runRecoveryStep = (
       return signedResult(file, signers, signed, review, fields);
     }
     session.terminal.note([...indented(review.effects), ...review.notes].join('\n'));
-    const approvals = await requireApprovals(input, plan, connection, signed);
+    const approvals = await requireApprovals(plan, connection, signed);
     const json = { ...chosen, recovered: !dryRun, dryRun, abandoned };
     if (dryRun) return { json, text: `${tick} ${file} is current and has enough signatures.` };
     if (approvals.some(({ key }) => !review.json.signedBy.includes(key))) {
       session.terminal.note('Applying this recovery adds your signature to it.');
     }
     await confirmRecovery([plan], { yes, all: false }, session);
-    await recoverChannel(plan, approvals, connection, session, detach);
+    await recoverChannel(plan, approvals, connection, detach);
     const done = `${tick} ${chosen.orderer} has recovered ${channel}.`;
     return { json, text: [done, describeNextStep([plan], connection)] };
   });

@@ -4,9 +4,9 @@
  * of the removal only from members that still have the channel. The orderers' replies show which
  * steps remain, so the command is safe to repeat. An organization deletes only its own copies.
  */
+
 import { askOrderer, leaveChannel } from '@cairn/client';
 import {
-  type Connection,
   deleteCopy,
   findChannelCopies,
   isForeignOrderer,
@@ -20,6 +20,7 @@ import {
 import type { Result, Session } from '@cairn/command';
 import { dryRunNotes, savedChangeResult } from '@cairn/command/change-command';
 import { confirm } from '@cairn/command/confirm';
+import type { ConnectedSession } from '@cairn/command/connection';
 import { withAdministration } from '@cairn/command/connection';
 import { tick } from '@cairn/command/present';
 import type { ChannelSettings } from '@cairn/ledger';
@@ -28,25 +29,19 @@ import { formatCount, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
 import { type ChannelInput, channelIn } from './config.ts';
 
-interface Removal {
+interface Removal extends ConnectedSession<ChannelInput> {
   readonly channel: string;
-  readonly input: ChannelInput;
-  readonly session: Session;
-  readonly connection: Connection;
 }
 
 export async function removeChannel(input: ChannelInput, session: Session): Promise<Result> {
   const channel = channelIn(input);
-  return await withAdministration(input, session, (connection) =>
-    remove({ channel, input, session, connection }),
-  );
+  return await withAdministration(input, session, (open) => remove({ ...open, channel }));
 }
 
 async function remove(removal: Removal): Promise<Result> {
-  const { channel, input, session, connection } = removal;
+  const { channel, input, clusterDir, client } = removal;
   const { dryRun, yes } = input;
-  const { clusterDir, client } = connection;
-  const { holders, prepared, stale } = await findChannelCopies(channel, connection);
+  const { holders, prepared, stale } = await findChannelCopies(channel, removal);
   if (holders.length === 0) {
     const own = prepared.filter(({ orderer }) => !isForeignOrderer(clusterDir, orderer));
     if (own.length > 0) return await withdraw(removal, own);
@@ -62,7 +57,7 @@ async function remove(removal: Removal): Promise<Result> {
   const names = ownOf(holders.map(({ orderer }) => orderer));
   const confirmRemaining = async (): Promise<void> => {
     const loss = `${channel} was already removed. Its remaining blocks on ${names.join(', ')} will be deleted.`;
-    if (names.length > 0) await confirm(session, { loss, word: channel, yes });
+    if (names.length > 0) await confirm(removal, { loss, word: channel, yes });
   };
   // The members have deleted the channel. Only orderers that missed the removal still have it.
   if (stale.length === holders.length) {
@@ -85,11 +80,11 @@ async function remove(removal: Removal): Promise<Result> {
       const loss =
         `${formatCount(height, 'block')} of ${channel} will be deleted on ${ownOf(members).join(', ')}. This cannot be undone.` +
         (archivedHeight === undefined ? '' : ` ${rest}`);
-      await confirm(session, { loss, word: channel, yes });
+      await confirm(removal, { loss, word: channel, yes });
     }
     const change = (settings: ChannelSettings) => ({ ...settings, removed: true as const });
     const sent = await sendChange(client.channel(channel), change, input, clusterDir);
-    const saved = savedChangeResult(session, clusterDir, sent);
+    const saved = savedChangeResult(removal, sent);
     if (saved !== null) return saved;
     if (dryRun) return { ...resultOf(removal, 'would be removed'), notes: dryRunNotes(sent) };
   } else if (isShared && resultWithoutDeleting(removal) === null) {
@@ -100,7 +95,7 @@ async function remove(removal: Removal): Promise<Result> {
   const withheld = resultWithoutDeleting(removal);
   if (withheld !== null) return withheld;
   // A member that was still waiting for its invitation never learns of the removal.
-  const { stale: unaware } = await findChannelCopies(channel, connection);
+  const { stale: unaware } = await findChannelCopies(channel, removal);
   const reachable = members.filter((name) => !unaware.some(({ orderer }) => orderer === name));
   await waitUntilKnown(removal, reachable);
   return await deleteAll(removal, [...new Set([...ownOf(members), ...names])], unaware);
@@ -108,27 +103,27 @@ async function remove(removal: Removal): Promise<Result> {
 
 /** Takes back the consent to a channel that no responding orderer has started. */
 async function withdraw(removal: Removal, prepared: readonly JoinReply[]): Promise<Result> {
-  const { channel, input, session, connection } = removal;
+  const { channel, input, clusterDir } = removal;
   if (input.dryRun) return resultOf(removal, 'has not started, and would be withdrawn');
   if (input.out !== undefined) {
     throw usageError(`${channel} has not started, so it needs no signatures. Omit --out.`);
   }
   const names = prepared.map(({ orderer }) => orderer).join(', ');
   const loss = `${channel} has not started on any responding orderer. ${names} will forget it.`;
-  await confirm(session, { loss, word: channel, yes: input.yes });
+  await confirm(removal, { loss, word: channel, yes: input.yes });
   for (const { orderer, channelId } of prepared) {
     const ended = { channelId: channelId!, approvals: [] };
-    if ((await leaveChannel(orderer, channel, connection, ended))?.state === 'none') continue;
+    if ((await leaveChannel(orderer, channel, removal, ended))?.state === 'none') continue;
     const message = `${orderer} did not confirm that it forgot ${channel}. Check that it runs release 0.8 or later, and repeat the command.`;
     throw cairnError('NO_ANSWER', { channel, message });
   }
   // The channel is not marked as removed, because its owner may still join it later.
-  removeFile(connection.clusterDir.genesis(channel));
-  await setChannelListed(connection.clusterDir, channel, false);
+  removeFile(clusterDir.genesis(channel));
+  await setChannelListed(clusterDir, channel, false);
   return resultOf(removal, `is withdrawn from ${names}`);
 }
 
-async function forgetChannel({ channel, connection: { clusterDir } }: Removal): Promise<void> {
+async function forgetChannel({ channel, clusterDir }: Removal): Promise<void> {
   markChannelRemoved(clusterDir, channel);
   await setChannelListed(clusterDir, channel, false);
 }
@@ -146,14 +141,12 @@ function resultWithoutDeleting(removal: Removal): Result | null {
 }
 
 /** Waits until every member has either stored the removal or deleted the channel. */
-async function waitUntilKnown(
-  { channel, input, session: { signal }, connection }: Removal,
-  members: readonly string[],
-): Promise<void> {
+async function waitUntilKnown(removal: Removal, members: readonly string[]): Promise<void> {
+  const { channel, input, signal } = removal;
   let late: readonly string[] = members;
   const poll = async () => {
     const asked = members.map(async (name) => {
-      const answer = await askOrderer(name, channel, connection);
+      const answer = await askOrderer(name, channel, removal);
       const isLate = answer === null || (answer.state === 'active' && !answer.removed);
       return isLate ? [name] : [];
     });
@@ -175,15 +168,14 @@ async function deleteAll(
   names: readonly string[],
   stale: readonly JoinReply[],
 ): Promise<Result> {
-  const { channel, input, session, connection } = removal;
-  const { terminal } = session;
+  const { channel, input, terminal } = removal;
   const asked = names.map(async (name) => {
     const copy = stale.find(({ orderer }) => orderer === name);
     try {
       const answer =
         copy === undefined
-          ? await leaveChannel(name, channel, connection)
-          : await deleteCopy(copy, { ...input, removesChannel: true }, connection);
+          ? await leaveChannel(name, channel, removal)
+          : await deleteCopy(copy, { ...input, removesChannel: true }, removal);
       if (answer !== null) return [name];
       terminal.note(`${name} did not respond.`);
     } catch (error) {

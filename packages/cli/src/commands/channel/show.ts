@@ -22,13 +22,9 @@ const namesOf = (members: readonly { readonly name: string }[]): string[] =>
 export const listChannels = (input: ChannelInput, session: Session): Promise<Result> =>
   withConnection(input, session, async (connection) => {
     const { channels, orderers } = await statusOf(connection);
-    const summaries = channels.map(({ channel, channelId, leader, height, members }) => ({
-      channel,
-      channelId,
-      leader,
-      height,
-      members: namesOf(members),
-    }));
+    const summaries = channels.map(({ channel, channelId, leader, height, members }) => {
+      return { channel, channelId, leader, height, members: namesOf(members) };
+    });
     const text = channels.length === 0 ? noChannels(orderers) : columns(rowsOf(channels));
     return { json: { channels: summaries }, text };
   });
@@ -81,27 +77,16 @@ function factsOf({ channel, createdMs, batch, raft, policies, ...config }: Chann
   const closed = config.removed
     ? 'rejected: the channel was removed; repeat "cairn channel remove"'
     : 'rejected: the channel is frozen';
-  const isClosed = config.removed || config.frozen;
-  return [
-    ['created', new Date(createdMs).toISOString()],
-    ['transactions', isClosed ? paint('yellow', closed) : 'accepted'],
-    [
-      'block',
-      `up to ${batch.maxTransactions} transactions or ${batch.preferredBytes} bytes, after ${batch.timeoutMs} ms`,
-    ],
-    ['transaction', `up to ${batch.maxTransactionBytes} bytes`],
-    ['election', `after ${raft.tickMs * raft.electionTicks} ms without a leader`],
-    [
-      'changed by',
-      admins === undefined
-        ? 'every administrator of the cluster'
-        : `${admins.required} of ${admins.keys.length} administrators' signatures`,
-    ],
-    [
-      'written by',
-      writers === undefined ? 'every client' : `authors: "cairn writer list -c ${channel}"`,
-    ],
-  ] as const;
+  const signatures = `${admins?.required} of ${admins?.keys.length} administrators' signatures`;
+  return Object.entries({
+    created: new Date(createdMs).toISOString(),
+    transactions: config.removed || config.frozen ? paint('yellow', closed) : 'accepted',
+    block: `up to ${batch.maxTransactions} transactions or ${batch.preferredBytes} bytes, after ${batch.timeoutMs} ms`,
+    transaction: `up to ${batch.maxTransactionBytes} bytes`,
+    election: `after ${raft.tickMs * raft.electionTicks} ms without a leader`,
+    'changed by': admins ? signatures : 'every administrator of the cluster',
+    'written by': writers ? `authors: "cairn writer list -c ${channel}"` : 'every client',
+  });
 }
 
 /** Prints the current voters' keys, verified from the genesis block, for third-party verifiers. */

@@ -78,13 +78,10 @@ const lossText = ([first, last]: readonly [first: number, last: number]): string
  * or null if it is not stored on this machine.
  */
 export function comparison({ voters }: FoundState, printed: string, file: string | null): string[] {
-  const next =
-    file === null
-      ? ''
-      : ` If they all match, save the state as ${file} so that later states build on it.`;
+  const next = ` If they all match, save the state as ${file} so that later states build on it.`;
   return [
     'These voters are not backed by a handover or by administrator approval. Compare their keys with the keys of the orderers:',
     columns(voters.map(({ name, key }) => [`  ${name}`, key])),
-    `If a key differs, do not use this ${printed}.${next}`,
+    `If a key differs, do not use this ${printed}.${file === null ? '' : next}`,
   ];
 }
