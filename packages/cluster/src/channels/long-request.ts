@@ -34,11 +34,7 @@ export async function requestLong(
     const message = `${orderer} stopped or lost its connection before finishing: it has not responded for ${seconds} s. Check "cairn status", then repeat this command.`;
     throw cairnError('NO_ANSWER', { message });
   };
-  try {
-    return await Promise.race([request, ended()]);
-  } finally {
-    answered.abort();
-  }
+  return await Promise.race([request, ended()]).finally(() => answered.abort());
 }
 
 /** Returns the service id of the orderer's current process. The id changes on every restart. */

@@ -16,11 +16,8 @@ export function requireAccess(directory: string, top = directory): void {
   const user = process.getuid?.() ?? 'USER';
   const owner = statSync(top).uid;
   const by = owner === 0 ? 'root' : `user ${owner}`;
-  throw new CommandError(
-    'FILE_UNWRITABLE',
-    exitCodes.refused,
-    `Cannot write ${denied}, because ${by} created the directory or ran Cairn in it. To take over the directory, run "sudo chown -R ${user} ${top}". In a container, give the volume to this user instead, for example with fsGroup.`,
-  );
+  const message = `Cannot write ${denied}, because ${by} created the directory or ran Cairn in it. To take over the directory, run "sudo chown -R ${user} ${top}". In a container, give the volume to this user instead, for example with fsGroup.`;
+  throw new CommandError('FILE_UNWRITABLE', exitCodes.refused, message);
 }
 
 function isDenied(path: string): boolean {

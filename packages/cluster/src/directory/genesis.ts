@@ -58,20 +58,16 @@ export function resolveDefinition(
 }
 
 function settingsIn(spec: ChannelWish, createdMs: number): ChannelSettings {
-  const { channel } = spec;
   try {
-    return initialSettings({
-      ...spec,
-      channel: parseChannelName(channel),
-      createdMs,
-      members: spec.members.map(({ name, role, key }) => {
-        if (key !== undefined) return { name: parseOrdererName(name), role, key };
-        const why = `"${name}" is not an orderer of this cluster, so its public key must be specified`;
-        throw invalidDefinition(channel, why);
-      }),
+    const channel = parseChannelName(spec.channel);
+    const members = spec.members.map(({ name, role, key }) => {
+      if (key !== undefined) return { name: parseOrdererName(name), role, key };
+      const why = `"${name}" is not an orderer of this cluster, so its public key must be specified`;
+      throw invalidDefinition(channel, why);
     });
+    return initialSettings({ ...spec, channel, createdMs, members });
   } catch (error) {
-    throw error instanceof LedgerError ? invalidDefinition(channel, error.message) : error;
+    throw error instanceof LedgerError ? invalidDefinition(spec.channel, error.message) : error;
   }
 }
 

@@ -48,11 +48,18 @@ function setValue(document: Document, path: Path, value: unknown): void {
   document.setIn(path, document.createNode(value));
 }
 
-/** Returns a top-level setting from the orderer's file, or undefined if either is missing. */
-export function settingOf(clusterDir: ClusterDirectory, name: string, key: string): unknown {
+/** Returns undefined if the orderer has no file. */
+function documentOf(clusterDir: ClusterDirectory, name: string): Document | undefined {
   const path = clusterDir.ordererFile(name);
-  return existsSync(path) ? readDocument(path).get(key) : undefined;
+  return existsSync(path) ? readDocument(path) : undefined;
 }
+
+/** Returns a top-level setting from the orderer's file, or undefined if either is missing. */
+export const settingOf = (clusterDir: ClusterDirectory, name: string, key: string): unknown =>
+  documentOf(clusterDir, name)?.get(key);
+
+const servesHttps = (clusterDir: ClusterDirectory, name: string): boolean =>
+  documentOf(clusterDir, name)?.hasIn(['http', 'tls']) === true;
 
 /**
  * Returns the orderer's configured data directory, which the operator may have moved to another
@@ -62,11 +69,6 @@ export function dataDirectoryOf(clusterDir: ClusterDirectory, name: string): str
   const path = clusterDir.ordererFile(name);
   const directory = settingOf(clusterDir, name, 'directory');
   return typeof directory === 'string' ? resolve(dirname(path), directory) : clusterDir.data(name);
-}
-
-function servesHttps(clusterDir: ClusterDirectory, name: string): boolean {
-  const path = clusterDir.ordererFile(name);
-  return existsSync(path) && readDocument(path).hasIn(['http', 'tls']);
 }
 
 export const entryOf = (
@@ -82,26 +84,8 @@ export const entryOf = (
   log: clusterDir.log(name),
 });
 
-/**
- * Copies the archive settings of an existing orderer. Without `archive`, a new orderer could not
- * read pruned blocks.
- */
-function oldBlocksSettings(
-  clusterDir: ClusterDirectory,
-  orderers: ClusterFile['orderers'],
-): [string, unknown][] {
-  const paths = orderers.map(({ name }) => clusterDir.ordererFile(name)).filter(existsSync);
-  const document = paths.map(readDocument).find((each) => each.has('archive'));
-  const settings: Record<string, unknown> = document?.toJS() ?? {};
-  return ['archive', 'keep'].flatMap((key): [string, unknown][] =>
-    settings[key] === undefined ? [] : [[key, settings[key]]],
-  );
-}
-
-export function operatorsOf(clusterDir: ClusterDirectory, name: string): unknown[] {
-  const path = clusterDir.ordererFile(name);
-  return existsSync(path) ? [readDocument(path).toJS().operators ?? []].flat() : [];
-}
+export const operatorsOf = (clusterDir: ClusterDirectory, name: string): unknown[] =>
+  [documentOf(clusterDir, name)?.toJS().operators ?? []].flat();
 
 /** Keeps the other operators. The orderer obeys the old key until it restarts. */
 export function replaceOperator(
@@ -137,7 +121,10 @@ export function writeOrdererFile(
     set(['keys', 'loginSeedFile'], fromFile(clusterDir.loginSeed(name)));
     set(['keys', 'signingSeedFile'], fromFile(clusterDir.signingSeed(name)));
     if (organizationOf(clusterDir) !== null) set(['operators'], [ownAdministrator(clusterDir)]);
-    for (const [key, value] of oldBlocksSettings(clusterDir, orderers)) set([key], value);
+    // Copy the archive settings of an existing orderer, without which pruned blocks are unreadable.
+    const others = orderers.map((other) => documentOf(clusterDir, other.name));
+    const model: Record<string, unknown> = others.find((it) => it?.has('archive'))?.toJS() ?? {};
+    for (const key of ['archive', 'keep']) if (model[key] !== undefined) set([key], model[key]);
   }
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));

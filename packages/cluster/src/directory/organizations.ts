@@ -19,15 +19,13 @@ export function readOrganizationFiles(
   except?: string,
 ): OrganizationFile[] {
   const names = listFileStems(clusterDir.organizationsDirectory, '.yaml');
-  return names
-    .filter((name) => name !== except)
-    .map((name) => {
-      const path = clusterDir.organization(name);
-      const remedy = 'Restore the file, or delete it and repeat the command that wrote it.';
-      const file = readOrganizationFile(path, remedy);
-      if (file.name === name) return file;
-      throw clusterMismatch(`${path} belongs to ${file.name}. ${remedy}`);
-    });
+  const remedy = 'Restore the file, or delete it and repeat the command that wrote it.';
+  return names.flatMap((name) => {
+    if (name === except) return [];
+    const file = readOrganizationFile(clusterDir.organization(name), remedy);
+    if (file.name === name) return file;
+    throw clusterMismatch(`${clusterDir.organization(name)} belongs to ${file.name}. ${remedy}`);
+  });
 }
 
 /** Returns the only administrator key of the directory's organization. */

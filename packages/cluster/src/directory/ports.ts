@@ -79,7 +79,9 @@ export async function choosePorts(
     const kept = given[option] === undefined && url != null ? portOf(url) : null;
     const port = kept ?? (base === 0 ? await freePort(taken) : base + offset);
     if (option !== 'natsPort' && kept === null && blockedPorts.has(port)) {
-      throw blocked(option, base, port);
+      const flag = option === 'httpPort' ? '--http-port' : '--operations-port';
+      const message = `${flag} ${base} would use port ${port}, which browsers block. Choose another base, or 0 for any free port.`;
+      throw usageError(message);
     }
     taken.add(port);
     return port;
@@ -94,13 +96,6 @@ export async function choosePorts(
   const console = await choose('httpPort', 0, recorded?.console);
   // A busy console port must not prevent the cluster from starting.
   return { nats, console: (await isFree(console)) ? console : await freePort(taken), orderers };
-}
-
-function blocked(option: 'httpPort' | 'operationsPort', base: number, port: number): Error {
-  const flag = option === 'httpPort' ? '--http-port' : '--operations-port';
-  return usageError(
-    `${flag} ${base} would use port ${port}, which browsers block. Choose another base, or 0 for any free port.`,
-  );
 }
 
 /**
@@ -120,18 +115,14 @@ export async function chooseNextPorts({ orderers }: ClusterFile): Promise<Ordere
 
 /** Throws `PORT_IN_USE` (exit code 4) if another process is using one of the ports. */
 export async function requireFreePorts({ nats, orderers }: ClusterPorts): Promise<void> {
-  const wanted: [port: number, purpose: string][] = [
-    [nats, 'NATS (--nats-port)'],
-    ...orderers.flatMap(({ http, operations }, i): [number, string][] => [
-      [http, `HTTP of orderer${i + 1} (--http-port)`],
-      [operations, `operations of orderer${i + 1} (--operations-port)`],
-    ]),
-  ];
-  for (const [port, purpose] of wanted) {
-    if (await isFree(port)) continue;
-    throw unavailable(
-      'PORT_IN_USE',
-      `Port ${port} on ${HOST} is in use, but is needed for ${purpose}. Stop the process that is using it, or choose another port (0 for any free port).`,
-    );
+  const requireFree = async (port: number, purpose: string): Promise<void> => {
+    if (await isFree(port)) return;
+    const message = `Port ${port} on ${HOST} is in use, but is needed for ${purpose}. Stop the process that is using it, or choose another port (0 for any free port).`;
+    throw unavailable('PORT_IN_USE', message);
+  };
+  await requireFree(nats, 'NATS (--nats-port)');
+  for (const [i, { http, operations }] of orderers.entries()) {
+    await requireFree(http, `HTTP of orderer${i + 1} (--http-port)`);
+    await requireFree(operations, `operations of orderer${i + 1} (--operations-port)`);
   }
 }

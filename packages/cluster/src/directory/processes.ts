@@ -105,11 +105,9 @@ const COMMAND_LINE =
 
 /** Finds one of this user's processes by its command line, for when its record is lost. */
 export function findProcess(clusterDir: ClusterDirectory, name: string): ProcessIdentity | null {
-  const paths = {
-    [natsServerName]: clusterDir.natsConfiguration,
-    [consoleName]: clusterDir.directory,
-  };
-  const own = new Map(Object.entries(paths)).get(name) ?? clusterDir.ordererFile(name);
+  let own = clusterDir.ordererFile(name);
+  if (name === natsServerName) own = clusterDir.natsConfiguration;
+  if (name === consoleName) own = clusterDir.directory;
   if (!existsSync(own)) return null;
   const options = ['-ww', '-U', `${process.geteuid?.()}`, '-o', 'pid=', '-o', 'args='];
   const { stdout } = spawnSync('ps', options, { encoding: 'utf8', maxBuffer: Infinity });

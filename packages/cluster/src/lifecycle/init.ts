@@ -146,11 +146,8 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   const present = readClusterFile(clusterDir);
   const count = ports.orderers.length;
   if (present !== null && present.orderers.length !== count) {
-    throw new CommandError(
-      'CLUSTER_MISMATCH',
-      exitCodes.usage,
-      `${clusterDir.directory} was created with ${present.orderers.length} orderers, not ${count}. Omit --orderers or choose another --dir.`,
-    );
+    const message = `${clusterDir.directory} was created with ${present.orderers.length} orderers, not ${count}. Omit --orderers or choose another --dir.`;
+    throw new CommandError('CLUSTER_MISMATCH', exitCodes.usage, message);
   }
   const organization = organizationOf(clusterDir);
   const hasOneOwner = organization === null;
@@ -173,7 +170,10 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   if (!isNew && !isFirstRelease) warnings.push(...replaced.map(replacedKeyWarning));
   recordAdministrators(clusterDir);
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
-  if (hasOneOwner) copyDefinitions(clusterDir, channelsDirectory);
+  // Copy the definitions, so that a copy of the directory on another machine can create the channels.
+  for (const path of hasOneOwner ? channelFilesIn(channelsDirectory) : []) {
+    writeIfDifferent(clusterDir.definition(readChannelFile(path).channel), readTextOrFail(path));
+  }
   const channels = new Set([...knownChannels(clusterDir), ...files.map(({ channel }) => channel)]);
   const cluster = {
     nats: `nats://127.0.0.1:${ports.nats}`,
@@ -248,17 +248,6 @@ function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly stri
     for (const { name, key } of members.filter((member) => keyless.includes(member.name))) {
       writeFile(clusterDir.signingKey(name), `${key}\n`);
     }
-  }
-}
-
-/**
- * Copies the definitions into the cluster directory, so that a copy of it on another machine can
- * create the channels.
- */
-function copyDefinitions(clusterDir: ClusterDirectory, directory: string): void {
-  for (const path of channelFilesIn(directory)) {
-    const { channel } = readChannelFile(path);
-    writeIfDifferent(clusterDir.definition(channel), readTextOrFail(path));
   }
 }
 

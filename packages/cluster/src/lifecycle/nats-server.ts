@@ -28,10 +28,8 @@ export function findNatsServer(
   const named = variableIn(environment, 'NATS_SERVER_BIN');
   if (named !== undefined) {
     if (isProgram(named)) return named;
-    throw unavailable(
-      'NATS_SERVER_MISSING',
-      `NATS_SERVER_BIN is set to ${named}, which is not an executable file.`,
-    );
+    const message = `NATS_SERVER_BIN is set to ${named}, which is not an executable file.`;
+    throw unavailable('NATS_SERVER_MISSING', message);
   }
   const directories = [...(environment.PATH ?? '').split(delimiter), ...usualDirectories];
   const places = directories.map((directory) => join(directory, 'nats-server'));

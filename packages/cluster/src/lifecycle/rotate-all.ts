@@ -63,12 +63,8 @@ export function unfinishedRotations(clusterDir: ClusterDirectory) {
   // If the orderer named `first` has been removed in the meantime, suggest a command that starts
   // over with another orderer.
   const named = first === null || names.includes(first) ? first : left[0]!;
-  return [
-    {
-      names: names.filter((name) => left.includes(name) || halfDone.includes(name)),
-      command: named === null ? `${command} --all` : `${command} ${named} --all`,
-    },
-  ];
+  const open = names.filter((name) => left.includes(name) || halfDone.includes(name));
+  return [{ names: open, command: `${command}${named === null ? '' : ` ${named}`} --all` }];
 }
 
 export interface RoundSteps {

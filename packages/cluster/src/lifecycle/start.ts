@@ -48,13 +48,6 @@ function lastLogMessage(clusterDir: ClusterDirectory, name: string): string {
   return line === '' || line.startsWith('{') ? `see ${path}.` : line.replace(/^cairn: /, '');
 }
 
-async function startFailure(clusterDir: ClusterDirectory, name: string, { ended }: StartedProcess) {
-  await refreshPids(clusterDir);
-  const exitCode = (await Promise.race([ended ?? null, sleep(500, null)])) || 1;
-  const message = `${name} failed to start: ${lastLogMessage(clusterDir, name)}`;
-  return new CommandError('START_FAILED', exitCode, message);
-}
-
 interface PollResult<Result> {
   readonly result?: Result;
   /** A phrase that describes what the process is waiting for. */
@@ -80,7 +73,12 @@ export async function waitFor<Result>(
   let deadlineMs = performance.now() + timeoutMs;
   let most = 0;
   for (;;) {
-    if (!isRunning(started)) throw await startFailure(clusterDir, name, started);
+    if (!isRunning(started)) {
+      await refreshPids(clusterDir);
+      const exitCode = (await Promise.race([started.ended ?? null, sleep(500, null)])) || 1;
+      const message = `${name} failed to start: ${lastLogMessage(clusterDir, name)}`;
+      throw new CommandError('START_FAILED', exitCode, message);
+    }
     const { result, problem, held = 0 } = await look();
     if (result !== undefined) return result;
     if (held > most) deadlineMs = performance.now() + timeoutMs;
@@ -122,14 +120,12 @@ export async function startNatsServer(
 ): Promise<void> {
   // Throw if the configuration is empty, because nats-server would then accept every client on
   // every interface.
-  readKeyFile(
-    clusterDir.natsConfiguration,
-    'Run "cairn down" and "cairn up" to generate it again.',
-  );
+  const { natsConfiguration } = clusterDir;
+  readKeyFile(natsConfiguration, 'Run "cairn down" and "cairn up" to generate it again.');
   const server = {
     name: natsServerName,
     command: program,
-    parameters: ['--config', clusterDir.natsConfiguration],
+    parameters: ['--config', natsConfiguration],
     environment: natsServerEnvironment(environmentWithoutSettings(process.env)),
   };
   await launchAndWait(clusterDir, server, NATS_READY_TIMEOUT_MS, () => natsAnswers(clusterDir));
@@ -167,10 +163,9 @@ export async function launchOrderer(
 ): Promise<StartedProcess> {
   const words = ['orderer', '--config', clusterDir.ordererFile(name)];
   const orderer = cairnProcess(name, words, ordererVariables(clusterDir));
-  const started = await withFileLock(
-    clusterDir,
-    (): StartedProcess => runningProcess(clusterDir, name) ?? launch(clusterDir, orderer),
-  );
+  const start = (): StartedProcess =>
+    runningProcess(clusterDir, name) ?? launch(clusterDir, orderer);
+  const started = await withFileLock(clusterDir, start);
   await refreshPids(clusterDir);
   return started;
 }
@@ -322,11 +317,9 @@ export async function explainMissingLeader(
   const { channel, up, voters, quorum, members } = channelStatus(short);
   const isAlone =
     voters === 1 && members.every(({ role, state }) => role !== 'voter' || state !== 'down');
-  if (isAlone) {
-    const standing = `; the only voter of ${channel} cannot vote: see "Recover a channel with one voter" in docs/operations/recover.md`;
-    return { standing, stale: [] };
-  }
-  const standing = `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or start them all with "cairn up"`;
+  const standing = isAlone
+    ? `; the only voter of ${channel} cannot vote: see "Recover a channel with one voter" in docs/operations/recover.md`
+    : `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or start them all with "cairn up"`;
   return { standing, stale: [] };
 }
 

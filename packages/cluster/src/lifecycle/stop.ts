@@ -37,20 +37,16 @@ export async function stopCluster(
 ) {
   const identityOf = (name: string) =>
     runningProcess(clusterDir, name) ?? unrecorded.find((each) => each.name === name)?.identity;
+  const stop = async (name: string, identity = identityOf(name) ?? null) => {
+    return { name, kind: await stopProcess(clusterDir, name, { identity }) };
+  };
   const server = identityOf(natsServerName) ?? null;
   const names = new Set([...runningNames(clusterDir), ...unrecorded.map(({ name }) => name)]);
   names.delete(natsServerName);
-  const reports = await Promise.all(
-    [...names].sort().map(async (name) => ({
-      name,
-      kind: await stopProcess(clusterDir, name, { identity: identityOf(name) ?? null }),
-    })),
-  );
-  const nats = await stopProcess(clusterDir, natsServerName, { identity: server });
+  const reports = await Promise.all([...names].sort().map((name) => stop(name)));
+  reports.push(await stop(natsServerName, server));
   await refreshPids(clusterDir);
-  return [...reports, { name: natsServerName, kind: nats }].filter(
-    ({ kind }) => kind !== 'notRunning',
-  );
+  return reports.filter(({ kind }) => kind !== 'notRunning');
 }
 
 /**

@@ -368,17 +368,11 @@ export async function reloadUsers(
   return true;
 }
 
-interface Login {
-  readonly name: string;
-  readonly seed: string;
-  readonly isWanted: boolean;
-}
-
 const RELOAD_TIMEOUT_MS = 30_000;
 
 async function waitForReload(
   clusterDir: ClusterDirectory,
-  { name, seed, isWanted }: Login,
+  { name, seed, isWanted }: { name: string; seed: string; isWanted: boolean },
 ): Promise<void> {
   const { nats } = requireClusterFile(clusterDir);
   const agrees = async () => ((await mayLogIn(nats, seed)) === isWanted ? true : null);
