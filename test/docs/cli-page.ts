@@ -134,8 +134,9 @@ ${own.map(optionLine).join('')}${last}`;
 /** A command without options of its own needs only one line. */
 const isPlain = (command: Command): boolean => ownOf(command).length === 0;
 
-function plainLine({ examples: [example], summary }: Command): string {
-  return example === undefined ? '' : `${example[0].padEnd(58)} # ${summary}\n`;
+function plainLine({ examples, summary }: Command): string {
+  const [example] = Object.keys(examples);
+  return example === undefined ? '' : `${example.padEnd(58)} # ${summary}\n`;
 }
 
 export function cliPage(): string {

@@ -21,7 +21,7 @@ const pages = [
 /** Examples that only add --json need no separate test. */
 const examples = commands
   .filter(({ hidden }) => !hidden)
-  .flatMap((command) => command.examples)
+  .flatMap((command) => Object.entries(command.examples))
   .filter(([, meaning]) => !/^print (it|them|the \w+) as JSON$/.test(meaning))
   .map(([text]) => text);
 const shown = new Set([

@@ -235,7 +235,7 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
   const places = options.filter(({ positional }) => positional).map(optionRow);
   const flags = options.filter(({ positional }) => !positional).map(optionRow);
   // Print each example on its own line, because a command wrapped in a column cannot be copied.
-  const shown = examples.map(
+  const shown = Object.entries(examples).map(
     ([text, meaning]) => `  ${typedCommand(line.terminal, text)}\n      ${meaning}`,
   );
   return [

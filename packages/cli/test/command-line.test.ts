@@ -47,9 +47,9 @@ describe('the command line', () => {
     async (name) => {
       const { exitCode, out } = await cairn([...name.split(' '), '--help']);
       expect(exitCode).toBe(0);
-      const examples = commands.find((command) => command.name === name)?.examples ?? [];
+      const examples = Object.keys(commands.find((each) => each.name === name)?.examples ?? {});
       expect(examples.length).toBeGreaterThanOrEqual(3);
-      for (const [text] of examples) expect(out).toContain(`  ${text}\n`);
+      for (const text of examples) expect(out).toContain(`  ${text}\n`);
     },
   );
 

@@ -7,7 +7,7 @@ import { z } from 'zod';
 const command = defineCommand({
   name: 'sample',
   summary: 'A sample',
-  examples: [],
+  examples: {},
   schema: z.object({
     thing: option(z.string(), 'A thing', { positional: true }),
     queueBytesMax: setting(wholeNumber(1).default(7), 'A size'),

@@ -113,7 +113,8 @@ interface About {
   /** The command's name in releases up to 0.4, which is still accepted. */
   readonly formerly?: string;
   readonly summary: string;
-  readonly examples: readonly (readonly [command: string, meaning: string])[];
+  /** Maps each example command line to its meaning, in display order. */
+  readonly examples: Readonly<Record<string, string>>;
   readonly hidden?: boolean;
   /** True for a destructive command, which is never suggested as the correction of a typo. */
   readonly isDestructive?: boolean;

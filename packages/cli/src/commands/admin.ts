@@ -105,21 +105,15 @@ function resultOf(
 export const adminCommand = defineCommand({
   name: 'admin',
   summary: 'Restrict which administrators can change a channel',
-  examples: [
-    ['cairn admin list -c mychannel', 'list the administrators, and show your own key'],
-    [
-      'cairn admin add UCHS...,UDX4... -c mychannel --required 2',
+  examples: {
+    'cairn admin list -c mychannel': 'list the administrators, and show your own key',
+    'cairn admin add UCHS...,UDX4... -c mychannel --required 2':
       'add two administrators besides yourself, and require two signatures',
-    ],
-    [
-      'cairn admin add UDX4... -c mychannel --out change.yaml',
+    'cairn admin add UDX4... -c mychannel --out change.yaml':
       'write the change to a file for the others to sign',
-    ],
-    [
-      'cairn admin remove UDX4... -c mychannel',
+    'cairn admin remove UDX4... -c mychannel':
       'remove an administrator; removing the last one lifts the restriction',
-    ],
-  ],
+  },
   schema,
   modes: {
     add: ['keys', 'required', 'replaces', 'dryRun', 'out'],

@@ -36,18 +36,14 @@ export const backupCommand = defineCommand({
   name: 'orderer backup',
   formerly: 'backup',
   summary: 'Back up the data of a running orderer',
-  examples: [
-    [
-      'cairn orderer backup orderer5',
+  examples: {
+    'cairn orderer backup orderer5':
       'write a backup on the machine of the orderer and print its path',
-    ],
-    [
-      'cairn orderer backup orderer5 --to /mnt/backups',
+    'cairn orderer backup orderer5 --to /mnt/backups':
       'move the backup there; run this on the same machine as the orderer',
-    ],
-    ['cairn verify --data PATH', 'verify every block in the backup'],
-    ['cairn orderer restore PATH orderer5', 'restore the backup; the orderer must be stopped'],
-  ],
+    'cairn verify --data PATH': 'verify every block in the backup',
+    'cairn orderer restore PATH orderer5': 'restore the backup; the orderer must be stopped',
+  },
   schema: z.object({
     orderer: ordererArgument,
     to: text('Move the backup to this directory, such as another disk or a network drive'),
@@ -111,14 +107,12 @@ export const restoreCommand = defineCommand({
   name: 'orderer restore',
   formerly: 'restore',
   summary: 'Restore a stopped orderer from a backup',
-  examples: [
-    ['cairn orderer restore PATH orderer5', 'restore, then run "cairn orderer start orderer5"'],
-    [
-      'cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5',
+  examples: {
+    'cairn orderer restore PATH orderer5': 'restore, then run "cairn orderer start orderer5"',
+    'cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5':
       'restore an orderer outside a local cluster',
-    ],
-    ['cairn orderer restore PATH orderer5 --force', 'keep the existing data under another name'],
-  ],
+    'cairn orderer restore PATH orderer5 --force': 'keep the existing data under another name',
+  },
   schema: restoreSchema,
   run: async (input, { clusterDir, terminal }) => {
     const { backup: from, orderer, force } = input;

@@ -141,17 +141,13 @@ async function measure(
 export const benchCommand = defineCommand({
   name: 'bench',
   summary: 'Measure throughput and latency of a channel under load',
-  examples: [
-    ['cairn bench -c mychannel', 'submit 1 KiB transactions for ten seconds'],
-    [
-      'cairn bench -c mychannel --transactions 100000 --clients 4',
+  examples: {
+    'cairn bench -c mychannel': 'submit 1 KiB transactions for ten seconds',
+    'cairn bench -c mychannel --transactions 100000 --clients 4':
       'submit a fixed number of transactions',
-    ],
-    [
-      'cairn bench -c mychannel --concurrency 1 --clients 1 --json',
+    'cairn bench -c mychannel --concurrency 1 --clients 1 --json':
       'measure the latency of individual transactions',
-    ],
-  ],
+  },
   handlesInterrupt: true,
   schema,
   run: async (options, session) => {

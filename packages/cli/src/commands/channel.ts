@@ -151,40 +151,26 @@ const change = ['channel', 'signWith', 'dryRun', 'force'] as const;
 export const channelCommand = defineCommand({
   name: 'channel',
   summary: 'Create, list, configure, freeze and remove channels',
-  examples: [
-    [
-      'cairn channel create -f channels/audit.yaml',
+  examples: {
+    'cairn channel create -f channels/audit.yaml':
       'create a channel on running orderers; safe to repeat',
-    ],
-    [
-      'cairn channel create -f audit.yaml --members orderer1,orderer2,orderer3 --nkey admin.nk',
+    'cairn channel create -f audit.yaml --members orderer1,orderer2,orderer3 --nkey admin.nk':
       'create a channel on a remote cluster, as its administrator',
-    ],
-    [
-      'cairn channel create -f definitions --replicas 3',
+    'cairn channel create -f definitions --replicas 3':
       'create several channels, each on the three orderers with the fewest channels',
-    ],
-    [
-      'cairn channel join -f trade.genesis',
+    'cairn channel join -f trade.genesis':
       'consent to a channel that you share with other organizations',
-    ],
-    ['cairn channel info -c mychannel', 'show its members, limits and policies'],
-    ['cairn channel config set batch.maxTransactions=500 -c mychannel', 'change a numeric setting'],
-    ['cairn channel config edit -c mychannel', 'change its settings in your editor'],
-    [
-      'cairn channel config show -c mychannel > change.yaml',
+    'cairn channel info -c mychannel': 'show its members, limits and policies',
+    'cairn channel config set batch.maxTransactions=500 -c mychannel': 'change a numeric setting',
+    'cairn channel config edit -c mychannel': 'change its settings in your editor',
+    'cairn channel config show -c mychannel > change.yaml':
       'export the settings to edit them as a file',
-    ],
-    [
-      'cairn channel config apply -f change.yaml --dry-run',
+    'cairn channel config apply -f change.yaml --dry-run':
       'check the edited file; omit --dry-run to apply it',
-    ],
-    ['cairn channel freeze -c mychannel', 'reject transactions until the channel is unfrozen'],
-    [
-      'cairn channel remove -c mychannel',
+    'cairn channel freeze -c mychannel': 'reject transactions until the channel is unfrozen',
+    'cairn channel remove -c mychannel':
       'permanently delete the channel and its blocks on every orderer',
-    ],
-  ],
+  },
   schema,
   modes: {
     create: ['channel', 'file', 'members', 'replicas', 'out'],

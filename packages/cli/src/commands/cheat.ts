@@ -63,11 +63,11 @@ export function cheatText(terminal: Terminal): string {
 export const cheatCommand = defineCommand({
   name: 'cheat',
   summary: 'List the most common commands on one screen',
-  examples: [
-    ['cairn cheat', 'print the cheat sheet'],
-    ['cairn cheat --json', 'print it as JSON'],
-    ['cairn submit --help', 'show the full help for one command'],
-  ],
+  examples: {
+    'cairn cheat': 'print the cheat sheet',
+    'cairn cheat --json': 'print it as JSON',
+    'cairn submit --help': 'show the full help for one command',
+  },
   schema: z.object({ json: jsonOption }),
   run: async (_, { terminal }) => ({ json: cheatSheet, text: cheatText(terminal) }),
 });

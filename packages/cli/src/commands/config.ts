@@ -90,14 +90,12 @@ const textOf = (value: unknown): string => [value ?? []].flat().join(', ') || '-
 export const configCommand: Command = defineCommand({
   name: 'config',
   summary: 'Print settings and where each value comes from',
-  examples: [
-    ['cairn config print orderer1', "show an orderer's settings and their sources"],
-    [
-      'cairn config print --config /etc/cairn/orderer.yaml',
+  examples: {
+    'cairn config print orderer1': "show an orderer's settings and their sources",
+    'cairn config print --config /etc/cairn/orderer.yaml':
       'show a file with the environment variables of this shell applied',
-    ],
-    ['cairn config print', 'show the NATS server and login that the CLI uses'],
-  ],
+    'cairn config print': 'show the NATS server and login that the CLI uses',
+  },
   schema,
   modes: {
     'print <orderer>': [],

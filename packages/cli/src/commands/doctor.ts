@@ -41,20 +41,12 @@ function summaryOf(findings: readonly Finding[]): string {
 export const doctorCommand = defineCommand({
   name: 'doctor',
   summary: 'Diagnose an installation and suggest fixes',
-  examples: [
-    [
-      'cairn doctor',
-      'check the local cluster: machine, files, data, ports, NATS, channels, clocks',
-    ],
-    [
-      'cairn doctor --config /etc/cairn/orderers/orderer1.yaml',
+  examples: {
+    'cairn doctor': 'check the local cluster: machine, files, data, ports, NATS, channels, clocks',
+    'cairn doctor --config /etc/cairn/orderers/orderer1.yaml':
       'check one orderer, whether or not it is running',
-    ],
-    [
-      'cairn doctor --json',
-      'print one object per finding; the exit code is 1 if there is a problem',
-    ],
-  ],
+    'cairn doctor --json': 'print one object per finding; the exit code is 1 if there is a problem',
+  },
   schema: z.object({
     config: setting(
       optionalText,

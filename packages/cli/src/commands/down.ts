@@ -8,11 +8,11 @@ import { z } from 'zod';
 export const downCommand = defineCommand({
   name: 'down',
   summary: 'Stop the local cluster, and keep its data',
-  examples: [
-    ['cairn down', 'stop the cluster in ./.cairn'],
-    ['cairn down --dir /tmp/three', 'stop the cluster in another directory'],
-    ['cairn down --json', 'list the stopped processes as JSON'],
-  ],
+  examples: {
+    'cairn down': 'stop the cluster in ./.cairn',
+    'cairn down --dir /tmp/three': 'stop the cluster in another directory',
+    'cairn down --json': 'list the stopped processes as JSON',
+  },
   isDestructive: true,
   schema: z.object(commonOptions),
   run: async (_, { clusterDir, terminal }) => {

@@ -11,11 +11,11 @@ import { z } from 'zod';
 export const downgradeCommand = defineCommand({
   name: 'orderer downgrade',
   summary: "Convert a stopped orderer's data for a rollback to release 0.5",
-  examples: [
-    ['cairn orderer stop orderer5', 'stop the orderer first'],
-    ['cairn orderer downgrade .cairn/data/orderer5', 'convert, then start release 0.5'],
-    ['cairn orderer downgrade .cairn/data/orderer5 --json', 'print the result as JSON'],
-  ],
+  examples: {
+    'cairn orderer stop orderer5': 'stop the orderer first',
+    'cairn orderer downgrade .cairn/data/orderer5': 'convert, then start release 0.5',
+    'cairn orderer downgrade .cairn/data/orderer5 --json': 'print the result as JSON',
+  },
   schema: z.object({
     data: argument(z.string().min(1), 'Data directory of the orderer'),
     ...commonOptions,

@@ -37,17 +37,13 @@ export const drainCommand = defineCommand({
   name: 'orderer drain',
   formerly: 'drain',
   summary: 'Move leadership off an orderer before maintenance',
-  examples: [
-    [
-      'cairn orderer drain orderer3',
+  examples: {
+    'cairn orderer drain orderer3':
       'wait until it leads no channel; it still votes and stores blocks',
-    ],
-    [
-      'cairn orderer drain orderer3 --json',
+    'cairn orderer drain orderer3 --json':
       'exit with code 4 if it still leads a channel that no other orderer can take over',
-    ],
-    ['cairn orderer undrain orderer3', 'let it lead again; a restart has the same effect'],
-  ],
+    'cairn orderer undrain orderer3': 'let it lead again; a restart has the same effect',
+  },
   schema,
   run: async (input, session) => {
     const { orderer } = input;
@@ -65,14 +61,12 @@ export const undrainCommand = defineCommand({
   name: 'orderer undrain',
   formerly: 'undrain',
   summary: 'Let an orderer lead again after "cairn orderer drain"',
-  examples: [
-    [
-      'cairn orderer undrain orderer3',
+  examples: {
+    'cairn orderer undrain orderer3':
       'let it lead its share of the channels again within a minute or two',
-    ],
-    ['cairn orderer undrain orderer3 --json', 'print the result as JSON'],
-    ['cairn status', 'show the orderers that are still drained'],
-  ],
+    'cairn orderer undrain orderer3 --json': 'print the result as JSON',
+    'cairn status': 'show the orderers that are still drained',
+  },
   schema,
   run: async (input, session) => {
     const json = await withAdministration(input, session, (open) => ask('undrain', open));

@@ -11,11 +11,11 @@ import { z } from 'zod';
 export const explainCommand = defineCommand({
   name: 'explain',
   summary: 'Explain an error code and its remedy',
-  examples: [
-    ['cairn explain NO_LEADER', 'explain one code'],
-    ['cairn explain', 'list all codes'],
-    ['cairn explain OVERLOADED --json', 'print the explanation as JSON'],
-  ],
+  examples: {
+    'cairn explain NO_LEADER': 'explain one code',
+    'cairn explain': 'list all codes',
+    'cairn explain OVERLOADED --json': 'print the explanation as JSON',
+  },
   schema: z.object({
     code: argument(z.string().toUpperCase().optional(), 'Error code', { words: errorCodes }),
     json: jsonOption,

@@ -132,15 +132,12 @@ function transactionOutput(found: CommittedTransaction, session: ConnectedSessio
 export const fetchCommand = defineCommand({
   name: 'fetch',
   summary: 'Fetch and verify a block or a transaction',
-  examples: [
-    ['cairn fetch newest -c mychannel', 'show the latest block as a table'],
-    [
-      'cairn fetch payment-17 -c mychannel',
-      'show a transaction and its time; numeric ids need --id',
-    ],
-    ['cairn fetch 42 -c mychannel --json', 'print block 42 as JSON'],
-    ['cairn fetch config -c mychannel --out config.block', 'save the canonical bytes to a file'],
-  ],
+  examples: {
+    'cairn fetch newest -c mychannel': 'show the latest block as a table',
+    'cairn fetch payment-17 -c mychannel': 'show a transaction and its time; numeric ids need --id',
+    'cairn fetch 42 -c mychannel --json': 'print block 42 as JSON',
+    'cairn fetch config -c mychannel --out config.block': 'save the canonical bytes to a file',
+  },
   schema,
   modes: {
     '--id': [],

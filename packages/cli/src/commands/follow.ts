@@ -68,24 +68,18 @@ export function noteLostConnection(
 export const followCommand = defineCommand({
   name: 'follow',
   summary: 'Print and verify every new block, without gaps, until Ctrl-C',
-  examples: [
-    ['cairn follow -c mychannel', 'new blocks from now on'],
-    ['cairn follow -c mychannel --from 0 --json', 'all blocks, one JSON object per line'],
-    ['cairn follow -c mychannel --from newest --count 1', 'one block, then exit'],
-    ['cairn follow -c mychannel --since 1h', 'start with the blocks of the last hour'],
-    [
-      'cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json',
+  examples: {
+    'cairn follow -c mychannel': 'new blocks from now on',
+    'cairn follow -c mychannel --from 0 --json': 'all blocks, one JSON object per line',
+    'cairn follow -c mychannel --from newest --count 1': 'one block, then exit',
+    'cairn follow -c mychannel --since 1h': 'start with the blocks of the last hour',
+    'cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json':
       'print all transactions of one day in local time, then exit',
-    ],
-    [
-      'cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data',
+    'cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data':
       'continue after the last block that you have processed',
-    ],
-    [
-      'cairn follow -c mychannel --key-prefix account- --from oldest --json',
+    'cairn follow -c mychannel --key-prefix account- --from oldest --json':
       'the versions of some keys, with a position for --after on each line',
-    ],
-  ],
+  },
   handlesInterrupt: true,
   schema: z.object({
     channel: channelOption,

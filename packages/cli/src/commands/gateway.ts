@@ -168,17 +168,13 @@ async function localControls({ clusterDir, client }: Connection): Promise<LocalC
 export const gatewayCommand = defineCommand({
   name: 'gateway',
   summary: 'Run the REST API as a standalone process',
-  examples: [
-    ['cairn gateway', 'serve the local cluster on http://127.0.0.1:8080, until SIGTERM or Ctrl-C'],
-    [
-      'cairn gateway --server nats://nats1:4222,nats://nats2:4222 --nkey web.nk --user web',
+  examples: {
+    'cairn gateway': 'serve the local cluster on http://127.0.0.1:8080, until SIGTERM or Ctrl-C',
+    'cairn gateway --server nats://nats1:4222,nats://nats2:4222 --nkey web.nk --user web':
       'serve a remote cluster as the user created by "cairn user add web"',
-    ],
-    [
-      'cairn gateway --host 0.0.0.0 --port 80 --hosts ledger.example.com',
+    'cairn gateway --host 0.0.0.0 --port 80 --hosts ledger.example.com':
       'accept remote clients; list the host names that they use',
-    ],
-  ],
+  },
   handlesInterrupt: true,
   schema,
   modes: { '--operations-port': ['operationsHost'], '': [] },

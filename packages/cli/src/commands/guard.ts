@@ -10,7 +10,7 @@ export const guardCommand = defineCommand({
   summary: 'Stop the local cluster when standard input closes',
   hidden: true,
   handlesInterrupt: true,
-  examples: [],
+  examples: {},
   schema: z.object(commonOptions),
   run: async (_, { clusterDir }) => {
     await runGuard(clusterDir, process.stdin);

@@ -18,13 +18,13 @@ import { timeSchema } from '../since.ts';
 export const historyCommand = defineCommand({
   name: 'history',
   summary: 'Print and verify the versions of a key',
-  examples: [
-    ['cairn history account-7 -c mychannel', 'show every version, oldest first'],
-    ['cairn history account-7 -c mychannel --after 1', 'show the versions after version 1'],
-    ['cairn history account-7 -c mychannel --since 30d', 'show the versions of the last 30 days'],
-    ['cairn history account-7 -c mychannel --reverse --limit 10', 'show the last ten versions'],
-    ['cairn history account-7 -c mychannel --newest --json', 'print the newest version as JSON'],
-  ],
+  examples: {
+    'cairn history account-7 -c mychannel': 'show every version, oldest first',
+    'cairn history account-7 -c mychannel --after 1': 'show the versions after version 1',
+    'cairn history account-7 -c mychannel --since 30d': 'show the versions of the last 30 days',
+    'cairn history account-7 -c mychannel --reverse --limit 10': 'show the last ten versions',
+    'cairn history account-7 -c mychannel --newest --json': 'print the newest version as JSON',
+  },
   schema: z.object({
     key: option(z.string(), 'The key, such as account-7', { positional: true }),
     channel: channelOption,

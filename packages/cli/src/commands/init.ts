@@ -23,15 +23,12 @@ export const editNotes = (channels: readonly string[]): string[] =>
 export const initCommand = defineCommand({
   name: 'init',
   summary: 'Create keys and configuration for NATS and the orderers',
-  examples: [
-    ['cairn init', 'set up five orderers in ./.cairn'],
-    ['cairn init --orderers 3 --dir /tmp/three', 'set up three orderers in another directory'],
-    ['cairn init --channels-dir ./my-channels', 'use your own channel definitions'],
-    [
-      'cairn init --organization acme',
-      'set up one orderer, for ledgers that you share with others',
-    ],
-  ],
+  examples: {
+    'cairn init': 'set up five orderers in ./.cairn',
+    'cairn init --orderers 3 --dir /tmp/three': 'set up three orderers in another directory',
+    'cairn init --channels-dir ./my-channels': 'use your own channel definitions',
+    'cairn init --organization acme': 'set up one orderer, for ledgers that you share with others',
+  },
   schema: z.object({
     ...clusterOptions,
     prefix: clusterPrefixOption,

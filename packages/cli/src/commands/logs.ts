@@ -65,11 +65,11 @@ async function* readLines(input: Input, { clusterDir, signal, terminal }: Comman
 export const logsCommand = defineCommand({
   name: 'logs',
   summary: 'Print the logs of the local cluster',
-  examples: [
-    ['cairn logs', 'print the latest lines of all orderers, merged by time'],
-    ['cairn logs orderer1 --follow', 'follow one orderer until Ctrl-C'],
-    ['kubectl logs orderer-1 | cairn logs - --pretty', 'format logs from another source'],
-  ],
+  examples: {
+    'cairn logs': 'print the latest lines of all orderers, merged by time',
+    'cairn logs orderer1 --follow': 'follow one orderer until Ctrl-C',
+    'kubectl logs orderer-1 | cairn logs - --pretty': 'format logs from another source',
+  },
   schema,
   modes: {
     '-': [],

@@ -297,27 +297,18 @@ const changes = ['signWith', 'dryRun', 'force', 'detach'] as const;
 export const memberCommand = defineCommand({
   name: 'member',
   summary: 'Change the members or the leader of a channel',
-  examples: [
-    ['cairn member add orderer6 -c mychannel', 'add a member, which votes once it has caught up'],
-    [
-      'cairn member replace orderer2,orderer3 orderer6,orderer7 -c mychannel',
+  examples: {
+    'cairn member add orderer6 -c mychannel': 'add a member, which votes once it has caught up',
+    'cairn member replace orderer2,orderer3 orderer6,orderer7 -c mychannel':
       'replace two members in one change',
-    ],
-    ['cairn member replace orderer1 orderer6 --all', 'replace orderer1 in all of its channels'],
-    ['cairn member remove orderer6 -c mychannel --dry-run', 'show what would happen'],
-    [
-      'cairn member add orderer6 -c mychannel --out change.yaml',
+    'cairn member replace orderer1 orderer6 --all': 'replace orderer1 in all of its channels',
+    'cairn member remove orderer6 -c mychannel --dry-run': 'show what would happen',
+    'cairn member add orderer6 -c mychannel --out change.yaml':
       'write the change for other administrators to sign; apply it with "cairn channel config apply -f"',
-    ],
-    [
-      'cairn member leave orderer6 -c mychannel',
-      'delete the blocks that a removed member still has',
-    ],
-    [
-      'cairn member transfer-leader orderer2 -c mychannel',
+    'cairn member leave orderer6 -c mychannel': 'delete the blocks that a removed member still has',
+    'cairn member transfer-leader orderer2 -c mychannel':
       'make orderer2 the leader; omit the name to pick the best follower',
-    ],
-  ],
+  },
   schema,
   modes: {
     'add --all': [...changes, 'learner'],

@@ -104,11 +104,11 @@ export const stopCommand = defineCommand({
   name: 'orderer stop',
   formerly: 'stop',
   summary: 'Stop an orderer after it hands over leadership',
-  examples: [
-    ['cairn orderer stop orderer3', 'stop it and wait for its process to exit'],
-    ['cairn status', 'show the new leader'],
-    ['cairn orderer start orderer3', 'let it rejoin'],
-  ],
+  examples: {
+    'cairn orderer stop orderer3': 'stop it and wait for its process to exit',
+    'cairn status': 'show the new leader',
+    'cairn orderer start orderer3': 'let it rejoin',
+  },
   isDestructive: true,
   schema: z.object({ ...options, force: forceOption }),
   run: stop,
@@ -118,11 +118,11 @@ export const killCommand = defineCommand({
   name: 'orderer kill',
   formerly: 'kill',
   summary: 'Kill an orderer with SIGKILL to simulate a crash',
-  examples: [
-    ['cairn orderer kill orderer3', 'kill it; the others elect a new leader immediately'],
-    ['cairn status --watch', 'watch the election'],
-    ['cairn orderer start orderer3', 'let it rejoin'],
-  ],
+  examples: {
+    'cairn orderer kill orderer3': 'kill it; the others elect a new leader immediately',
+    'cairn status --watch': 'watch the election',
+    'cairn orderer start orderer3': 'let it rejoin',
+  },
   isDestructive: true,
   schema: z.object(options),
   run: async ({ json, orderer }, { clusterDir, terminal }) => {
@@ -136,14 +136,12 @@ export const startCommand = defineCommand({
   name: 'orderer start',
   formerly: 'start',
   summary: 'Start an orderer and wait until it has caught up and votes',
-  examples: [
-    [
-      'cairn orderer start orderer3',
+  examples: {
+    'cairn orderer start orderer3':
       'start it after "cairn orderer stop orderer3" or "cairn orderer kill orderer3"',
-    ],
-    ['cairn orderer start orderer3 --json', 'print the result as JSON'],
-    ['cairn up', 'start the whole cluster instead'],
-  ],
+    'cairn orderer start orderer3 --json': 'print the result as JSON',
+    'cairn up': 'start the whole cluster instead',
+  },
   schema: z.object({ ...options, timeoutMs: startTimeout }),
   run: start,
 });
@@ -152,11 +150,11 @@ export const restartCommand = defineCommand({
   name: 'orderer restart',
   formerly: 'restart',
   summary: 'Restart an orderer, for example to apply new settings',
-  examples: [
-    ['cairn orderer restart orderer3', 'restart it and wait until it has caught up and votes'],
-    ['cairn orderer restart orderer3 --json', 'print the result as JSON'],
-    ['cairn config print orderer1', 'show the settings of an orderer'],
-  ],
+  examples: {
+    'cairn orderer restart orderer3': 'restart it and wait until it has caught up and votes',
+    'cairn orderer restart orderer3 --json': 'print the result as JSON',
+    'cairn config print orderer1': 'show the settings of an orderer',
+  },
   isDestructive: true,
   schema: restartSchema,
   run: async (input, session) => {

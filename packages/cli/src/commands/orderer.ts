@@ -196,35 +196,22 @@ async function runHere({ config: path }: Input, { terminal, signal }: Session): 
 export const ordererCommand = defineCommand({
   name: 'orderer',
   summary: 'Run, start, stop, drain, back up, add or remove an orderer',
-  examples: [
-    [
-      'cairn orderer --config .cairn/orderers/orderer1.yaml',
+  examples: {
+    'cairn orderer --config .cairn/orderers/orderer1.yaml':
       'run an orderer until SIGTERM or Ctrl-C',
-    ],
-    [
-      'CAIRN_LOG_LEVEL=debug cairn orderer --config orderer.yaml',
+    'CAIRN_LOG_LEVEL=debug cairn orderer --config orderer.yaml':
       'override any setting with an environment variable',
-    ],
-    [
-      'CAIRN_CONFIG=/etc/cairn/orderer.yaml cairn orderer',
+    'CAIRN_CONFIG=/etc/cairn/orderer.yaml cairn orderer':
       'set the configuration file with a variable',
-    ],
-    ['cairn orderer add orderer6', 'create its keys and configuration, and start it'],
-    ['cairn member add orderer6 -c mychannel', 'add the new orderer to a channel'],
-    ['cairn orderer rotate-key orderer1', 'replace its signing key without interrupting ordering'],
-    [
-      'cairn orderer rotate-key orderer1 --all',
-      'replace its key after a theft, then all other keys',
-    ],
-    [
-      'cairn orderer rotate-key --config orderer.yaml',
+    'cairn orderer add orderer6': 'create its keys and configuration, and start it',
+    'cairn member add orderer6 -c mychannel': 'add the new orderer to a channel',
+    'cairn orderer rotate-key orderer1': 'replace its signing key without interrupting ordering',
+    'cairn orderer rotate-key orderer1 --all': 'replace its key after a theft, then all other keys',
+    'cairn orderer rotate-key --config orderer.yaml':
       'replace the key on the machine of a stopped orderer, after "cairn member remove"',
-    ],
-    [
-      'cairn orderer remove orderer6',
+    'cairn orderer remove orderer6':
       'destroy the signing key of an orderer that is in no channel; its data is kept',
-    ],
-  ],
+  },
   handlesInterrupt: true,
   schema,
   modes: {

@@ -157,16 +157,14 @@ async function remove(name: string, input: Input, session: CommandSession): Prom
 export const organizationCommand = defineCommand({
   name: 'organization',
   summary: 'Share ledgers with other organizations by exchanging public files',
-  examples: [
-    [
-      'cairn organization export --route nats.acme.example:6222 --out acme.yaml',
+  examples: {
+    'cairn organization export --route nats.acme.example:6222 --out acme.yaml':
       'write your public keys, route and CA certificate to a file',
-    ],
-    ['cairn organization add globex.yaml', "record another organization's keys, and connect to it"],
-    ['cairn organization list', 'show the fingerprints, keys and routes'],
-    ['cairn organization remove globex', 'forget its keys, and disconnect it'],
-    ['cairn organization replace-key', 'replace your administrator key, even if it is lost'],
-  ],
+    'cairn organization add globex.yaml': "record another organization's keys, and connect to it",
+    'cairn organization list': 'show the fingerprints, keys and routes',
+    'cairn organization remove globex': 'forget its keys, and disconnect it',
+    'cairn organization replace-key': 'replace your administrator key, even if it is lost',
+  },
   schema,
   modes: {
     export: ['route', 'out'],

@@ -44,21 +44,14 @@ type Input = z.output<typeof schema>;
 export const proveCommand = defineCommand({
   name: 'prove',
   summary: 'Get the proof that a transaction is in a channel',
-  examples: [
-    [
-      'cairn prove payment-17 -c mychannel --out payment-17.tlog-proof',
-      'write the proof to a file',
-    ],
-    ['cairn prove payment-17 -c mychannel', 'print the proof'],
-    [
-      'cairn prove payment-17 -c mychannel --state mychannel.state --out payment-17.tlog-proof',
+  examples: {
+    'cairn prove payment-17 -c mychannel --out payment-17.tlog-proof': 'write the proof to a file',
+    'cairn prove payment-17 -c mychannel': 'print the proof',
+    'cairn prove payment-17 -c mychannel --state mychannel.state --out payment-17.tlog-proof':
       'write a proof for a verifier that has this trusted state',
-    ],
-    [
-      'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis --state mychannel.state',
+    'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis --state mychannel.state':
       'verify the proof offline',
-    ],
-  ],
+  },
   schema,
   run: async (input, session) => {
     const state = stateIn(input.state);

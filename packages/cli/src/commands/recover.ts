@@ -321,19 +321,15 @@ async function recover(session: ConnectedSession<Input>): Promise<Result> {
 export const recoverCommand = defineCommand({
   name: 'recover',
   summary: 'Recover a channel that has permanently lost its majority',
-  examples: [
-    [
-      'cairn recover -c mychannel',
+  examples: {
+    'cairn recover -c mychannel':
       'recover from the orderer with the most blocks, after confirmation',
-    ],
-    ['cairn recover orderer4 -c mychannel --yes', 'recover from orderer4 without confirmation'],
-    [
-      'cairn recover orderer4 -c mychannel --out change.yaml',
+    'cairn recover orderer4 -c mychannel --yes': 'recover from orderer4 without confirmation',
+    'cairn recover orderer4 -c mychannel --out change.yaml':
       'write the recovery to a file for other administrators to sign',
-    ],
-    ['cairn recover --all', 'recover every channel that has lost its majority'],
-    ['cairn orderer restore PATH orderer4', 'restore first if only a backup remains'],
-  ],
+    'cairn recover --all': 'recover every channel that has lost its majority',
+    'cairn orderer restore PATH orderer4': 'restore first if only a backup remains',
+  },
   schema,
   modes: { '--all': [], '--channel': ['out'] },
   run: (input, session) => {

@@ -246,15 +246,13 @@ async function showOnce(session: StatusSession): Promise<Result> {
 export const statusCommand = defineCommand({
   name: 'status',
   summary: 'Show leaders, terms, heights, lag and problems',
-  examples: [
-    ['cairn status', 'show the status; the exit code is 4 if a channel has no leader'],
-    ['cairn status --watch', 'refresh continuously until Ctrl-C'],
-    [
-      'cairn status --postgres postgres://shop@127.0.0.1/shop',
+  examples: {
+    'cairn status': 'show the status; the exit code is 4 if a channel has no leader',
+    'cairn status --watch': 'refresh continuously until Ctrl-C',
+    'cairn status --postgres postgres://shop@127.0.0.1/shop':
       'also show the PostgreSQL tables; the exit code is 4 if rows are stuck',
-    ],
-    ['cairn status -c mychannel --json', 'print one JSON object, or two per second with --watch'],
-  ],
+    'cairn status -c mychannel --json': 'print one JSON object, or two per second with --watch',
+  },
   handlesInterrupt: true,
   schema,
   modes: { '--watch': [], '--postgres': ['schema'], '': [] },

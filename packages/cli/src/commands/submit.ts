@@ -178,42 +178,26 @@ function resumeCommand(input: Input, idPrefix: string | undefined): string {
 export const submitCommand = defineCommand({
   name: 'submit',
   summary: 'Submit transactions; wait until a majority has them on disk',
-  examples: [
-    ["cairn submit -c mychannel 'hello'", 'submit one transaction'],
-    [
-      'cairn submit -c mychannel --id payment-17 - < payment.json',
+  examples: {
+    "cairn submit -c mychannel 'hello'": 'submit one transaction',
+    'cairn submit -c mychannel --id payment-17 - < payment.json':
       'submit standard input exactly once',
-    ],
-    [
-      `cairn submit -c mychannel --key account-7 --after 0 '{"eventId":"deposit-1","amount":100}'`,
+    'cairn submit -c mychannel --key account-7 --after 0 \'{"eventId":"deposit-1","amount":100}\'':
       'append the first version of a key',
-    ],
-    [
-      'cairn submit -c mychannel --atomic transfer.json',
+    'cairn submit -c mychannel --atomic transfer.json':
       'commit all transactions of the file, or none',
-    ],
-    ["cairn submit -c mychannel --author billing 'hello'", 'sign with the key of the user billing'],
-    [
-      'cairn submit -c mychannel --lines payments.txt',
+    "cairn submit -c mychannel --author billing 'hello'": 'sign with the key of the user billing',
+    'cairn submit -c mychannel --lines payments.txt':
       'submit each line exactly once; safe to repeat after an interruption',
-    ],
-    [
-      'cairn submit -c mychannel --lines - --id-prefix may < payments.txt',
+    'cairn submit -c mychannel --lines - --id-prefix may < payments.txt':
       'read lines from standard input; use the same prefix to repeat safely',
-    ],
-    [
-      'cairn submit -c mychannel --lines payments.csv --records csv --header-rows 1',
+    'cairn submit -c mychannel --lines payments.csv --records csv --header-rows 1':
       'submit each CSV record, skipping the header row',
-    ],
-    [
-      'cairn submit -c mychannel --lines payments.csv --id-column number',
+    'cairn submit -c mychannel --lines payments.csv --id-column number':
       'take the ids from the column named "number"',
-    ],
-    [
-      'cairn submit -c mychannel --lines payments.txt --dry-run',
+    'cairn submit -c mychannel --lines payments.txt --dry-run':
       'show what would be submitted and skipped',
-    ],
-  ],
+  },
   schema,
   modes: {
     '--atomic': [],

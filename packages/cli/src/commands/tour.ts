@@ -15,11 +15,11 @@ export const tourCommand = defineCommand({
   summary: 'Start a cluster and demonstrate it (npm start)',
   hidden: true,
   handlesInterrupt: true,
-  examples: [
-    ['npm start', 'run the tour, then keep running until Ctrl-C'],
-    ['npm start -- --exit', 'run the tour, then stop'],
-    ['npm start -- --nats-port 0 --http-port 0 --operations-port 0', 'use any free ports'],
-  ],
+  examples: {
+    'npm start': 'run the tour, then keep running until Ctrl-C',
+    'npm start -- --exit': 'run the tour, then stop',
+    'npm start -- --nats-port 0 --http-port 0 --operations-port 0': 'use any free ports',
+  },
   schema: z.object({
     ...clusterOptions,
     ...natsDownloadOptions,

@@ -73,14 +73,12 @@ function noteClusterAbove({ clusterDir, terminal }: CommandSession): void {
 export const upCommand = defineCommand({
   name: 'up',
   summary: 'Start NATS and the orderers on this machine, until Ctrl-C',
-  examples: [
-    [
-      'cairn up',
+  examples: {
+    'cairn up':
       'run the console on http://127.0.0.1:8080 and orderers on 8081 to 8085, until Ctrl-C',
-    ],
-    ['cairn up --detach', 'return when ready; stop it with "cairn down"'],
-    ['cairn up -d --nats-port 0 --http-port 0 --operations-port 0', 'use any free ports'],
-  ],
+    'cairn up --detach': 'return when ready; stop it with "cairn down"',
+    'cairn up -d --nats-port 0 --http-port 0 --operations-port 0': 'use any free ports',
+  },
   handlesInterrupt: true,
   schema: z.object({
     ...clusterOptions,

@@ -228,23 +228,16 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
 export const userCommand = defineCommand({
   name: 'user',
   summary: 'Add, list, rotate and remove application users',
-  examples: [
-    ['cairn user add billing', 'add a NATS user with its own key; safe to repeat'],
-    ["cairn submit -c mychannel 'hello' --user billing", 'submit as this user'],
-    [
-      'cairn user add auditor --read-only --channels mychannel,audit',
+  examples: {
+    'cairn user add billing': 'add a NATS user with its own key; safe to repeat',
+    "cairn submit -c mychannel 'hello' --user billing": 'submit as this user',
+    'cairn user add auditor --read-only --channels mychannel,audit':
       'grant read-only access to two channels',
-    ],
-    [
-      'cairn user add web --http',
+    'cairn user add web --http':
       'create a REST API token; the API then rejects requests without one',
-    ],
-    [
-      'cairn user rotate web --expires 90d',
-      'replace the token; the old one works for another hour',
-    ],
-    ['cairn user remove billing', 'remove the user and close its connections immediately'],
-  ],
+    'cairn user rotate web --expires 90d': 'replace the token; the old one works for another hour',
+    'cairn user remove billing': 'remove the user and close its connections immediately',
+  },
   schema,
   modes: {
     'add --http': ['name', 'readOnly', 'channels', 'readChannels', 'expires', 'yes'],

@@ -86,27 +86,19 @@ async function verify(input: Input, session: Session): Promise<Result> {
 export const verifyCommand = defineCommand({
   name: 'verify',
   summary: 'Verify chains, data, receipts, proofs and genesis files',
-  examples: [
-    ['cairn verify -c mychannel', 'all members, compared byte by byte'],
-    ['cairn verify --data .cairn/data/orderer3', 'a stopped orderer'],
-    ['cairn verify --receipt receipt.json', 'check that a receipt is true'],
-    [
-      'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis',
+  examples: {
+    'cairn verify -c mychannel': 'all members, compared byte by byte',
+    'cairn verify --data .cairn/data/orderer3': 'a stopped orderer',
+    'cairn verify --receipt receipt.json': 'check that a receipt is true',
+    'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis':
       'check offline that a transaction is in the channel',
-    ],
-    [
-      'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis --policy audit.policy',
+    'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis --policy audit.policy':
       'also require cosignatures from outside witnesses',
-    ],
-    [
-      'cairn verify --archive /archive --genesis mychannel.genesis',
+    'cairn verify --archive /archive --genesis mychannel.genesis':
       'an archive written by "cairn archive", by path or URL',
-    ],
-    [
-      'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis',
+    'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis':
       'the tables written by "cairn postgres"',
-    ],
-  ],
+  },
   schema,
   modes: {
     '--channel': ['genesis', 'state', ...connects],

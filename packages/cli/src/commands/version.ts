@@ -11,11 +11,11 @@ export const cairnVersion = (): string => version;
 export const versionCommand = defineCommand({
   name: 'version',
   summary: 'Print the versions of cairn and Node.js',
-  examples: [
-    ['cairn version', 'print both versions'],
-    ['cairn version --json', 'print them as JSON'],
-    ['cairn --version', 'print only the Cairn version'],
-  ],
+  examples: {
+    'cairn version': 'print both versions',
+    'cairn version --json': 'print them as JSON',
+    'cairn --version': 'print only the Cairn version',
+  },
   schema: z.object({ json: jsonOption }),
   run: async () => {
     const built = commit();

@@ -73,15 +73,13 @@ function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: Cl
 export const writerCommand = defineCommand({
   name: 'writer',
   summary: 'Restrict which authors can write to a channel',
-  examples: [
-    ['cairn writer add billing -c mychannel', 'accept only transactions signed by this user'],
-    ['cairn writer add UCHS...,UDX4... -c mychannel', 'add authors by public key'],
-    ['cairn writer list -c mychannel', 'list the keys of the writers'],
-    [
-      'cairn writer remove all -c mychannel',
+  examples: {
+    'cairn writer add billing -c mychannel': 'accept only transactions signed by this user',
+    'cairn writer add UCHS...,UDX4... -c mychannel': 'add authors by public key',
+    'cairn writer list -c mychannel': 'list the keys of the writers',
+    'cairn writer remove all -c mychannel':
       'let any client write again, with or without a signature',
-    ],
-  ],
+  },
   schema,
   modes: {
     add: ['writers', 'signWith', 'dryRun', 'out'],

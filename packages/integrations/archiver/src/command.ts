@@ -177,19 +177,15 @@ function isTransient(error: unknown): boolean {
 export const archiveCommand = defineCommand({
   name: 'archive',
   summary: 'Archive a channel as static files for any web server',
-  examples: [
-    ['cairn archive -c mychannel --to /archive', 'keep archiving new blocks until Ctrl-C'],
-    [
-      'cairn archive -c mychannel --to /archive --once',
+  examples: {
+    'cairn archive -c mychannel --to /archive': 'keep archiving new blocks until Ctrl-C',
+    'cairn archive -c mychannel --to /archive --once':
       'archive all blocks so far and exit, for example from cron',
-    ],
-    ['cairn archive -c mychannel --to /archive --once --check', 'repair missing and damaged files'],
-    [
-      'cairn archive --to /archive --serve 0.0.0.0:8000',
+    'cairn archive -c mychannel --to /archive --once --check': 'repair missing and damaged files',
+    'cairn archive --to /archive --serve 0.0.0.0:8000':
       'serve the archive without a separate web server',
-    ],
-    ['cairn verify --archive /archive --genesis mychannel.genesis', 'verify the archive offline'],
-  ],
+    'cairn verify --archive /archive --genesis mychannel.genesis': 'verify the archive offline',
+  },
   handlesInterrupt: true,
   schema,
   modes: {

@@ -327,24 +327,15 @@ const listeners = ['clientCa', 'host', 'adminPort', 'adminCa', 'operationsPort',
 export const fabricCommand = defineCommand({
   name: 'fabric',
   summary: 'Act as the orderer for a Hyperledger Fabric network',
-  examples: [
-    [
-      'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --join mychannel.block',
+  examples: {
+    'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --join mychannel.block':
       'serve peers from the local cluster on port 7050, until SIGTERM or Ctrl-C',
-    ],
-    [
-      'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --admin-ca orderer/tls/ca.crt',
+    'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --admin-ca orderer/tls/ca.crt':
       'let osnadmin choose the channels to join',
-    ],
-    [
-      'cairn fabric copy -c mychannel --from 127.0.0.1:7050 --from-ca orderer/tls/ca.crt --msp-dir orderer/msp --tls-dir orderer/tls',
+    'cairn fabric copy -c mychannel --from 127.0.0.1:7050 --from-ca orderer/tls/ca.crt --msp-dir orderer/msp --tls-dir orderer/tls':
       'copy the blocks of a channel that is migrating from etcdraft',
-    ],
-    [
-      'cairn fabric upgrade -c mychannel',
-      'stop older adapters, so that the channel can enable V3_0',
-    ],
-  ],
+    'cairn fabric upgrade -c mychannel': 'stop older adapters, so that the channel can enable V3_0',
+  },
   handlesInterrupt: true,
   schema,
   modes: {

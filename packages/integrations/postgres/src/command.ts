@@ -122,20 +122,14 @@ async function keep(input: Input, session: CommandSession, database: Database): 
 export const postgresCommand = defineCommand({
   name: 'postgres',
   summary: 'Mirror a channel into PostgreSQL and submit outbox rows',
-  examples: [
-    [
-      'cairn postgres postgres://shop@127.0.0.1/shop -c mychannel',
+  examples: {
+    'cairn postgres postgres://shop@127.0.0.1/shop -c mychannel':
       'create the schema cairn and keep it up to date until Ctrl-C',
-    ],
-    [
-      'cairn postgres postgres://shop@127.0.0.1/shop -c mychannel --author shop',
+    'cairn postgres postgres://shop@127.0.0.1/shop -c mychannel --author shop':
       'sign outbox rows as the user shop',
-    ],
-    [
-      'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis',
+    'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis':
       'verify the rows without connecting to the cluster',
-    ],
-  ],
+  },
   handlesInterrupt: true,
   schema,
   modes: {

@@ -366,32 +366,20 @@ const serves = ['data', 'name', 'policy', 'host', 'port'] as const;
 export const witnessCommand = defineCommand({
   name: 'witness',
   summary: 'Sign the checkpoints of a channel from outside its cluster',
-  examples: [
-    [
-      'cairn witness --genesis mychannel.genesis --from http://127.0.0.1:8081',
+  examples: {
+    'cairn witness --genesis mychannel.genesis --from http://127.0.0.1:8081':
       'run until SIGTERM or Ctrl-C, and print the key that clients need',
-    ],
-    [
-      'cairn witness --genesis mychannel.genesis --server nats1 --creds auditor.creds',
+    'cairn witness --genesis mychannel.genesis --server nats1 --creds auditor.creds':
       'read over NATS with a read-only login',
-    ],
-    [
-      'cairn witness --genesis mychannel.genesis --state mychannel.state --from http://10.0.0.1:8080',
+    'cairn witness --genesis mychannel.genesis --state mychannel.state --from http://10.0.0.1:8080':
       'witness a channel whose voters have changed',
-    ],
-    [
-      'cairn witness --genesis a.genesis,b.genesis --from http://10.0.0.1:8080',
+    'cairn witness --genesis a.genesis,b.genesis --from http://10.0.0.1:8080':
       'witness two channels',
-    ],
-    [
-      'cairn witness --genesis mychannel.genesis --log-key log.nk --registration',
+    'cairn witness --genesis mychannel.genesis --log-key log.nk --registration':
       'create the log key, and print the details for outside witnesses',
-    ],
-    [
-      'cairn witness --genesis mychannel.genesis --from http://127.0.0.1:8081 --log-key log.nk --policy audit.policy',
+    'cairn witness --genesis mychannel.genesis --from http://127.0.0.1:8081 --log-key log.nk --policy audit.policy':
       'collect the cosignatures of outside witnesses',
-    ],
-  ],
+  },
   handlesInterrupt: true,
   schema,
   modes: {
