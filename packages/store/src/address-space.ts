@@ -9,11 +9,8 @@ import { isLinux } from '@cairn/platform/system';
 import { StoreError } from './errors.ts';
 
 /** Returns the largest possible size of a new mapping, given the files in `/proc/self`. */
-export function mappableBytes({
-  limits,
-  status,
-  maps,
-}: Readonly<Record<'limits' | 'status' | 'maps', string>>): number {
+export function mappableBytes(files: Record<'limits' | 'status' | 'maps', string>): number {
+  const { limits, status, maps } = files;
   const limit = Number(/^Max address space +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
   const usedBytes = Number(/^VmSize:\s+(\d+) kB/m.exec(status)?.[1] ?? 0) * 1024;
   return Math.min(limit - usedBytes, largestGapIn(maps));

@@ -10,9 +10,9 @@
  * I6  The root of a subtree is written only after all of its blocks are committed.
  */
 
-import type { HardState, Index, TermRun } from '@cairn/raft';
+import type { HardState, Index } from '@cairn/raft';
 import { assert } from './errors.ts';
-import type { ChannelState, ChannelUpdate, ConfigBlockPlace, EntryToWrite } from './types.ts';
+import type { ChannelState, ChannelUpdate, EntryToWrite } from './types.ts';
 
 /**
  * Returns the latest block number at or below a log index, including updates that are not durable
@@ -27,10 +27,7 @@ export function advance(
 ): ChannelState {
   const hard = update.hard ?? before.hard;
   checkHardState(before.hard, hard);
-  let state = before;
-  if (update.truncateFrom !== 0) {
-    state = truncated(state, before.hard.commit, update.truncateFrom, numberAt);
-  }
+  let state = update.truncateFrom === 0 ? before : truncated(before, update.truncateFrom, numberAt);
   for (const { term, kind, block } of update.entries) {
     assert(term <= hard.term, "an entry's term is not beyond the current term");
     const isWhole = (kind === 'noop') === (block === null);
@@ -40,10 +37,8 @@ export function advance(
   assert(hard.commit <= state.last, 'the commit index is within the log');
   if (update.index !== null) {
     const committed = newestCommitted(state, update.entries, numberAt);
-    assert(
-      update.index.mark <= committed,
-      'the index mark never passes the newest committed block',
-    );
+    const { mark } = update.index;
+    assert(mark <= committed, 'the index mark never passes the newest committed block');
   }
   return state;
 }
@@ -55,13 +50,8 @@ function checkHardState(before: HardState, after: HardState): void {
   assert(after.commit >= before.commit, 'the commit index never decreases');
 }
 
-function truncated(
-  state: ChannelState,
-  commit: Index,
-  from: Index,
-  numberAt: NumberAt,
-): ChannelState {
-  assert(from > commit, 'nothing at or below the commit index is truncated');
+function truncated(state: ChannelState, from: Index, numberAt: NumberAt): ChannelState {
+  assert(from > state.hard.commit, 'nothing at or below the commit index is truncated');
   assert(from >= state.first && from <= state.last + 1, 'a truncation begins within the log');
   return {
     ...state,
@@ -73,32 +63,21 @@ function truncated(
 }
 
 function appended(state: ChannelState, hard: HardState, { entries }: ChannelUpdate): ChannelState {
-  let { last, newestNumber } = state;
-  const terms: TermRun[] = [];
-  const configBlocks: ConfigBlockPlace[] = [];
-  let newestTerm = state.terms.at(-1)!.term;
+  let { last, newestNumber, terms, configBlocks } = state;
   for (const { index, term, kind, block } of entries) {
+    const newestTerm = terms.at(-1)!.term;
     assert(index === last + 1, 'entries are contiguous and begin where the log ends');
     assert(term >= newestTerm, 'terms never decrease along the log');
-    if (term > newestTerm) terms.push({ first: index, term });
+    if (term > newestTerm) terms = [...terms, { first: index, term }];
     if (block !== null) {
       assert(block.number === newestNumber + 1, 'block numbers are contiguous');
       newestNumber = block.number;
-      if (kind === 'config') configBlocks.push({ number: block.number, index });
+      if (kind === 'config') configBlocks = [...configBlocks, { number: block.number, index }];
     }
     last = index;
-    newestTerm = term;
   }
-  return {
-    hard,
-    first: state.first,
-    legacyIndex: state.legacyIndex,
-    terms: terms.length === 0 ? state.terms : [...state.terms, ...terms],
-    last,
-    newestNumber,
-    configBlocks:
-      configBlocks.length === 0 ? state.configBlocks : [...state.configBlocks, ...configBlocks],
-  };
+  const { first, legacyIndex } = state;
+  return { hard, first, legacyIndex, terms, last, newestNumber, configBlocks };
 }
 
 function newestCommitted(

@@ -221,18 +221,12 @@ export class StoredChannel implements ChannelPlace {
     const next = this.kept + CUT_BLOCKS;
     const root = this.tree.root(1, this.kept / CUT_BLOCKS);
     const fork = this.forkedAt();
-    assert(
-      this.#issuedKept.kept === this.kept,
-      'a prune must be durable before the next one begins',
-    );
-    assert(
-      next + CUT_BLOCKS <= this.committed + 1,
-      'the latest 256 committed blocks must not be pruned',
-    );
-    assert(
-      next <= this.index.manifest.mark + 1,
-      'blocks may be pruned only after their ids are indexed',
-    );
+    const isIdle = this.#issuedKept.kept === this.kept;
+    assert(isIdle, 'a prune must be durable before the next one begins');
+    const isOld = next + CUT_BLOCKS <= this.committed + 1;
+    assert(isOld, 'the latest 256 committed blocks must not be pruned');
+    const isIndexed = next <= this.index.manifest.mark + 1;
+    assert(isIndexed, 'blocks may be pruned only after their ids are indexed');
     assert(root !== null, 'blocks may be pruned only after their subtree root is stored');
     assert(fork === null || next <= fork, 'the blocks of a fork must be kept as evidence');
     const hashes = this.tree.hashes(this.kept, next).map((hash, at) => {
@@ -474,8 +468,12 @@ export class StoredChannel implements ChannelPlace {
 
   #issuedNumberAt(index: Index): number {
     for (let at = this.#pending.length - 1; at >= 0; at -= 1) {
-      const number = numberIn(this.#pending[at]!, index);
-      if (number !== null) return number;
+      const { update, readableNumber } = this.#pending[at]!;
+      let newest = readableNumber;
+      for (const entry of update.entries) {
+        newest = entry.block?.number ?? newest;
+        if (entry.index === index) return newest;
+      }
     }
     return this.#entryAt(index).newestNumber;
   }
@@ -487,11 +485,8 @@ export class StoredChannel implements ChannelPlace {
   }
 
   #isReadable(number: number): boolean {
-    return (
-      number >= 0 &&
-      number <= this.#durable.newestNumber &&
-      this.#pending.every(({ readableNumber }) => number <= readableNumber)
-    );
+    if (!(number >= 0 && number <= this.#durable.newestNumber)) return false;
+    return this.#pending.every(({ readableNumber }) => number <= readableNumber);
   }
 
   #placeAt(index: Index): EntryPlace {
@@ -507,17 +502,4 @@ function stepOf(position: ScrubPosition, read: () => number): ScrubStep {
     if (error instanceof StoreError) return { position, bytes: 0, damage: error };
     throw error;
   }
-}
-
-/**
- * Returns the latest block number at a log index, or null if the update does not contain that
- * entry.
- */
-function numberIn({ update, readableNumber }: Prepared, wanted: Index): number | null {
-  let newest = readableNumber;
-  for (const { index, block } of update.entries) {
-    newest = block?.number ?? newest;
-    if (index === wanted) return newest;
-  }
-  return null;
 }

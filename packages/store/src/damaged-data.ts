@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { linkFile, movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
 import { readStoreRecord } from './catalog.ts';
 import { lockDirectory } from './directory-lock.ts';
-import type { Disk } from './disk.ts';
+import { commitDurably } from './disk.ts';
 import { isDamage, type StoreError } from './errors.ts';
 import {
   type DirectoryNumbers,
@@ -108,12 +108,23 @@ async function openAndValidate(
   options: LmdbDiskOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
+  const { directory } = options;
   // If `isLocked` is true, `openLmdbDisk` takes the lock of release 0.1. Otherwise the migration
   // must take that lock, because a 0.1 orderer could start in the meantime.
-  const isLocked = mayHaveFirstLock(options.directory);
+  const isLocked = mayHaveFirstLock(directory);
   const disk = await openLmdbDisk(options);
   try {
-    if (isFirstFormat(disk)) await migrate(disk, options.directory, isLocked, ports);
+    if (isFirstFormat(disk)) {
+      const release = isLocked ? null : await takeFirstLock(directory);
+      try {
+        // The migration is atomic: after a crash, the data is either unchanged or fully migrated.
+        await commitDurably(disk, migrationOf(disk, ports.numbers()));
+        forgetFirstLock(directory);
+      } finally {
+        await release?.();
+      }
+      ports.migrated();
+    }
     readStoreRecord(disk);
   } catch (error) {
     if (isDamage(error) || isFirstFormat(disk)) {
@@ -122,22 +133,4 @@ async function openAndValidate(
     }
   }
   return disk;
-}
-
-/** The migration is atomic: after a crash, the data is either unchanged or fully migrated. */
-async function migrate(
-  disk: Disk,
-  directory: string,
-  isLocked: boolean,
-  ports: DataDirectoryPorts,
-): Promise<void> {
-  const release = isLocked ? async () => {} : await takeFirstLock(directory);
-  try {
-    const operations = migrationOf(disk, ports.numbers());
-    await new Promise<void>((resolve) => disk.commit(operations, resolve));
-    forgetFirstLock(directory);
-  } finally {
-    await release();
-  }
-  ports.migrated();
 }

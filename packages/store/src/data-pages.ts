@@ -86,7 +86,9 @@ export async function findDamagedPage(
 ): Promise<string | null> {
   const file = await open(path, 'r');
   try {
-    await new PageChecker(file, newestMeta(path, file.fd), options).run();
+    const meta = newestMeta(path, file.fd);
+    const checker = new PageChecker(file, meta, options);
+    for (const tree of meta.trees) await checker.checkTree(tree);
     return null;
   } catch (error) {
     if (error instanceof PageDamage) return error.message;
@@ -181,12 +183,8 @@ class PageChecker {
     }, 0);
   }
 
-  async run(): Promise<void> {
-    for (const meta of this.#meta.trees) await this.#checkTree(meta);
-  }
-
   /** Checks a tree, including I4. */
-  async #checkTree(meta: TreeMeta): Promise<void> {
+  async checkTree(meta: TreeMeta): Promise<void> {
     const tree = emptyTree(meta);
     const hasValidDepth = meta.depth <= DEPTH_MAX && meta.depth > 0 === (meta.root !== null);
     check(hasValidDepth, meta.root ?? 0, 'is the root of a tree with an invalid depth');
@@ -198,7 +196,7 @@ class PageChecker {
 
   async salvage(): Promise<boolean> {
     const [freeList, data] = this.#meta.trees as [TreeMeta, TreeMeta];
-    await this.#checkTree(freeList).catch((error) => {
+    await this.checkTree(freeList).catch((error) => {
       if (!(error instanceof PageDamage)) throw error;
       this.#isCurrent = false;
     });
@@ -209,9 +207,8 @@ class PageChecker {
   /** `depth` comes from the meta page, and decides only if a page's own type is damaged. */
   async #salvageLevel(tree: Tree, given: PageReference[], depth: number): Promise<void> {
     if (depth < -DEPTH_MAX) return;
-    const disputed = new Set(
-      given.filter((it) => !passes(() => this.#markReferenced(it.number, 1))),
-    );
+    const isFree = ({ number }: PageReference) => passes(() => this.#markReferenced(number, 1));
+    const disputed = new Set(given.filter((reference) => !isFree(reference)));
     if (disputed.size > 0) this.#isCurrent = false;
     const pages = given.filter(({ number }) => number <= this.#meta.lastPage).sort(byNumber);
     const batchSize = depth > 1 ? BRANCHES_PER_BATCH : LEAVES_PER_BATCH;

@@ -97,15 +97,13 @@ async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> 
   );
   const reader = isListed(file, process.pid) ? null : register(file);
   const holder = reader === null ? process.pid : tryAcquire(file);
-  if (reader !== null && holder === null) {
-    return async () => {
-      reader.done();
-      await file.close();
-    };
-  }
-  reader?.done();
-  await file.close();
-  throw inUse(directory, { pid: holder ?? process.pid, host: hostname() });
+  const release = async (): Promise<void> => {
+    reader?.done();
+    await file.close();
+  };
+  if (holder === null) return release;
+  await release();
+  throw inUse(directory, { pid: holder, host: hostname() });
 }
 
 /** Returns null if a process with the same pid in another container is already registered. */

@@ -48,6 +48,10 @@ export interface Disk {
   close(): Promise<void>;
 }
 
+/** Resolves when the operations are durable. Like `done`, it never settles if the commit fails. */
+export const commitDurably = (disk: Disk, operations: readonly DiskOperation[]): Promise<void> =>
+  new Promise((done) => disk.commit(operations, done));
+
 /** LMDB's key size limit for pages of up to 4 KiB. */
 export const KEY_BYTES_MAX = 511;
 

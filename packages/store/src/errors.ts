@@ -65,25 +65,27 @@ export const isDamage = (error: unknown): error is StoreError =>
 /** The name of the id index in the details of a `RECORD_DAMAGED` error. */
 export const ID_INDEX = 'id index';
 
+const damageReasons = {
+  missing: 'is missing',
+  checksum: 'does not match its checksum',
+  contradiction: 'contradicts another record',
+  malformed: 'cannot be decoded',
+  incomplete: 'is incomplete',
+};
+export type DamageReason = keyof typeof damageReasons;
+
 export function damagedRecord(
   place: ChannelPlace,
   record: string,
   number: number | null,
-  why: 'missing' | 'checksum' | 'contradiction' | 'malformed' | 'incomplete',
+  why: DamageReason,
 ): StoreError {
-  const reasons = {
-    missing: 'is missing',
-    checksum: 'does not match its checksum',
-    contradiction: 'contradicts another record',
-    malformed: 'cannot be decoded',
-    incomplete: 'is incomplete',
-  };
   const which = number === null ? record : `${record} ${number}`;
   const remedy =
     record === ID_INDEX ? 'The orderer rebuilds it from the blocks while it runs.' : DAMAGE_REMEDY;
   return new StoreError(
     'RECORD_DAMAGED',
-    `Stored data of channel ${place.name} is damaged: ${which} ${reasons[why]}. ${remedy}`,
+    `Stored data of channel ${place.name} is damaged: ${which} ${damageReasons[why]}. ${remedy}`,
     { channel: place.name, record, ...(number === null ? {} : { number }) },
   );
 }

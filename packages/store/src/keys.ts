@@ -86,13 +86,8 @@ export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 
 /** Tables that hold a single record per channel. */
-type SoleTable = (typeof TABLES)[
-  | 'doubted'
-  | 'indexManifest'
-  | 'kept'
-  | 'state'
-  | 'terms'
-  | 'unverified'];
+type SoleName = 'doubted' | 'indexManifest' | 'kept' | 'state' | 'terms' | 'unverified';
+type SoleTable = (typeof TABLES)[SoleName];
 
 export const soleKey = (slot: number, table: SoleTable): Uint8Array => keyIn(slot, table, REST_AT);
 

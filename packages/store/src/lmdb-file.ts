@@ -12,7 +12,7 @@
 import { join } from 'node:path';
 import { FileError, withSafeFiles } from '@cairn/platform/files';
 import { platformName } from '@cairn/platform/system';
-import type { Database, RootDatabaseOptions } from 'lmdb';
+import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
 import type { FreeListLimits } from './free-list-policy.ts';
 
@@ -64,42 +64,32 @@ export async function lmdbOpener(
   const { open } = await loadLmdb();
   const options = { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
   return (limits) => {
-    const database = openOrExplain(open, directory, { ...options, ...limits });
+    let database: LmdbDatabase;
+    try {
+      const openAt = (safe: string) => open(safe, { ...options, ...limits }) as unknown;
+      database = withSafeFiles(
+        directory,
+        { names: LMDB_FILES, mode: 0o664 },
+        openAt,
+      ) as LmdbDatabase;
+    } catch (error) {
+      if (error instanceof FileError) throw error;
+      const path = join(directory, DATA_FILE);
+      const message = `The data file ${path} cannot be opened: ${(error as Error).message}.`;
+      throw new StoreError('DATA_FILE_UNUSABLE', message, { path }, error);
+    }
     assertOptionsApplied(database, options);
     return database;
   };
 }
 
-function openOrExplain(
-  open: typeof import('lmdb').open,
-  directory: string,
-  options: RootDatabaseOptions,
-): LmdbDatabase {
-  try {
-    const database = withSafeFiles(directory, { names: LMDB_FILES, mode: 0o664 }, (safe) =>
-      open(safe, options),
-    );
-    return database as unknown as LmdbDatabase;
-  } catch (error) {
-    if (error instanceof FileError) throw error;
-    const path = join(directory, DATA_FILE);
-    const message = `The data file ${path} cannot be opened: ${(error as Error).message}.`;
-    throw new StoreError('DATA_FILE_UNUSABLE', message, { path }, error);
-  }
-}
-
 /** Verifies the effective options, because lmdb-js reuses an environment that is already open. */
-function assertOptionsApplied(
-  database: LmdbDatabase,
-  wanted: Readonly<Record<string, unknown>>,
-): void {
-  const echoed = database as unknown as Readonly<Record<string, unknown>>;
+function assertOptionsApplied(database: LmdbDatabase, wanted: object): void {
   for (const [option, value] of Object.entries(wanted)) {
-    if (echoed[option] === value) continue;
-    throw new StoreError(
-      'DATA_FILE_UNUSABLE',
-      `The database was opened with ${option} = ${String(echoed[option])} instead of ${String(value)}.`,
-    );
+    const applied: unknown = Reflect.get(database, option);
+    if (applied === value) continue;
+    const message = `The database was opened with ${option} = ${applied} instead of ${value}.`;
+    throw new StoreError('DATA_FILE_UNUSABLE', message);
   }
 }
 
@@ -125,11 +115,9 @@ const HEADER_PAGES = 2;
 /** Counts the allocated pages that hold neither data nor the free list itself. */
 export function freePagesOf(database: LmdbDatabase): number {
   const { root, free, lastPageNumber } = database.getStats();
-  const used = [root, free].reduce(
-    (sum, tree) => sum + tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages,
-    HEADER_PAGES,
-  );
-  return Math.max(0, lastPageNumber + 1 - used);
+  const pagesIn = (tree: TreePages): number =>
+    tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages;
+  return Math.max(0, lastPageNumber + 1 - HEADER_PAGES - pagesIn(root) - pagesIn(free));
 }
 
 export function freeListPagesOf(database: LmdbDatabase): number {

@@ -10,7 +10,7 @@ import type { Index } from '@cairn/raft';
 import { type DiskOperation, remove } from './disk.ts';
 import { numberedKey, soleKey, TABLES } from './keys.ts';
 import { blockChecksum, FORMS, put } from './records.ts';
-import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from './types.ts';
+import type { ChannelState, ChannelUpdate, StoredBlock } from './types.ts';
 
 /**
  * `stayingNumber` is the number of the last block that survives the update's truncation, before new
@@ -25,9 +25,13 @@ export function operationsFor(
 ): DiskOperation[] {
   const operations = before === null ? [] : removalsFor(slot, before, after, update, stayingNumber);
   let newestNumber = stayingNumber;
-  for (const entry of update.entries) {
-    newestNumber = entry.block?.number ?? newestNumber;
-    putEntry(operations, slot, entry, newestNumber);
+  for (const { index, term, kind, block } of update.entries) {
+    newestNumber = block?.number ?? newestNumber;
+    const key = numberedKey(slot, TABLES.log, index);
+    operations.push(put(key, FORMS.log, { term, kind, newestNumber }));
+    if (block === null) continue;
+    operations.push(...putsForBlock(slot, block, index));
+    if (kind === 'config') operations.push(putConfigBlock(slot, block.number, index));
   }
   if (after.terms !== before?.terms) {
     operations.push(put(soleKey(slot, TABLES.terms), FORMS.terms, after.terms));
@@ -72,27 +76,11 @@ function removalsFor(
   return operations;
 }
 
-function putEntry(
-  operations: DiskOperation[],
-  slot: number,
-  { index, term, kind, block }: EntryToWrite,
-  newestNumber: number,
-): void {
-  const key = numberedKey(slot, TABLES.log, index);
-  operations.push(put(key, FORMS.log, { term, kind, newestNumber }));
-  if (block === null) return;
-  operations.push(...putsForBlock(slot, block, index));
-  if (kind !== 'config') return;
-  operations.push(
-    put(numberedKey(slot, TABLES.configBlock, block.number), FORMS.configBlock, index),
-  );
-}
+export const putConfigBlock = (slot: number, number: number, index: Index): DiskOperation =>
+  put(numberedKey(slot, TABLES.configBlock, number), FORMS.configBlock, index);
 
-export function putsForBlock(
-  slot: number,
-  { number, bytes, hash }: StoredBlock,
-  index: Index,
-): DiskOperation[] {
+export function putsForBlock(slot: number, block: StoredBlock, index: Index): DiskOperation[] {
+  const { number, bytes, hash } = block;
   const blockKey = numberedKey(slot, TABLES.block, number);
   const checksum = blockChecksum(blockKey, bytes);
   const record = { index, length: bytes.length, checksum, hash: hash ?? null };

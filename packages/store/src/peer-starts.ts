@@ -3,6 +3,7 @@
  * orderer that runs on a stale copy of its data can be recognized.
  */
 import { equalBytes } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import type { Disk } from './disk.ts';
 import { peerKey } from './keys.ts';
 import { FORMS, put, readIntact } from './records.ts';
@@ -29,11 +30,8 @@ export class PeerStarts {
 
   /** Returns another orderer's latest start record for each of its recent data directories. */
   of(orderer: string): readonly PeerStart[] {
-    const known = this.#cache.get(orderer);
-    if (known !== undefined) return known;
-    const starts = readIntact(this.#disk, peerKey(orderer), FORMS.peerStarts) ?? [];
-    this.#cache.set(orderer, starts);
-    return starts;
+    const read = () => readIntact(this.#disk, peerKey(orderer), FORMS.peerStarts) ?? [];
+    return getOrCreate(this.#cache, orderer, read);
   }
 
   /** Stores another orderer's start record, and calls `done` once it is durable. */
@@ -57,13 +55,9 @@ function withStart(known: readonly PeerStart[], start: PeerStart): readonly Peer
     const others = known.filter((each) => each.directory !== directory);
     return [...others.map((each) => ({ ...each, key })), start].slice(-PEER_DIRECTORIES);
   }
-  const own: PeerStart[] = [];
-  const others: PeerStart[] = [];
-  for (const each of known) {
-    if (each.key === null) continue;
-    if (!equalBytes(each.key, key)) others.push(each);
-    else if (each.directory !== directory) own.push(each);
-  }
+  const hasSameKey = (each: PeerStart): boolean => each.key !== null && equalBytes(each.key, key);
+  const own = known.filter((each) => hasSameKey(each) && each.directory !== directory);
+  const others = known.filter((each) => each.key !== null && !hasSameKey(each));
   const kept = others.slice(0, (PEER_KEYS - 1) * PEER_DIRECTORIES);
   return [...kept, ...own.slice(1 - PEER_DIRECTORIES), start];
 }

@@ -96,12 +96,9 @@ export const isSound = (key: Uint8Array, record: Uint8Array): boolean =>
   crc32(record, crc32(key)) === CHECKED;
 
 /** Decodes a record. Returns null if the record is missing or does not match its checksum. */
-export const open = <T>(
-  key: Uint8Array,
-  record: Uint8Array | undefined,
-  form: Form<T>,
-): T | null =>
-  record !== undefined && isSound(key, record) ? form.read(new RecordReader(record)) : null;
+export function open<T>(key: Uint8Array, record: Uint8Array | undefined, form: Form<T>): T | null {
+  return record !== undefined && isSound(key, record) ? form.read(new RecordReader(record)) : null;
+}
 
 /** Reads a record from the disk. Returns null if it is missing or does not match its checksum. */
 export const readIntact = <T>(disk: Disk, key: Uint8Array, form: Form<T>): T | null =>
@@ -170,12 +167,10 @@ export const nullable = <T>(form: Form<T>): Form<T | null> => ({
   read: (payload) => list(form).read(payload)[0] ?? null,
 });
 
+type FieldForms<T> = { readonly [Name in keyof T]-?: Form<T[Name]> };
+
 /** Encodes the fields of an object in sequence. */
-export function fields<T extends object>(
-  forms: {
-    readonly [Name in keyof T]-?: Form<T[Name]>;
-  },
-): Form<T> {
+export function fields<T extends object>(forms: FieldForms<T>): Form<T> {
   const names = Object.keys(forms) as (keyof T)[];
   return {
     write(record, value) {

@@ -24,6 +24,8 @@ import { removeUnfinished } from './unfinished.ts';
 import { allUnverified } from './unverified.ts';
 import { attempt, verifyStore } from './verify.ts';
 
+type OnProgress = (fraction: number) => void;
+
 export interface RestoreOptions {
   /** The backup directory. It is not modified. */
   readonly from: string;
@@ -34,7 +36,7 @@ export interface RestoreOptions {
   /** Whether to restore the remaining records if damaged pages have lost some. */
   readonly isLossAccepted?: boolean;
   /** Reports progress as a fraction from 0 to 1. The last tenth is the check of the id indexes. */
-  readonly onProgress?: (fraction: number) => void;
+  readonly onProgress?: OnProgress;
 }
 
 /** The `record` in the details of the error that `isLossAccepted` prevents. */
@@ -51,14 +53,8 @@ export interface Restored {
  * Rejects with a `StoreError` if the target is locked or has data, or if the backup's pages are too
  * damaged to be read.
  */
-export async function restoreData({
-  from,
-  to,
-  number,
-  replacedName,
-  onProgress = () => {},
-  isLossAccepted = false,
-}: RestoreOptions): Promise<Restored> {
+export async function restoreData(options: RestoreOptions): Promise<Restored> {
+  const { from, to, number, replacedName, onProgress = () => {}, isLossAccepted } = options;
   prepareDirectory(from, true);
   prepareDirectory(to, false);
   const lock = await lockDirectory(to);
@@ -84,9 +80,8 @@ export async function restoreData({
     }
     await changeData(unfinished, allUnverified);
     await renumberData(unfinished, number);
-    const damagedIndexes = await checkIndexes(unfinished, number, (fraction) =>
-      onProgress(0.9 + fraction / 10),
-    );
+    const onCheckProgress = (fraction: number): void => onProgress(0.9 + fraction / 10);
+    const damagedIndexes = await checkIndexes(unfinished, number, onCheckProgress);
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
     movePath(join(unfinished, DATA_FILE), target);
     return { damagedIndexes, damage };
@@ -108,12 +103,8 @@ function fatal(error: StoreError): never {
   throw error;
 }
 
-async function copyChecked(
-  directory: string,
-  target: string,
-  onProgress: (fraction: number) => void,
-): Promise<void> {
-  const onCheckProgress = (done: number, total: number): void => onProgress(done / total / 2);
+async function copyChecked(directory: string, target: string, report: OnProgress): Promise<void> {
+  const onCheckProgress = (done: number, total: number): void => report(done / total / 2);
   const disk = await openLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress });
   try {
     if (readStoreRecord(currentFormatView(disk)) === null) {
@@ -121,7 +112,7 @@ async function copyChecked(
     }
     const source = join(directory, DATA_FILE);
     const { size } = statSync(source);
-    await cloneFile(source, target, (bytes) => onProgress((1 + bytes / size) / 2));
+    await cloneFile(source, target, (bytes) => report((1 + bytes / size) / 2));
   } finally {
     await disk.close();
   }
@@ -167,18 +158,14 @@ async function describeDamage(directory: string): Promise<string[]> {
  */
 async function checkIndexes(
   directory: string,
-  directoryId: number,
-  onProgress: (fraction: number) => void,
+  number: number,
+  onProgress: OnProgress,
 ): Promise<string[]> {
   let failure = null as StoreError | null;
   const disk = await openLmdbDisk({ directory, fatal: (error) => (failure = error) });
   const damaged: string[] = [];
   try {
-    const store = Store.open(disk, {
-      directory: () => directoryId,
-      randomBytes,
-      filterCacheBytes: 0,
-    });
+    const store = Store.open(disk, { directory: () => number, randomBytes, filterCacheBytes: 0 });
     const places = store.channels();
     for (const [at, { name, channelId }] of places.entries()) {
       // The orderer reports a channel that cannot be opened, and still serves the others.

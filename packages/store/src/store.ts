@@ -20,7 +20,6 @@
 import { type Crypto, equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
 import type { HardState, Index, MemberId, Term } from '@cairn/raft';
 import {
-  type Catalog,
   currentFormatView,
   putChannel,
   putStore,
@@ -74,6 +73,8 @@ import type {
  */
 const UNKNOWN_ID = new Uint8Array(HASH_BYTES);
 
+const KEEP_DAMAGED_COPY = 'a damaged copy must be kept until all of its blocks are replaced';
+
 export interface StoreOptions {
   /**
    * Generates the number that identifies a new data directory (see `drawDirectory`). If null,
@@ -105,7 +106,7 @@ export class Store {
   /** Channels whose genesis block is durable but that have not been created yet, by name. */
   readonly #prepared: Map<string, ChannelToCreate>;
   readonly #preparing = new Set<string>();
-  readonly #left: ChannelPlace[];
+  readonly #left: ChannelPlace[] = [];
   /** The damaged copies that still have records, keyed by their entry in `#left`. */
   readonly #replaced = new Map<ChannelPlace, ReplacedCopy>();
   readonly #indexResources: IndexResources;
@@ -132,17 +133,17 @@ export class Store {
    */
   #unreadable: readonly StoreError[];
 
-  private constructor(
-    disk: Disk,
-    record: StoreRecord,
-    found: Catalog & Pick<Store, 'created'> & StoreOptions,
-  ) {
+  private constructor(disk: Disk, options: StoreOptions) {
     this.#disk = disk;
-    this.#newDirectory = () => generateDirectory(found);
-    const { randomBytes = (length) => new Uint8Array(length) } = found;
+    this.#newDirectory = () => generateDirectory(options);
+    const found = readStoreRecord(disk);
+    this.created = found === null;
+    this.#record = found ?? newStoreRecord(this.#newDirectory());
+    if (this.created) disk.commit([putStore(this.#record)], () => {});
+    const { randomBytes = (length) => new Uint8Array(length) } = options;
     this.#indexResources = {
-      filterBudget: new FilterBudget(found.filterCacheBytes ?? FILTER_CACHE_BYTES),
-      isSpaceLow: found.isSpaceLow ?? (() => false),
+      filterBudget: new FilterBudget(options.filterCacheBytes ?? FILTER_CACHE_BYTES),
+      isSpaceLow: options.isSpaceLow ?? (() => false),
       newHashKey: () => randomBytes(HASH_KEY_BYTES),
     };
     this.#maintenance = new IndexMaintenance(this.#indexResources.filterBudget, (version) => {
@@ -150,27 +151,16 @@ export class Store {
       if (operations.length > 0) disk.commit(operations, () => {});
     });
     this.peerStarts = new PeerStarts(disk);
-    this.#record = record;
-    this.#places = found.places;
-    this.#left = [];
-    for (const place of found.left) this.#addLeft(place);
-    this.#unreadable = found.unreadable;
+    const { places, left, unreadable } = readCatalog(disk, this.#record);
+    this.#places = places;
+    for (const place of left) this.#addLeft(place);
+    this.#unreadable = unreadable;
     this.#prepared = readAllPrepared(disk);
-    this.created = found.created;
   }
 
   /** Throws a `StoreError` if the store is unusable. A damaged channel is reported by `channel`. */
-  static open(given: Disk, options: StoreOptions): Store {
-    const disk = options.directory === null ? currentFormatView(given) : given;
-    const found = readStoreRecord(disk);
-    if (found !== null) {
-      return new Store(disk, found, { ...readCatalog(disk, found), ...options, created: false });
-    }
-    const directory = generateDirectory(options);
-    const record = { formatVersion: FORMAT_VERSION, directory, channelCount: 0, starts: 0 };
-    disk.commit([putStore(record)], () => {});
-    const none = { places: [], left: [], unreadable: [] };
-    return new Store(disk, record, { ...none, ...options, created: true });
+  static open(disk: Disk, options: StoreOptions): Store {
+    return new Store(options.directory === null ? currentFormatView(disk) : disk, options);
   }
 
   get directory(): number {
@@ -299,10 +289,7 @@ export class Store {
       try {
         const removals = old.nextRemovals(copy, keep);
         if (removals === null) {
-          assert(
-            !old.hasBlocks,
-            'a damaged copy must be kept until all of its blocks are replaced',
-          );
+          assert(!old.hasBlocks, KEEP_DAMAGED_COPY);
           this.#discard(place);
         } else if (removals.length > 0) {
           old.isBusy = true;
@@ -335,11 +322,7 @@ export class Store {
    * acknowledgements that were sent under the current one. The blocks are kept. The caller must not
    * read or write the channel until `done` is called. `more` is written in the same transaction.
    */
-  renumberChannel(
-    channelId: Uint8Array,
-    done: () => void,
-    more: readonly DiskOperation[] = [],
-  ): void {
+  renumberChannel(channelId: Uint8Array, done: () => void, more: DiskOperation[] = []): void {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'a channel must be durable before it is renumbered');
     const renumbered = { ...place, directory: this.#directoryFor(channelId, [place]) };
@@ -368,7 +351,7 @@ export class Store {
   #clear(slot: number, deletedKey: Uint8Array = new Uint8Array(0)): void {
     if (this.#isClosed) return;
     const isKept = [...this.#replaced.keys()].some((place) => place.slot === slot);
-    assert(!isKept, 'a damaged copy must be kept until all of its blocks are replaced');
+    assert(!isKept, KEEP_DAMAGED_COPY);
     try {
       const operations = removalsIn(this.#disk, slot);
       const key = operations[0]?.key;
@@ -395,8 +378,7 @@ export class Store {
   prepareChannel(channel: ChannelToCreate, done: () => void): void {
     // A channel whose name is unreadable might be the one being created. Creating it again would
     // start a second history.
-    const [unreadable] = this.unreadable;
-    if (unreadable !== undefined) throw unreadable;
+    if (this.#unreadable.length > 0) throw this.#unreadable[0];
     this.#checkNew(channel);
     const { name } = channel;
     this.#preparing.add(name);
@@ -421,8 +403,7 @@ export class Store {
   channel(channelId: Uint8Array): ChannelStore {
     const place = this.#placeOf(channelId);
     if (place === undefined) {
-      const [unreadable] = this.unreadable;
-      if (unreadable !== undefined) throw unreadable;
+      if (this.#unreadable.length > 0) throw this.#unreadable[0];
       const message = `The store has no channel with the id ${toHex(channelId)}.`;
       throw new StoreError('CHANNEL_UNKNOWN', message);
     }
@@ -558,10 +539,8 @@ export class Store {
   }
 
   #checkNew({ name, channelId }: ChannelToCreate): void {
-    assert(
-      !this.#preparing.has(name),
-      'a channel must not be prepared or created while it is being prepared',
-    );
+    const isPreparing = this.#preparing.has(name);
+    assert(!isPreparing, 'a channel must not be prepared or created while it is being prepared');
     assert(channelId.length === HASH_BYTES, 'a channel id has 32 bytes');
     assert(/^[\x21-\x7e]{1,255}$/.test(name), 'a channel name is 1 to 255 printable characters');
     const existing = this.#places.find(
@@ -585,6 +564,10 @@ function readAllPrepared(disk: Disk): Map<string, ChannelToCreate> {
     if (channel !== null) prepared.set(name, { name, ...channel });
   }
   return prepared;
+}
+
+function newStoreRecord(directory: number): StoreRecord {
+  return { formatVersion: FORMAT_VERSION, directory, channelCount: 0, starts: 0 };
 }
 
 function generateDirectory({ directory }: StoreOptions): number {

@@ -198,11 +198,8 @@ class OldHashes {
   }
 
   #stored({ record, first, end }: Part): readonly Uint8Array[] {
-    const hashes = readIntact(
-      this.#disk,
-      numberedKey(this.#slot, TABLES.hashes, record),
-      FORMS.hashes,
-    );
+    const key = numberedKey(this.#slot, TABLES.hashes, record);
+    const hashes = readIntact(this.#disk, key, FORMS.hashes);
     return hashes ?? Array.from({ length: end - first }, () => NONE);
   }
 

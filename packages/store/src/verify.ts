@@ -14,7 +14,7 @@ import { REST_AT, SUBTREE_WIDTH, subtreeOf, TABLES } from './keys.ts';
 import { FIRST_FORMAT } from './legacy/first-release-format.ts';
 import { entryFrom } from './log-places.ts';
 import { neededLogRecord, readChannelState, recordsIn } from './reading.ts';
-import { FORMS, type LogRecord, open } from './records.ts';
+import { FORMS, open } from './records.ts';
 import type { ChannelPlace, ChannelState, ChannelView, SubtreeRoot } from './types.ts';
 
 export type StoreFinding =
@@ -67,7 +67,10 @@ function* verifyChannel(disk: Disk, channel: ChannelPlace): Generator<StoreFindi
   for (let number = 0; number <= state.newestNumber; number += 1) {
     yield found(() => verifiedBlock(stored, channel, number));
   }
-  yield found(() => verifiedLog(disk, channel, state, stored.firstEntry));
+  yield found(() => {
+    verifyLog(disk, channel, state, stored.firstEntry);
+    return { type: 'log', channel, records: state.last - state.first + 1 };
+  });
   const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
   yield found(() => ({ type: 'index', channel, records: countIds() }));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
@@ -108,27 +111,18 @@ function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: num
 }
 
 /**
- * Entries before `firstEntry` have no record. The genesis entry was already read with its block.
+ * Entries before `start` have no record. The genesis entry was already read with its block.
  */
-function verifiedLog(
-  disk: Disk,
-  channel: ChannelPlace,
-  state: ChannelState,
-  firstEntry: Index,
-): StoreFinding {
-  const from = Math.max(firstEntry, state.first) as Index;
+function verifyLog(disk: Disk, channel: ChannelPlace, state: ChannelState, start: Index): void {
+  const from = Math.max(start, state.first) as Index;
   let before = entryFrom(state, (from - 1) as Index);
   for (let index = from; index <= state.last; index = (index + 1) as Index) {
     const entry = neededLogRecord(disk, channel, index);
-    if (!follows(before, entry)) throw damagedRecord(channel, 'entry', index, 'contradiction');
+    const step = entry.kind === 'noop' ? 0 : 1;
+    const follows = entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
+    if (!follows) throw damagedRecord(channel, 'entry', index, 'contradiction');
     before = entry;
   }
-  return { type: 'log', channel, records: state.last - state.first + 1 };
-}
-
-function follows(before: LogRecord, entry: LogRecord): boolean {
-  const step = entry.kind === 'noop' ? 0 : 1;
-  return entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
 }
 
 function soundSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {

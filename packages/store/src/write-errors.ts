@@ -8,28 +8,20 @@ import { StoreError } from './errors.ts';
  */
 export async function causeOf(error: unknown): Promise<unknown> {
   const commitError = (error as { commitError?: Promise<unknown> }).commitError;
-  const cause = commitError?.then(
-    () => error,
-    (cause: unknown) => cause,
-  );
+  if (commitError === undefined) return error;
   const timeout = new Promise((elapsed) => setTimeout(() => elapsed(error), 100));
-  return cause === undefined ? error : Promise.race([cause, timeout]);
+  return Promise.race([commitError.then(() => error), timeout]).catch((cause: unknown) => cause);
 }
 
 export function writeFailedError(cause: unknown): StoreError {
   const why = cause instanceof Error ? cause.message : String(cause);
-  const hint = why.startsWith('Input/output')
-    ? '; this often means a full disk'
-    : /file too large/i.test(why)
-      ? '; the data file has reached the largest size that its file system or ulimit -f allows'
-      : '';
-  return new StoreError(
-    'WRITE_FAILED',
-    `A disk write failed (${why}${hint}). ` +
-      'No later write is acknowledged, and this process must exit.',
-    {},
-    cause,
-  );
+  let hint = '';
+  if (why.startsWith('Input/output')) hint = '; this often means a full disk';
+  else if (/file too large/i.test(why)) {
+    hint = '; the data file has reached the largest size that its file system or ulimit -f allows';
+  }
+  const message = `A disk write failed (${why}${hint}). No later write is acknowledged, and this process must exit.`;
+  return new StoreError('WRITE_FAILED', message, {}, cause);
 }
 
 export function writeStalledError(stallMs: number): StoreError {

@@ -90,10 +90,8 @@ export class RunFilter {
   /** Sets the memory that this run may use, and evicts the filters that no longer fit. */
   limitTo(bytesMax: number): void {
     const bytes = filterBytesIn(this.run);
-    this.#chunks.length =
-      bytes <= bytesMax
-        ? Math.ceil(bytes / CHUNK_BYTES)
-        : Math.max(0, Math.floor(bytesMax / CHUNK_BYTES));
+    const fitting = Math.max(0, Math.floor(bytesMax / CHUNK_BYTES));
+    this.#chunks.length = bytes <= bytesMax ? Math.ceil(bytes / CHUNK_BYTES) : fitting;
     this.#isLoaded.fill(0, this.#chunks.length * CHUNK_SEGMENTS);
     this.#preloaded = Math.min(this.#preloaded, this.#cachedSegments);
   }

@@ -258,10 +258,8 @@ export function startRebuild(
   return { ...manifestOver(NO_LEGACY_INDEX, start), mark, rebuild };
 }
 
-function manifestOver(
-  legacy: LegacyIndex,
-  { hashKey, nextPage, nextSegment }: ManifestStart,
-): Manifest {
+function manifestOver(legacy: LegacyIndex, start: ManifestStart): Manifest {
+  const { hashKey, nextPage, nextSegment } = start;
   return {
     ...legacy,
     hashKey,

@@ -11,7 +11,7 @@
 import { crc32 } from 'node:zlib';
 import { compareSlices, readAscii, readU32, readU64, writeU32, writeU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
-import { assert, damagedRecord, ID_INDEX, StoreError } from '../errors.ts';
+import { assert, type DamageReason, damagedRecord, ID_INDEX, StoreError } from '../errors.ts';
 import { numberedKey, type TABLES } from '../keys.ts';
 import { CHECKSUM_BYTES, isSound, LEAF_BYTES } from '../records.ts';
 import type { ChannelPlace, IndexedTransaction, IndexSource } from '../types.ts';
@@ -25,10 +25,8 @@ const LEAF_HASH_BYTES = 32;
  */
 const PAGE_BYTES_MAX = 4_096 - 24 - CHECKSUM_BYTES;
 
-export const damagedIndex = (
-  channel: ChannelPlace,
-  why: Parameters<typeof damagedRecord>[3],
-): StoreError => damagedRecord(channel, ID_INDEX, null, why);
+export const damagedIndex = (channel: ChannelPlace, why: DamageReason): StoreError =>
+  damagedRecord(channel, ID_INDEX, null, why);
 
 export const isIndexDamage = (error: unknown): error is StoreError =>
   error instanceof StoreError && error.details.record === ID_INDEX;

@@ -95,10 +95,9 @@ export class IndexUpdate {
     const before = this.manifest;
     assert(mark >= before.mark, 'the index mark never decreases');
     const areNew = sources.every(({ block }) => block > before.mark && block <= mark);
-    assert(
-      areNew,
-      'an index record must belong to a block between the previous index mark and the new one',
-    );
+    const rule =
+      'an index record must belong to a block between the previous index mark and the new one';
+    assert(areNew, rule);
     this.#addIds(sources, mark);
     this.#change({ mark });
   }
@@ -179,7 +178,9 @@ export class IndexUpdate {
     // Small merges go first, because they reduce the number of runs soonest.
     for (const merge of this.manifest.merges.toSorted((a, b) => a.output.count - b.output.count)) {
       if (segmentsLeft === 0 || isPaused(merge, isSpaceLow)) break;
-      segmentsLeft -= this.#advanceMerge(merge, segmentsLeft, quarantine);
+      const to = Math.min(segmentsIn(merge.output), merge.segments + segmentsLeft);
+      this.#advanceMerge(merge, to, quarantine);
+      segmentsLeft -= to - merge.segments;
     }
     if (isMigrating(this.manifest) && !quarantine.isLegacyTableDamaged && !isSpaceLow())
       this.#migrate(quarantine);
@@ -238,20 +239,19 @@ export class IndexUpdate {
     }
   }
 
-  /** Writes up to `segmentsMax` more segments of a merge's output. Returns the number written. */
-  #advanceMerge(merge: Merge, segmentsMax: number, quarantine: Quarantine): number {
+  /** Writes a merge's output up to segment `to`. */
+  #advanceMerge(merge: Merge, to: number, quarantine: Quarantine): void {
     const { inputs, output, segments: from } = merge;
-    const to = Math.min(segmentsIn(output), from + segmentsMax);
     const merges = this.manifest.merges.filter((each) => each !== merge);
     const read = this.#readInputs(merge, { from, to }, quarantine);
     if (read === null) {
       this.#change({ merges, garbage: [...this.manifest.garbage, ...garbageOf([output])] });
-      return to - from;
+      return;
     }
     const entries = merge.entries + this.#writeSegments(output, { from, to }, read);
     if (to < segmentsIn(output)) {
       this.#change({ merges: [...merges, { inputs, output, segments: to, entries }] });
-      return to - from;
+      return;
     }
     assert(entries === output.count, 'a merged run has all entries of its inputs');
     const isKept = (run: Run): boolean => inputs.every(({ first }) => first !== run.first);
@@ -260,7 +260,6 @@ export class IndexUpdate {
       runs: [...this.manifest.runs.filter(isKept), output],
       garbage: [...this.manifest.garbage, ...garbageOf(inputs)],
     });
-    return to - from;
   }
 
   /** Returns the entries for a range of the output, or null if an input is damaged. */

@@ -130,10 +130,8 @@ export function* downgradeSteps(
       const { operations, count, greatestId } = insert(disk, channel, legacyIndex, records);
       converted += count - legacyIndex.count;
       legacyIndex = { ...legacyIndex, count, greatestId };
-      operations.push(
-        putState(channel.slot, { ...state, legacyIndex }),
-        putFormat(FORMAT_VERSION_RUNS),
-      );
+      const progress = putState(channel.slot, { ...state, legacyIndex });
+      operations.push(progress, putFormat(FORMAT_VERSION_RUNS));
       yield { operations, converted, total };
     }
     last.push(putState(channel.slot, { ...state, legacyIndex: { ...legacyIndex, mark } }));

@@ -34,20 +34,15 @@ export function forgetFirstLock(directory: string): void {
 
 /** Resolves to a function that releases the lock. Rejects with `DATA_DIRECTORY_IN_USE`. */
 export async function takeFirstLock(directory: string): Promise<() => Promise<void>> {
-  const server = await claim(endpointOf(directory), directory);
-  return () => new Promise((resolve) => server.close(() => resolve()));
-}
-
-async function claim(endpoint: string, directory: string): Promise<Server> {
-  const first = await listenAt(endpoint);
-  if (first !== null) return first;
+  const endpoint = endpointOf(directory);
+  let server = await listenAt(endpoint);
   // Of the three kinds of endpoint, only a socket file can outlive its process.
   const isFile = !isLinux() && !isWindows();
-  if (isFile && !(await acceptsConnections(endpoint))) {
+  if (server === null && isFile && !(await acceptsConnections(endpoint))) {
     removeFile(endpoint);
-    const second = await listenAt(endpoint);
-    if (second !== null) return second;
+    server = await listenAt(endpoint);
   }
+  if (server !== null) return () => new Promise((resolve) => server.close(() => resolve()));
   const pid = pidIn(directory);
   const holder = pid === null ? 'another process' : `process ${pid}`;
   throw new StoreError(

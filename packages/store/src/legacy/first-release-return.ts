@@ -45,13 +45,11 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
     throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
   }
   if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
-  const found = readCatalog(disk, store);
-  const [unreadable] = found.unreadable;
-  if (unreadable !== undefined) throw unreadable;
-  if (found.left.length > 0)
-    throw rollbackError('this orderer has left a channel since the migration');
-  const states = found.places.flatMap((place) => channelRollbackOperations(disk, place));
-  const replaced = [storeKey(), ...found.places.map(({ slot }) => channelKey(slot))];
+  const { places, left, unreadable } = readCatalog(disk, store);
+  if (unreadable[0] !== undefined) throw unreadable[0];
+  if (left.length > 0) throw rollbackError('this orderer has left a channel since the migration');
+  const states = places.flatMap((place) => channelRollbackOperations(disk, place));
+  const replaced = [storeKey(), ...places.map(({ slot }) => channelKey(slot))];
   const isIntact = savedRecords.every(({ key, value }) => isSound(key.subarray(1), value));
   if (!isIntact || replaced.some((key) => disk.get(formerKey(key)) === undefined)) {
     throw rollbackError('a record that the migration saved is damaged or missing');
@@ -78,12 +76,9 @@ function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperati
   const snapshot = { snapshotIndex: 1, snapshotTerm: 1, adoptedBlocks: 0 };
   const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
   const first = { ...state, termCount, configCount, ...snapshot };
-  return [
-    put(soleKey(place.slot, TABLES.state), firstState, first),
-    ...[TABLES.fork, TABLES.subtree, TABLES.handover].flatMap((table) =>
-      removalsOf(disk, tableRange(place.slot, table)),
-    ),
-  ];
+  const tables = [TABLES.fork, TABLES.subtree, TABLES.handover];
+  const removals = tables.flatMap((table) => removalsOf(disk, tableRange(place.slot, table)));
+  return [put(soleKey(place.slot, TABLES.state), firstState, first), ...removals];
 }
 
 const rollbackError = (why: string): StoreError =>
