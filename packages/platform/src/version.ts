@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 const packageFile = new URL('../package.json', import.meta.url);
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 
-export const version: string = JSON.parse(readFileSync(packageFile, 'utf8')).version;
+export const { version } = JSON.parse(readFileSync(packageFile, 'utf8')) as { version: string };
 
 /** Returns the abbreviated commit hash, or null if Cairn was installed as a package. */
 export function commit(): string | null {

@@ -20,7 +20,7 @@ import type { ErrorCode } from '../protocol/error-table.ts';
 import { headerNames } from '../protocol/subjects.ts';
 import { refusalMessage } from './arrival-gate.ts';
 import { headerBytesOf } from './headers.ts';
-import type { BusCore } from './request-mux.ts';
+import type { BusCore, CoreSubscription } from './request-mux.ts';
 
 export const serviceName = 'cairn';
 const serviceQueue = 'q';
@@ -87,7 +87,12 @@ function statisticsOf({ endpoint: { name, subject }, statistics }: RunningEndpoi
   return { name, subject, queue_group: serviceQueue, ...statistics, average_processing_time };
 }
 
-function subscribeVerb(core: BusCore, id: string, verb: Verb, describe: () => object) {
+function subscribeVerb(
+  core: BusCore,
+  id: string,
+  verb: Verb,
+  describe: () => object,
+): readonly CoreSubscription[] {
   let secondOfLast = 0;
   let answers = 0;
   const answersTo = new Map<string, number>();
@@ -114,7 +119,8 @@ function subscribeVerb(core: BusCore, id: string, verb: Verb, describe: () => ob
   );
 }
 
-function subscribeEndpoint(core: BusCore, { endpoint, statistics }: RunningEndpoint) {
+function subscribeEndpoint(core: BusCore, running: RunningEndpoint): CoreSubscription {
+  const { endpoint, statistics } = running;
   const bytesMax = endpoint.payloadBytesMax ?? REQUEST_BYTES_MAX;
   const accept = (message: BusMessage) => {
     statistics.num_requests += 1;
