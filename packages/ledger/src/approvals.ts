@@ -81,10 +81,9 @@ export function isApprovalOf(
   return verifyApprovals(crypto, [approval], () => message) === null;
 }
 
-export function nodeSigningBytes(
-  channelId: Hash,
-  { replaced, directory }: { readonly replaced: number; readonly directory: number },
-): Uint8Array {
+type NewNode = { readonly replaced: number; readonly directory: number };
+
+export function nodeSigningBytes(channelId: Hash, { replaced, directory }: NewNode): Uint8Array {
   return new ByteWriter().put(NODE_DOMAIN).put(channelId).u32(replaced).u64(directory).finish();
 }
 
@@ -125,6 +124,8 @@ export function checkSettingsApprovals(
   return checkSigned(crypto, policiesFor(config, settings), approvals, message);
 }
 
+const KEYS_NAMED_MAX = 5;
+
 function checkSigned(
   crypto: Crypto,
   policies: readonly RequiredPolicy[],
@@ -136,9 +137,19 @@ function checkSigned(
   if (unlisted !== undefined) {
     return invalidApproval(`${unlisted.key} signed the change but is not an administrator's key`);
   }
-  const lacking = policies.map((policy) => describeMissingApprovals(policy, approvals));
-  const problem = lacking.find((sentence) => sentence !== null);
-  if (problem !== undefined) return invalidApproval(problem);
+  for (const { keys, required, isNew } of policies) {
+    const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+    const signed = keys.length - unsigned.length;
+    if (signed >= required) continue;
+    const others = unsigned.length - KEYS_NAMED_MAX;
+    const named = unsigned.slice(0, KEYS_NAMED_MAX).join(', ');
+    const missing = others > 0 ? `${named} and ${others} others` : named;
+    const whose = isNew
+      ? 'the new policy takes effect only if its own administrators sign the change'
+      : 'administrators must sign the change';
+    const count = `${signed} of ${required} required signatures are present`;
+    return invalidApproval(`${whose}: ${count}; not yet signed by ${missing}`);
+  }
   return verifyApprovals(crypto, approvals, () => message);
 }
 
@@ -171,10 +182,8 @@ interface RequiredPolicy extends AdminPolicy {
 }
 
 /** Returns the current policy and the policy that the change introduces. */
-function policiesFor(
-  { policies: { admins: before } }: WithPolicies,
-  { policies: { admins: after } }: WithPolicies,
-): RequiredPolicy[] {
+function policiesFor(current: WithPolicies, next: WithPolicies): RequiredPolicy[] {
+  const [before, after] = [current.policies.admins, next.policies.admins];
   const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
   return [
     ...(before === undefined ? [] : [{ ...before, isNew: false }]),
@@ -184,24 +193,6 @@ function policiesFor(
 
 export function approversOf(before: WithPolicies, after: WithPolicies): string[] {
   return [...new Set(policiesFor(before, after).flatMap(({ keys }) => keys))];
-}
-
-const KEYS_NAMED_MAX = 5;
-
-function describeMissingApprovals(
-  { keys, required, isNew }: RequiredPolicy,
-  approvals: readonly Approval[],
-): string | null {
-  const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
-  const signed = keys.length - unsigned.length;
-  if (signed >= required) return null;
-  const others = unsigned.length - KEYS_NAMED_MAX;
-  const named = unsigned.slice(0, KEYS_NAMED_MAX).join(', ');
-  const missing = others > 0 ? `${named} and ${others} others` : named;
-  const whose = isNew
-    ? 'the new policy takes effect only if its own administrators sign the change'
-    : 'administrators must sign the change';
-  return `${whose}: ${signed} of ${required} required signatures are present; not yet signed by ${missing}`;
 }
 
 /** Returns the id of the node that a new node with this name replaces, or 0 if there is none. */

@@ -57,10 +57,8 @@ const EMPTY_HEAD = new Uint8Array(BODY_OFFSET);
 
 /** Copies the parts once. Throws a `LedgerError` if they are not well-formed or too large. */
 export function buildBlock({ crypto, signer, header: fields, parts }: BuildOptions): Block {
-  assert(
-    (signer === null) === (fields.number === 0),
-    'block 0 must be unsigned, and all other blocks must be signed',
-  );
+  const hasRightSigner = (signer === null) === (fields.number === 0);
+  assert(hasRightSigner, 'block 0 must be unsigned, and all other blocks must be signed');
   const bytes = concatBytes(EMPTY_HEAD, ...parts);
   if (bytes.length > BLOCK_BYTES_MAX) throw tooLarge(bytes.length);
   const count = countTransactions(bytes, BODY_OFFSET, bytes.length, TRANSACTIONS_MAX);
@@ -238,29 +236,19 @@ export function decodeHeader(bytes: Uint8Array): BlockHeader | LedgerError {
     proposer: readU32(bytes, OFFSET.proposer),
     configNumber: readU64(bytes, OFFSET.configNumber) as BlockNumber,
   };
-  return checkNumbers(header) ?? checkCount(header) ?? header;
-}
-
-function checkNumbers(header: BlockHeader): LedgerError | null {
-  const { number, term, configNumber, timestampMs } = header;
-  const isSafe =
-    Number.isSafeInteger(number) &&
-    Number.isSafeInteger(term) &&
-    Number.isSafeInteger(configNumber);
-  if (isSafe && timestampMs <= TIMESTAMP_MS_MAX) return null;
-  return new LedgerError(
-    'HEADER_NUMBER_RANGE',
-    'number, term and configNumber must be below 2^53, and timestampMs must be before the year 10000',
-  );
-}
-
-function checkCount({ kind, transactionCount }: BlockHeader): LedgerError | null {
+  const { kind, number, term, configNumber, timestampMs, transactionCount } = header;
+  const { isSafeInteger } = Number;
+  const isSafe = isSafeInteger(number) && isSafeInteger(term) && isSafeInteger(configNumber);
+  if (!(isSafe && timestampMs <= TIMESTAMP_MS_MAX)) {
+    return new LedgerError(
+      'HEADER_NUMBER_RANGE',
+      'number, term and configNumber must be below 2^53, and timestampMs must be before the year 10000',
+    );
+  }
   if (transactionCount < 1) return new LedgerError('HEADER_COUNT', 'a block must not be empty');
-  if (kind === 'data' || transactionCount === 1) return null;
-  return new LedgerError(
-    'HEADER_CONFIG_COUNT',
-    'a config block must contain exactly one transaction',
-  );
+  if (kind === 'data' || transactionCount === 1) return header;
+  const message = 'a config block must contain exactly one transaction';
+  return new LedgerError('HEADER_CONFIG_COUNT', message);
 }
 
 function readHash(bytes: Uint8Array, offset: number): Hash {

@@ -55,13 +55,8 @@ export function readAscii(bytes: Uint8Array, start: number, length: number): str
 }
 
 export function readU32(bytes: Uint8Array, offset: number): number {
-  return (
-    ((bytes[offset]! << 24) |
-      (bytes[offset + 1]! << 16) |
-      (bytes[offset + 2]! << 8) |
-      bytes[offset + 3]!) >>>
-    0
-  );
+  const high = (bytes[offset]! << 24) | (bytes[offset + 1]! << 16);
+  return (high | (bytes[offset + 2]! << 8) | bytes[offset + 3]!) >>> 0;
 }
 
 export function writeU32(target: Uint8Array, offset: number, value: number): void {

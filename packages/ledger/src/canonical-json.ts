@@ -16,19 +16,16 @@ export type JsonValue =
 /** Throws `CONFIG_FIELD` for a fraction, an unsafe integer or a lone surrogate. */
 export function canonicalJson(value: JsonValue): string {
   if (value === null || typeof value === 'boolean') return String(value);
-  if (typeof value === 'number') return canonicalInteger(value);
+  if (typeof value === 'number') {
+    if (Number.isSafeInteger(value)) return String(value);
+    throw new LedgerError('CONFIG_FIELD', 'numbers must be safe integers');
+  }
   if (typeof value === 'string') return canonicalString(value);
   if (isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
   // By default `sort` compares UTF-16 code units, as RFC 8785 requires.
-  const members = Object.keys(value)
-    .sort()
-    .map((key) => `${canonicalString(key)}:${canonicalJson(value[key]!)}`);
+  const keys = Object.keys(value).sort();
+  const members = keys.map((key) => `${canonicalString(key)}:${canonicalJson(value[key]!)}`);
   return `{${members.join(',')}}`;
-}
-
-function canonicalInteger(value: number): string {
-  if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
-  throw new LedgerError('CONFIG_FIELD', 'numbers must be safe integers');
 }
 
 function canonicalString(value: string): string {

@@ -197,15 +197,12 @@ export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
     return notJson('a configuration must be one JSON document in UTF-8');
   }
   const isFirst = isFirstDocument(value);
-  const document = attempt(() =>
-    isFirst ? readFirstDocument(value) : readDocument(value, 'document'),
-  );
+  const read = isFirst ? readFirstDocument : readDocument;
+  const document = attempt((): ConfigDocument => read(value, 'document'));
   if (document instanceof LedgerError) return document;
   if (equalBytes(utf8(canonical(isFirst ? value : document)), bytes)) return document;
-  return new LedgerError(
-    'CONFIG_NOT_CANONICAL',
-    'a configuration must be canonical JSON (RFC 8785)',
-  );
+  const message = 'a configuration must be canonical JSON (RFC 8785)';
+  return new LedgerError('CONFIG_NOT_CANONICAL', message);
 }
 
 /** Validates settings sent by an administrator, which need not be sorted or canonical. */
@@ -272,10 +269,8 @@ function checkAdmins({ keys, required }: AdminPolicy): void {
 
 function checkWriters({ keys }: WriterPolicy): void {
   checkKeys(keys, 'writer');
-  requireRule(
-    keys.length > 0,
-    'the writers policy must list at least one key; to stop all writes, set "frozen"',
-  );
+  const rule = 'the writers policy must list at least one key; to stop all writes, set "frozen"';
+  requireRule(keys.length > 0, rule);
 }
 
 const settingsFields = (isAllowed: NameRule) => ({
@@ -308,10 +303,8 @@ function checkSettings({ members, batch }: ChannelSettings): void {
   checkMembers(members);
   const largest = BODY_OFFSET + bodyBytesMax(batch);
   if (largest <= BLOCK_BYTES_MAX) return;
-  throw new LedgerError(
-    'CONFIG_LIMITS',
-    `the largest block could have ${largest} bytes; at most ${BLOCK_BYTES_MAX} are allowed`,
-  );
+  const found = `the largest block could have ${largest} bytes`;
+  throw new LedgerError('CONFIG_LIMITS', `${found}; at most ${BLOCK_BYTES_MAX} are allowed`);
 }
 
 /** The fields that administrators sign. */
@@ -321,28 +314,22 @@ const settingsIn = checked(object<ChannelSettings>(settingReaders), checkSetting
 
 const nodeId = integer(1, U32_MAX);
 
-const configWith = (isAllowed: NameRule): Read<ChannelConfig> =>
-  checked(
-    object<ChannelConfig>({
-      ...settingsFields(isAllowed),
-      nodes: list(
-        object<Node>({
-          id: nodeId,
-          name: name(isAllowed),
-          key: publicKey,
-          directory: positive,
-          votes: oneOf(true, false),
-        }),
-        'node',
-      ),
-      nextNodeId: integer(2, U32_MAX),
-      outgoing: list(nodeId),
-    }),
-    (config) => {
-      checkSettings(config);
-      checkNodes(config);
-    },
-  );
+function configWith(isAllowed: NameRule): Read<ChannelConfig> {
+  const node = object<Node>({
+    id: nodeId,
+    name: name(isAllowed),
+    key: publicKey,
+    directory: positive,
+    votes: oneOf(true, false),
+  });
+  const config = object<ChannelConfig>({
+    ...settingsFields(isAllowed),
+    nodes: list(node, 'node'),
+    nextNodeId: integer(2, U32_MAX),
+    outgoing: list(nodeId),
+  });
+  return checked(checked<ChannelConfig>(config, checkSettings), checkNodes);
+}
 
 const SIGNATURE_PATTERN = new RegExp(`^[0-9a-f]{${2 * SIGNATURE_BYTES}}$`);
 
@@ -351,15 +338,13 @@ const signature: Read<string> = (value) => {
   throw wrongField(`a signature must be ${SIGNATURE_BYTES} bytes in hex`);
 };
 
-const approvalsIn = checked(
-  list(object<Approval>({ key: publicKey, signature }), 'approval'),
-  (approvals) => {
-    const keys = approvals.map(({ key }) => key);
-    const twice = findDuplicate(keys);
-    if (twice !== undefined) throw wrongField(`${twice} has approved the change twice`);
-    if (!isAscending(keys)) throw wrongField('approvals must be sorted by key, without duplicates');
-  },
-);
+const approvalIn = object<Approval>({ key: publicKey, signature });
+const approvalsIn = checked(list(approvalIn, 'approval'), (approvals) => {
+  const keys = approvals.map(({ key }) => key);
+  const twice = findDuplicate(keys);
+  if (twice !== undefined) throw wrongField(`${twice} has approved the change twice`);
+  if (!isAscending(keys)) throw wrongField('approvals must be sorted by key, without duplicates');
+});
 
 export const readApprovals = (value: unknown): readonly Approval[] | LedgerError =>
   attempt(() => approvalsIn(withSortedLists(value), 'approvals'));

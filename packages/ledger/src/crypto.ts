@@ -105,14 +105,9 @@ const ORDER_LITTLE_ENDIAN = Uint8Array.from([
 ]);
 const PRIME_LITTLE_ENDIAN = Uint8Array.from([0xed, ...new Array<number>(30).fill(0xff), 0x7f]);
 
-function isBelow(
-  bytes: Uint8Array,
-  offset: number,
-  bound: Uint8Array,
-  topByteMask: number,
-): boolean {
+function isBelow(bytes: Uint8Array, offset: number, bound: Uint8Array, topMask: number): boolean {
   for (let i = 31; i >= 0; i--) {
-    const byte = bytes[offset + i]! & (i === 31 ? topByteMask : 0xff);
+    const byte = bytes[offset + i]! & (i === 31 ? topMask : 0xff);
     if (byte !== bound[i]) return byte < bound[i]!;
   }
   return false;

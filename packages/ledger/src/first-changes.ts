@@ -6,7 +6,7 @@
  */
 import { type ChannelConfig, type Node, sameSettings } from './config.ts';
 import { errorsOf, type LedgerError } from './errors.ts';
-import { nodeOf, votersOf } from './membership.ts';
+import { isWanted, votersOf } from './membership.ts';
 
 const invalidChange = errorsOf('CONFIG_CHANGE');
 
@@ -18,17 +18,13 @@ export function withOutgoingNodes(before: ChannelConfig, config: ChannelConfig):
   const missing = config.outgoing.filter((id) => !config.nodes.some((node) => node.id === id));
   const leaving = before.nodes.filter(({ id }) => missing.includes(id));
   if (leaving.length === 0) return config;
-  const nodes = [...config.nodes, ...leaving.map((node) => leavingNode(config, node))];
-  return { ...config, nodes: nodes.sort((left, right) => left.id - right.id) };
-}
-
-/**
- * Converts an outgoing voter to a non-voting node. If its orderer has already rejoined, the new
- * node has the same data directory number, so the outgoing node is given a different one.
- */
-function leavingNode({ nodes }: ChannelConfig, node: Node): Node {
-  const isTaken = nodes.some(({ directory }) => directory === node.directory);
-  return { ...node, votes: false, directory: isTaken ? node.directory + node.id : node.directory };
+  const added = leaving.map((node): Node => {
+    // If the orderer has already rejoined, its new node has the same data directory number, so the
+    // outgoing node is given a different one.
+    const isTaken = config.nodes.some(({ directory }) => directory === node.directory);
+    return { ...node, votes: false, directory: node.directory + (isTaken ? node.id : 0) };
+  });
+  return { ...config, nodes: [...config.nodes, ...added].sort((one, other) => one.id - other.id) };
 }
 
 export function checkFirstSuccession(
@@ -58,19 +54,11 @@ export function checkFirstSuccession(
       'during a membership change, the only permitted change is to clear `outgoing`',
     );
   }
-  return sameMembers(previous, next)
-    ? null
-    : invalidChange('a membership change must list the previous voters in `outgoing`');
+  if (membersText(previous) === membersText(next)) return null;
+  return invalidChange('a membership change must list the previous voters in `outgoing`');
 }
 
-function sameMembers(previous: ChannelConfig, next: ChannelConfig): boolean {
-  const textOf = (config: ChannelConfig): string =>
-    JSON.stringify([
-      config.nextNodeId,
-      config.nodes
-        .filter((node) => config.members.some(({ name }) => name === node.name))
-        .filter((node) => nodeOf(config, node.name) === node)
-        .map(({ id, key, votes }) => [id, key, votes]),
-    ]);
-  return textOf(previous) === textOf(next);
+function membersText(config: ChannelConfig): string {
+  const nodes = config.nodes.filter((node) => isWanted(config, node));
+  return JSON.stringify([config.nextNodeId, nodes.map(({ id, key, votes }) => [id, key, votes])]);
 }

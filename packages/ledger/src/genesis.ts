@@ -163,11 +163,8 @@ export function checkGenesis(crypto: Crypto, block: Block): ChannelConfig | Ledg
 }
 
 /** Returns the rule that the block violates, worded to follow "it must", or null. */
-function brokenGenesisRule(
-  crypto: Crypto,
-  block: Block,
-  { config, approvals, recovered }: ConfigDocument,
-): string | null {
+function brokenGenesisRule(crypto: Crypto, block: Block, document: ConfigDocument): string | null {
+  const { config, approvals, recovered } = document;
   const { header, signature } = block;
   if (header.number !== GENESIS_NUMBER) return 'have number 0';
   if (header.configNumber !== GENESIS_NUMBER) return 'have configNumber 0';

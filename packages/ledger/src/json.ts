@@ -58,10 +58,8 @@ export interface BlockJson extends HeaderJson {
 }
 
 /** Returns the JSON of a block without its transactions, as sent in events. */
-export function jsonOfHeader(
-  { header, hash, signature }: BlockHead,
-  naming: BlockNaming,
-): HeaderJson {
+export function jsonOfHeader(head: BlockHead, naming: BlockNaming): HeaderJson {
+  const { header, hash, signature } = head;
   return {
     channel: naming.channel,
     channelId: toHex(naming.channelId),

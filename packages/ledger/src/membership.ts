@@ -74,7 +74,7 @@ export function nodeOf({ nodes }: ChannelConfig, name: string): Node | undefined
  * Returns whether a node should stay in the channel. A node must leave if its member was removed,
  * or if a newer node of the same member replaces it.
  */
-function isWanted(config: ChannelConfig, node: Node): boolean {
+export function isWanted(config: ChannelConfig, node: Node): boolean {
   const isMember = config.members.some(({ name }) => name === node.name);
   return isMember && nodeOf(config, node.name) === node;
 }
@@ -229,9 +229,8 @@ export function checkSuccession(previous: ChannelConfig, next: ChannelConfig): L
 }
 
 function hasFewerMembers(previous: ChannelSettings, next: ChannelSettings): boolean {
-  const kept = previous.members.filter(({ name }) =>
-    next.members.some((member) => member.name === name),
-  );
+  const names = next.members.map(({ name }) => name);
+  const kept = previous.members.filter(({ name }) => names.includes(name));
   return sameSettings({ ...previous, members: kept }, next);
 }
 
@@ -243,19 +242,17 @@ function checkIds(previous: ChannelConfig, next: ChannelConfig): LedgerError | n
   }
   for (const node of next.nodes) {
     const known = previous.nodes.find(({ id }) => id === node.id);
-    if (known === undefined && !added.includes(node)) {
+    if (known !== undefined) {
+      if (known.name === node.name && known.directory === node.directory) continue;
+      const owner = `${known.name} and its data directory`;
+      return invalidChange(`node ${node.id} must remain assigned to ${owner}`);
+    }
+    if (!added.includes(node)) {
       return invalidChange(`node id ${node.id} was used before; ids are never reused`);
     }
-    const isSame =
-      known === undefined || (known.name === node.name && known.directory === node.directory);
-    if (!isSame)
-      return invalidChange(
-        `node ${node.id} must remain assigned to ${known.name} and its data directory`,
-      );
-    if (known === undefined && (node.votes || !isWanted(next, node))) {
-      return invalidChange(
-        `node ${node.id} is new, so it must belong to a member and start without a vote`,
-      );
+    if (node.votes || !isWanted(next, node)) {
+      const rule = 'it must belong to a member and start without a vote';
+      return invalidChange(`node ${node.id} is new, so ${rule}`);
     }
   }
   const dropped = previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id));

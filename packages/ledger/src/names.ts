@@ -3,7 +3,7 @@
  * branded value can be obtained only from a validating constructor. On invalid input, `parse...`
  * functions throw and `check...` functions return the error.
  */
-import { LedgerError, orThrow } from './errors.ts';
+import { LedgerError, type LedgerErrorCode, orThrow } from './errors.ts';
 import { HASH_BYTES, ID_BYTES_MAX } from './limits.ts';
 
 declare const brand: unique symbol;
@@ -44,35 +44,30 @@ export const RESERVED_NAMES: readonly string[] = [
 export const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
 const ID_PATTERN = /^[\x21-\x7e]{1,64}$/;
 
+export const ID_RULE = 'a transaction id must be 1 to 64 printable ASCII characters with no spaces';
+
 export const CONFIG_ID_PREFIX = 'config-';
 
 export function isName(text: string): boolean {
   return NAME_PATTERN.test(text) && !RESERVED_NAMES.includes(text);
 }
 
-const checkName =
-  <Name extends string>(code: 'BAD_CHANNEL_NAME' | 'BAD_ORDERER_NAME', kind: string) =>
-  (text: string): Name | LedgerError => {
-    if (isName(text)) return text as Name;
-    const shown = JSON.stringify(text.slice(0, ID_BYTES_MAX));
-    const reserved = RESERVED_NAMES.join(', ');
-    const rule = `use up to 63 characters from a-z, 0-9 and -, starting with a letter. These names are reserved: ${reserved}`;
-    return new LedgerError(code, `${shown} is not ${kind} name: ${rule}`);
-  };
+function parseName(text: string, code: LedgerErrorCode, kind: string): string {
+  if (isName(text)) return text;
+  const shown = JSON.stringify(text.slice(0, ID_BYTES_MAX));
+  const reserved = RESERVED_NAMES.join(', ');
+  const rule = `use up to 63 characters from a-z, 0-9 and -, starting with a letter. These names are reserved: ${reserved}`;
+  throw new LedgerError(code, `${shown} is not ${kind} name: ${rule}`);
+}
 
-const checkChannelName = checkName<ChannelName>('BAD_CHANNEL_NAME', 'a channel');
-const checkOrdererName = checkName<OrdererName>('BAD_ORDERER_NAME', 'an orderer');
-
-export const parseChannelName = (text: string): ChannelName => orThrow(checkChannelName(text));
-export const parseOrdererName = (text: string): OrdererName => orThrow(checkOrdererName(text));
+export const parseChannelName = (text: string): ChannelName =>
+  parseName(text, 'BAD_CHANNEL_NAME', 'a channel') as ChannelName;
+export const parseOrdererName = (text: string): OrdererName =>
+  parseName(text, 'BAD_ORDERER_NAME', 'an orderer') as OrdererName;
 
 /** Accepts any id that may appear in a block, including `config-` ids. */
 export function checkTxId(text: string): TxId | LedgerError {
-  if (ID_PATTERN.test(text)) return text as TxId;
-  return new LedgerError(
-    'BAD_TX_ID',
-    'a transaction id must be 1 to 64 printable ASCII characters with no spaces',
-  );
+  return ID_PATTERN.test(text) ? (text as TxId) : new LedgerError('BAD_TX_ID', ID_RULE);
 }
 
 export const parseTxId = (text: string): TxId => orThrow(checkTxId(text));

@@ -108,10 +108,8 @@ export const numericSettings: {
 };
 
 function defaultsOf<Section>(rows: Rows<Section> & NumericSection): Section {
-  const required = Object.entries<NumericSetting>(rows).filter(
-    ([, row]) => row.byDefault !== undefined,
-  );
-  return Object.fromEntries(required.map(([name, row]) => [name, row.byDefault])) as Section;
+  const defaults = Object.entries<NumericSetting>(rows).map(([name, row]) => [name, row.byDefault]);
+  return Object.fromEntries(defaults.filter(([, value]) => value !== undefined)) as Section;
 }
 
 function readerOf<Section extends object>(rows: Rows<Section> & NumericSection): Read<Section> {

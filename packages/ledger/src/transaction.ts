@@ -17,7 +17,7 @@ import {
   TRANSACTION_BYTES_MAX,
   TRANSACTION_PREFIX_BYTES,
 } from './limits.ts';
-import { asHash, type Hash, type TxId } from './names.ts';
+import { asHash, type Hash, ID_RULE, type TxId } from './names.ts';
 
 const TRANSACTION_VERSION = 0x01;
 const FLAG_SIGNED = 0x01;
@@ -88,11 +88,8 @@ function writeTransaction(transaction: Transaction, target: Uint8Array, start: n
     offset += AUTHORSHIP_BYTES;
   }
   target.set(payload, offset);
-  offset += payload.length;
-  assert(
-    offset === start + encodedTransactionBytes(transaction),
-    'the encoded transaction has an unexpected length',
-  );
+  const isComplete = offset + payload.length === start + encodedTransactionBytes(transaction);
+  assert(isComplete, 'the encoded transaction has an unexpected length');
 }
 
 /** Validates and writes the id in one pass, because clients write about 50,000 ids per second. */
@@ -113,10 +110,9 @@ function checkEncodable(transaction: Transaction): void {
   const authorOk = author === undefined || author.length === PUBLIC_KEY_BYTES;
   const signatureOk = signature === undefined || signature.length === SIGNATURE_BYTES;
   if (!authorOk || !signatureOk || (author === undefined) !== (signature === undefined)) {
-    throw new LedgerError(
-      'TX_SIGNATURE',
-      'author (32 bytes) and signature (64 bytes) must both be present or both be absent',
-    );
+    const rule =
+      'author (32 bytes) and signature (64 bytes) must both be present or both be absent';
+    throw new LedgerError('TX_SIGNATURE', rule);
   }
 }
 
@@ -133,10 +129,7 @@ const faults = {
   truncated: new LedgerError('TX_TRUNCATED', 'the transaction is truncated'),
   version: new LedgerError('TX_VERSION', 'a transaction must start with version 0x01'),
   flags: new LedgerError('TX_FLAGS', "only bit 0 of a transaction's flags may be set"),
-  badId: new LedgerError(
-    'TX_ID',
-    'a transaction id must be 1 to 64 printable ASCII characters with no spaces',
-  ),
+  badId: new LedgerError('TX_ID', ID_RULE),
   emptyPayload: new LedgerError('TX_PAYLOAD_EMPTY', 'a payload must have at least one byte'),
 } as const;
 
@@ -215,8 +208,6 @@ export function signTransaction(
 }
 
 function tooLarge(): LedgerError {
-  return new LedgerError(
-    'TX_TOO_LARGE',
-    `an encoded transaction can have at most ${TRANSACTION_BYTES_MAX} bytes`,
-  );
+  const message = `an encoded transaction can have at most ${TRANSACTION_BYTES_MAX} bytes`;
+  return new LedgerError('TX_TOO_LARGE', message);
 }

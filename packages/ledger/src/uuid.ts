@@ -35,10 +35,8 @@ export function txIdUuidV7(nowMs: number, randomBytes: Uint8Array, start = 0): T
 
 function writeTime(nowMs: number): void {
   if (!Number.isInteger(nowMs) || nowMs < 0 || nowMs > TIME_MS_MAX) {
-    throw new LedgerError(
-      'BAD_TIME',
-      'a UUIDv7 timestamp must be a 48-bit integer in milliseconds',
-    );
+    const message = 'a UUIDv7 timestamp must be a 48-bit integer in milliseconds';
+    throw new LedgerError('BAD_TIME', message);
   }
   const digits = utf8(nowMs.toString(16).padStart(12, '0'));
   text.set(digits.subarray(0, 8), 0);

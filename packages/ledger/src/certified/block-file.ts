@@ -44,14 +44,11 @@ export function blockRangesIn(beginning: Uint8Array, width: number): ByteRange[]
   let start = BLOCK_LENGTHS_BYTES;
   for (let at = 0; at < TILE_WIDTH; at++) {
     const length = readU32(beginning, at * 4);
-    if (at >= width) {
-      if (length !== 0) return badFile(`it has more than ${width} blocks`);
-      continue;
-    }
+    if (at >= width && length !== 0) return badFile(`it has more than ${width} blocks`);
+    if (at >= width) continue;
     if (length < BODY_OFFSET || length > BLOCK_BYTES_MAX) {
-      return badFile(
-        `entry ${at} of its length table is ${length} bytes, which is not a valid block size`,
-      );
+      const entry = `entry ${at} of its length table is ${length} bytes`;
+      return badFile(`${entry}, which is not a valid block size`);
     }
     ranges.push({ start, end: start + length });
     start += length;

@@ -138,10 +138,8 @@ export function verifyCosignature(
   return verifier.verify(cosigningBytes(checkpoint, timeS), signature);
 }
 
-export function noteSignatureOf(
-  crypto: Crypto,
-  { name, publicKey, timeS, signature }: Cosignature,
-): NoteSignature {
+export function noteSignatureOf(crypto: Crypto, cosignature: Cosignature): NoteSignature {
+  const { name, publicKey, timeS, signature } = cosignature;
   const keyId = keyIdOf(crypto, { name, type: signatureTypes.cosignature, publicKey });
   return { name, keyId, signature: new ByteWriter().u64(timeS).put(signature).finish() };
 }

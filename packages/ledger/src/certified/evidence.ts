@@ -69,11 +69,8 @@ export class TwoHistoriesError extends LedgerError {
   readonly evidence: string;
 
   constructor(crypto: Crypto, fork: Fork & { readonly first: SignedCheckpoint }) {
-    const where = `that differ within the first ${fork.first.size} blocks`;
-    super(
-      'TWO_HISTORIES',
-      `a majority of its voters signed two histories ${where}. Keep the evidence`,
-    );
+    const histories = `two histories that differ within the first ${fork.first.size} blocks`;
+    super('TWO_HISTORIES', `a majority of its voters signed ${histories}. Keep the evidence`);
     this.evidence = formatFork(crypto, fork);
   }
 }
@@ -153,9 +150,8 @@ function findContradiction(crypto: Crypto, text: string, names: KeyNames | null)
   const isFork = kind === 'fork' && notes.length === 4;
   const isComplete = isFork || (kind === 'blocks' && notes.length === 0);
   mustHold(isComplete, 'it contains neither two checkpoints nor two blocks');
-  return isFork
-    ? judgeFork(crypto, cosigners, lines, notes)
-    : judgeBlocks(crypto, cosigners, lines);
+  if (isFork) return judgeFork(crypto, cosigners, lines, notes);
+  return judgeBlocks(crypto, cosigners[0], lines);
 }
 
 /** A key that the evidence lists, with its name in the verdict. */
@@ -191,8 +187,8 @@ function judgeFork(
 
 function judgeBlocks(
   crypto: Crypto,
-  [cosigner]: readonly ListedKey[],
-  lines: readonly string[],
+  cosigner: ListedKey | undefined,
+  lines: string[],
 ): Contradiction {
   const heads = lines.map((line) => headIn(crypto, line));
   const [left, right] = heads;

@@ -122,9 +122,8 @@ export function signatureLine({ name, keyId, signature }: NoteSignature): string
 
 /** First 4 bytes of hash(name | line feed | type | public key). */
 export function keyIdOf(crypto: Crypto, { name, type, publicKey }: NoteKey): Uint8Array {
-  return crypto
-    .sha256(concatBytes(utf8(`${name}\n`), Uint8Array.of(type), publicKey))
-    .subarray(0, KEY_ID_BYTES);
+  const input = concatBytes(utf8(`${name}\n`), Uint8Array.of(type), publicKey);
+  return crypto.sha256(input).subarray(0, KEY_ID_BYTES);
 }
 
 /** Formats a `vkey`: `<name>+<key id in hex>+<base64 of type and public key>`. */

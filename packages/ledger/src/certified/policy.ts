@@ -57,6 +57,8 @@ const forms = new Map<string, readonly [form: string, fieldsMin: number, fieldsM
   ['quorum', ['quorum NAME', 1, 1]],
 ]);
 
+const badCosignature = errorsOf('BAD_COSIGNATURE');
+const notMet = errorsOf('POLICY_NOT_MET');
 const badLine = errorsOf('BAD_POLICY');
 const badPolicy = (detail: string): LedgerError =>
   new LedgerError('BAD_POLICY', `the policy is not valid: ${detail}`, detail);
@@ -67,31 +69,13 @@ const quoted = (word: string): string =>
 
 /** Parses a policy. Returns `BAD_POLICY` with the number of the first invalid line. */
 export function parsePolicy(crypto: Crypto, text: string): Policy | LedgerError {
-  const parser = new PolicyParser(crypto);
-  const lines = text.replace(/^\ufeff/, '').split(/\r\n?|\n/);
-  for (const [at, content] of lines.entries()) {
-    const error = attempt(() => parser.parseLine(content, at + 1));
-    if (error instanceof LedgerError) return badPolicy(`line ${at + 1}: ${error.message}`);
-  }
-  const { logs, witnesses, quorum } = parser;
-  if (quorum !== null) return { logs, witnesses, quorum };
-  const last = Math.max(1, lines.length - (lines.at(-1) === '' ? 1 : 0));
-  return badPolicy(`line ${last}: the file ends without a quorum. Add a line "quorum NAME"`);
-}
+  const logs: PolicyKey[] = [];
+  const witnesses: PolicyWitness[] = [];
+  const defined = new Map<string, Policy['quorum']>([[NONE.label, NONE]]);
+  const grouped = new Set<string>();
+  let quorum = null as Policy['quorum'] | null;
 
-class PolicyParser {
-  readonly logs: PolicyKey[] = [];
-  readonly witnesses: PolicyWitness[] = [];
-  quorum: Policy['quorum'] | null = null;
-  readonly #crypto: Crypto;
-  readonly #defined = new Map<string, Policy['quorum']>([[NONE.label, NONE]]);
-  readonly #grouped = new Set<string>();
-
-  constructor(crypto: Crypto) {
-    this.#crypto = crypto;
-  }
-
-  parseLine(content: string, line: number): void {
+  function parseLine(content: string, line: number): void {
     const [control] = /[^\t -~\u0080-\uffff]/.exec(content) ?? [];
     if (control !== undefined) {
       throw badLine(`it has the control character ${quoted(control)}. Save it as plain UTF-8 text`);
@@ -104,34 +88,31 @@ class PolicyParser {
       throw badLine(`expected "${form}" on one line, with nothing after it`);
     }
     const [label = '', ...rest] = fields;
-    if (keyword === 'log') {
-      this.logs.push(this.#parseKey(fields, line, 'log'));
-    } else if (keyword === 'witness') {
-      this.witnesses.push(this.#define({ label, ...this.#parseKey(rest, line, 'witness') }));
-    } else if (keyword === 'group') {
-      this.#define(this.#parseGroup(label, rest));
-    } else {
-      if (this.quorum !== null) throw badLine('this is a second quorum line. Keep only one');
-      this.quorum = this.#lookUp(label);
+    if (keyword === 'log') logs.push(parseKey(fields, line, keyword));
+    if (keyword === 'witness') witnesses.push(define({ label, ...parseKey(rest, line, keyword) }));
+    if (keyword === 'group') define(parseGroup(label, rest));
+    if (keyword === 'quorum') {
+      if (quorum !== null) throw badLine('this is a second quorum line. Keep only one');
+      quorum = lookUp(label);
     }
-    if (this.logs.length + this.#defined.size - 1 > DEFINITIONS_MAX) {
+    if (logs.length + defined.size - 1 > DEFINITIONS_MAX) {
       throw badLine(`a policy can define at most ${DEFINITIONS_MAX} logs, witnesses and groups`);
     }
   }
 
-  #parseKey([vkey = '', url]: readonly string[], line: number, role: 'log' | 'witness'): PolicyKey {
-    const { name, type, publicKey } = orThrow(parseNoteKey(this.#crypto, vkey));
+  function parseKey([vkey = '', url]: string[], line: number, role: 'log' | 'witness'): PolicyKey {
+    const { name, type, publicKey } = orThrow(parseNoteKey(crypto, vkey));
     const expected = role === 'log' ? signatureTypes.log : signatureTypes.cosignature;
     if (type !== expected) {
       throw badLine(`the key has type ${type}, but a ${role} key must have type ${expected}`);
     }
-    const others = role === 'log' ? this.logs : this.witnesses;
+    const others = role === 'log' ? logs : witnesses;
     const same = others.find(({ verifier }) => equalBytes(verifier.publicKey, publicKey));
     if (same) throw badLine(`line ${same.line} has the same public key. Keep only one of them`);
-    return { name, verifier: this.#crypto.createVerifier(publicKey), vkey, url: url ?? null, line };
+    return { name, verifier: crypto.createVerifier(publicKey), vkey, url: url ?? null, line };
   }
 
-  #parseGroup(label: string, [word = '', ...names]: readonly string[]): PolicyGroup {
+  function parseGroup(label: string, [word = '', ...names]: readonly string[]): PolicyGroup {
     const number = /^\d+$/.test(word) ? Number(word) : 0;
     const threshold = word === 'all' ? names.length : word === 'any' ? 1 : number;
     if (threshold < 1 || threshold > names.length) {
@@ -139,25 +120,34 @@ class PolicyParser {
     }
     const members = names.map((name) => {
       if (name === NONE.label) throw badLine('"none" cannot be a member of a group');
-      if (this.#grouped.has(name)) throw badLine(`${quoted(name)} is already a member of a group`);
-      this.#grouped.add(name);
-      return this.#lookUp(name);
+      if (grouped.has(name)) throw badLine(`${quoted(name)} is already a member of a group`);
+      grouped.add(name);
+      return lookUp(name);
     });
     return { label, threshold, members };
   }
 
-  #define<Member extends Policy['quorum']>(member: Member): Member {
+  function define<Member extends Policy['quorum']>(member: Member): Member {
     const { label } = member;
-    if (this.#defined.has(label)) throw badLine(`the name ${quoted(label)} is already defined`);
-    this.#defined.set(label, member);
+    if (defined.has(label)) throw badLine(`the name ${quoted(label)} is already defined`);
+    defined.set(label, member);
     return member;
   }
 
-  #lookUp(label: string): Policy['quorum'] {
-    const member = this.#defined.get(label);
+  function lookUp(label: string): Policy['quorum'] {
+    const member = defined.get(label);
     if (member !== undefined) return member;
     throw badLine(`${quoted(label)} is not defined on an earlier line`);
   }
+
+  const lines = text.replace(/^\ufeff/, '').split(/\r\n?|\n/);
+  for (const [at, content] of lines.entries()) {
+    const error = attempt(() => parseLine(content, at + 1));
+    if (error instanceof LedgerError) return badPolicy(`line ${at + 1}: ${error.message}`);
+  }
+  if (quorum !== null) return { logs, witnesses, quorum };
+  const last = Math.max(1, lines.length - (lines.at(-1) === '' ? 1 : 0));
+  return badPolicy(`line ${last}: the file ends without a quorum. Add a line "quorum NAME"`);
 }
 
 /** The start of the year 10000. Later times cannot be formatted as ordinary dates. */
@@ -178,10 +168,7 @@ export function witnessCosignaturesOf(
       .map((line) => cosignaturesOf(crypto, { ...checkpoint, signatures: [line] }, [witness]))
       .flatMap((result) => orThrow(result));
     if (found.some(({ timeS }) => timeS === 0 || timeS >= TIME_S_MAX)) {
-      throw new LedgerError(
-        'BAD_COSIGNATURE',
-        `the signature of ${witness.name} has no valid time`,
-      );
+      throw badCosignature(`the signature of ${witness.name} has no valid time`);
     }
     return found.sort((left, right) => left.timeS - right.timeS).slice(0, 1);
   };
@@ -221,8 +208,7 @@ export function checkPolicy(
     if (quorumTimeS({ quorum }, found) !== null) return [];
     return 'members' in quorum ? quorum.members.flatMap(missingIn) : [quorum.name];
   };
-  return new LedgerError(
-    'POLICY_NOT_MET',
+  return notMet(
     `the policy's quorum "${policy.quorum.label}" is not met. Cosignatures are missing from ${missingIn(policy.quorum).join(', ')}. ${ASK_AGAIN}`,
   );
 }
@@ -239,8 +225,7 @@ function checkLogSignature(
   if (logs.length === 0) return badPolicy('it has no "log" line. Add the log key of the channel');
   const listed = logs.filter(({ name }) => name === origin);
   if (listed.length === 0) {
-    return new LedgerError(
-      'POLICY_NOT_MET',
+    return notMet(
       `the policy has no "log" line for ${origin}. Either the policy is for another channel, or a recovery started a new history. Find out what the recovery changed before you edit the policy`,
     );
   }
@@ -249,9 +234,7 @@ function checkLogSignature(
     const lines = signatures.filter((line) => line.name === name && equalBytes(line.keyId, id));
     return lines.map(({ signature }) => verifier.verify(utf8(text), signature));
   });
-  if (verdicts.includes(false)) {
-    return new LedgerError('BAD_COSIGNATURE', "the signature of the policy's log key is invalid");
-  }
-  if (verdicts.length > 0) return null;
-  return new LedgerError('POLICY_NOT_MET', `the policy's log key has not signed it. ${ASK_AGAIN}`);
+  if (verdicts.length === 0) return notMet(`the policy's log key has not signed it. ${ASK_AGAIN}`);
+  if (!verdicts.includes(false)) return null;
+  return badCosignature("the signature of the policy's log key is invalid");
 }

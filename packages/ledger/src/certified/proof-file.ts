@@ -217,11 +217,9 @@ export function proveHeader(source: ProofSource, block: HeaderBytes): string {
   return proofOf(source, block, { kind: 'header', header: headerOf(block) });
 }
 
-function proofOf(
-  { crypto, read, checkpoint }: ProofSource,
-  { header: { number } }: HeaderBytes,
-  content: ProofContent,
-): string {
+function proofOf(source: ProofSource, block: HeaderBytes, content: ProofContent): string {
+  const { crypto, read, checkpoint } = source;
+  const { number } = block.header;
   const inclusion = blockInclusion(crypto, read, number, checkpoint.size);
   return formatProof(crypto, { number, inclusion, checkpoint, content });
 }

@@ -42,11 +42,8 @@ export class TileWriter {
       const hashes = Math.floor(size / TILE_WIDTH ** level);
       const count = hashes % TILE_WIDTH;
       const bytes = count === 0 ? new Uint8Array(0) : read(level, hashes - count, count);
-      levels.push(
-        Array.from({ length: count }, (_, at) =>
-          asHash(bytes.slice(at * HASH_BYTES, (at + 1) * HASH_BYTES)),
-        ),
-      );
+      const hashAt = (at: number) => asHash(bytes.slice(at * HASH_BYTES, (at + 1) * HASH_BYTES));
+      levels.push(Array.from({ length: count }, (_, at) => hashAt(at)));
     }
     return new TileWriter(size, levels);
   }
@@ -88,9 +85,8 @@ export class TileWriter {
       hashes.length === 0 ? [] : [this.#fileOf(level, concatBytes(...hashes), hashes.length)],
     );
     const { length } = this.#blockHashes;
-    return length === 0
-      ? levels
-      : [this.#fileOf('entries', entryTile(this.#blockHashes), length), ...levels];
+    if (length === 0) return levels;
+    return [this.#fileOf('entries', entryTile(this.#blockHashes), length), ...levels];
   }
 
   root(crypto: Crypto): Hash {

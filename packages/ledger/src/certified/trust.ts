@@ -159,9 +159,8 @@ export function configBlockIn(crypto: Crypto, proof: ParsedProof): Block | Ledge
   if (!equalBytes(block.header.transactionsRoot, rootOf(crypto, block))) {
     return badHandover('the configuration does not hash to the root in its block');
   }
-  return isInTree(crypto, proof, block.hash)
-    ? block
-    : badHandover('its tree has a different block at that position');
+  if (isInTree(crypto, proof, block.hash)) return block;
+  return badHandover('its tree has a different block at that position');
 }
 
 /**
@@ -194,9 +193,8 @@ export function faultOfConfigBlock(crypto: Crypto, { block, config }: Trust): st
   }
   // If this block removes the leader that signed it, the leader's key is not in the configuration.
   const node = config.nodes.find(({ id }) => id === proposer);
-  return node === undefined || verifySignature(block, verifierOf(crypto, node.key))
-    ? null
-    : 'the signature of its config block does not verify';
+  if (node === undefined || verifySignature(block, verifierOf(crypto, node.key))) return null;
+  return 'the signature of its config block does not verify';
 }
 
 /**

@@ -156,14 +156,14 @@ export function basisText({ restsOn }: Pick<VerifiedProof, 'restsOn'>): string {
 
 function transactionIn({ transaction: bytes }: TransactionContent, given?: Transaction) {
   const expected = given && encodeTransaction(given);
-  if (bytes !== null) {
-    if (expected === undefined || equalBytes(bytes, expected)) {
-      return { bytes, transaction: orThrow(decodeTransaction(bytes)) };
-    }
+  if (bytes === null) {
+    if (given && expected) return { bytes: expected, transaction: given };
+    throw invalidProof('the file omits the transaction, which must be provided separately');
+  }
+  if (expected && !equalBytes(bytes, expected)) {
     throw invalidProof('it contains a different transaction from the one provided');
   }
-  if (given !== undefined && expected !== undefined) return { bytes: expected, transaction: given };
-  throw invalidProof('the file omits the transaction, which must be provided separately');
+  return { bytes, transaction: orThrow(decodeTransaction(bytes)) };
 }
 
 type TransactionPosition = Pick<VerifiedProof, 'block' | 'index' | 'blockHash' | 'timestampMs'>;
