@@ -104,7 +104,8 @@ export const ordererMutants: readonly Mutant[] = [
     file: 'packages/orderer/src/endpoints/linearizable-reads.ts',
     find: 'channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#answerHere(tell) : tell(null)));',
     replace: 'tell(answerOf(channel));',
-    expects: ['promise 4'],
+    expects: ['promise 4', 'scenario'],
+    scenario: 'height on a deposed leader',
   },
   {
     name: 'denied by a leader whose disk is behind',
@@ -113,7 +114,8 @@ export const ordererMutants: readonly Mutant[] = [
     file: 'packages/orderer/src/endpoints/linearizable-reads.ts',
     find: 'if (channel.height >= committedHeight) return tell(answerOf(channel));',
     replace: 'if (channel.height >= 0) return tell(answerOf(channel));',
-    expects: ['promise 4'],
+    expects: ['promise 4', 'scenario'],
+    scenario: 'height on a slow disk',
   },
   {
     name: 'denied by a follower that lacks blocks',
@@ -161,7 +163,8 @@ export const ordererMutants: readonly Mutant[] = [
     file: 'packages/orderer/src/endpoints/fetch.ts',
     find: "if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);",
     replace: 'if (known !== null) answer(number);',
-    expects: ['promise 4'],
+    expects: ['promise 4', 'scenario'],
+    scenario: 'height on a lagging follower',
   },
   {
     name: 'block denied by a follower',
@@ -179,7 +182,8 @@ export const ordererMutants: readonly Mutant[] = [
     file: 'packages/orderer/src/endpoints/info.ts',
     find: 'else if (answer.info === null) respondInfo(context, request);',
     replace: 'else if (answer.info === null || answer.height > 0) respondInfo(context, request);',
-    expects: ['promise 4'],
+    expects: ['promise 4', 'scenario'],
+    scenario: 'height on a lagging follower',
   },
   {
     name: 'conflict not seen',

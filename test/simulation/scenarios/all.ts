@@ -3,6 +3,7 @@ import { catchUpScenarios } from './catch-up-scenarios.ts';
 import { certificateScenarios } from './certificate-scenarios.ts';
 import { durabilityScenarios } from './durability-scenarios.ts';
 import { electionScenarios } from './election-scenarios.ts';
+import { heightScenarios } from './height-scenarios.ts';
 import { indexScenarios } from './index-scenarios.ts';
 import { keyScenarios } from './key-scenarios.ts';
 import { membershipScenarios } from './membership-scenarios.ts';
@@ -23,6 +24,7 @@ export const scenarios: readonly Scenario[] = [
   ...removalScenarios,
   ...refusalScenarios,
   ...keyScenarios,
+  ...heightScenarios,
   ...catchUpScenarios,
   ...writerScenarios,
   ...operatorScenarios,
