@@ -100,7 +100,7 @@ export const followCommand = defineCommand({
       'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
-    transactions: toggle('Print transactions instead of blocks'),
+    transactions: toggle('Print transactions instead of blocks; not with --until or --kind'),
     keyPrefix: option(
       z.string().regex(KEY_PATTERN, 'must be the beginning of a key, such as account-').optional(),
       'Print only versions of the keys that start with this text; implies --transactions',
