@@ -7,16 +7,7 @@
  * This class documents the API and selects the ledger for each call. The work is done in `submit/`,
  * `read/` and `administer/`.
  */
-import {
-  type AuthorVerifier,
-  asHash,
-  authorsOf,
-  type ChannelSettings,
-  fromHex,
-  type HeaderJson,
-  shareClass,
-  type Transaction,
-} from '@cairn/ledger';
+import { type ChannelSettings, type HeaderJson, shareClass, type Transaction } from '@cairn/ledger';
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
 import { type Configuration, configure, readConfiguration } from './administer/settings.ts';
 import { checkOptions, configureChecks, readChecks } from './checks.ts';
@@ -84,7 +75,6 @@ export class ChannelClient {
   readonly name: string;
   readonly #options: ChannelOptions;
   readonly #ports: AskingPorts;
-  readonly #authors: AuthorVerifier;
   readonly #openIds = new OpenIds();
   #ledger: Ledger;
 
@@ -92,7 +82,6 @@ export class ChannelClient {
     this.name = options.channel;
     this.#options = options;
     this.#ports = ports;
-    this.#authors = authorsOf(options.crypto);
     this.#ledger = this.#open(options.pin);
   }
 
@@ -422,8 +411,7 @@ export class ChannelClient {
    * Verifies a transaction's author signature for this channel. Returns false if it is unsigned.
    */
   isSignedByAuthor(transaction: Transaction): boolean {
-    const { channelId } = this;
-    return channelId !== null && this.#authors.isSigned(transaction, asHash(fromHex(channelId)));
+    return this.#reader.isSignedByAuthor(transaction);
   }
 }
 

@@ -43,13 +43,14 @@ export const duration = must(
   'a number of milliseconds',
 );
 const signal = must(isSignal, 'an AbortSignal');
+const hasMethod = (value: unknown, name: string): boolean =>
+  typeof Object(value)[name] === 'function';
+
 export const having = (method: string, what: string): Check =>
-  must((value) => typeof Reflect.get(Object(value), method) === 'function', what);
+  must((value) => hasMethod(value, method), what);
 
 const author = must(
-  (value) =>
-    (typeof value === 'string' && value !== '') ||
-    typeof Reflect.get(Object(value), 'sign') === 'function',
+  (value) => (typeof value === 'string' && value !== '') || hasMethod(value, 'sign'),
   'a user of the local cluster, the path of a file with a signing seed, or a signer',
 );
 
@@ -70,13 +71,13 @@ export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   author,
   authorship: must(
     (value) =>
-      isBytes(Reflect.get(Object(value), 'author'), PUBLIC_KEY_BYTES) &&
-      isBytes(Reflect.get(Object(value), 'signature'), SIGNATURE_BYTES),
+      isBytes(Object(value).author, PUBLIC_KEY_BYTES) &&
+      isBytes(Object(value).signature, SIGNATURE_BYTES),
     '{ author, signature }: Uint8Arrays of 32 and 64 bytes',
   ),
   certified: boolean,
   trace: must(
-    (value) => typeof Reflect.get(Object(value), 'traceparent') === 'string',
+    (value) => typeof Object(value).traceparent === 'string',
     'headers of W3C Trace Context: { traceparent, tracestate? }',
   ),
 };
@@ -99,10 +100,7 @@ export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };
 
 export const proveChecks: Checks<ProveOptions> = { ...readChecks, state: text };
 
-export const treeChecks: Checks<TreeOptions> = {
-  ...readChecks,
-  waitMs: duration,
-};
+export const treeChecks: Checks<TreeOptions> = { ...readChecks, waitMs: duration };
 
 export const blockChecks: Checks<BlockOptions> = { ...treeChecks, certified: boolean };
 
@@ -235,8 +233,12 @@ function checkOption<Options extends object>(
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {
   const { isClosed } = releasedCalls[call] ?? { isClosed: true };
-  if (!isClosed) rejectHarmful(call, name, options, Object.keys(checks));
-  const message = `${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`;
+  const known = Object.keys(checks);
+  if (!isClosed) rejectHarmful(call, name, options, known);
+  const nearest = nearestOf(name, known);
+  const advice =
+    nearest === null ? `Valid options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
+  const message = `${call} has no option ${JSON.stringify(name)}. ${advice}`;
   if (isClosed) throw malformed(message);
   warnOnce(message);
 }
@@ -260,11 +262,7 @@ function namesOfClasses(options: object): string[] {
 /** Detects an array, Map, signal or promise passed as options, which would be silently ignored. */
 function isWrongContainer(options: object): boolean {
   if (isPlain(options)) return false;
-  return (
-    Symbol.iterator in options ||
-    isSignal(options) ||
-    typeof Reflect.get(options, 'then') === 'function'
-  );
+  return Symbol.iterator in options || isSignal(options) || hasMethod(options, 'then');
 }
 
 /** Bounds the memory used if option names are generated at run time. */
@@ -277,12 +275,6 @@ export function warnOnce(message: string): void {
   process.emitWarning(message, { code: 'UNKNOWN_OPTION' });
 }
 
-function advice(name: string, checks: object): string {
-  const known = Object.keys(checks);
-  const nearest = nearestOf(name, known);
-  return nearest === null ? `Valid options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
-}
-
 export const malformed = (message: string): CairnError =>
   cairnError('MALFORMED_REQUEST', { message });
 
@@ -292,7 +284,7 @@ export function kindOf(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
   if (asBytes(value) !== null) return 'bytes';
   if (isSignal(value)) return 'an AbortSignal';
-  if (typeof Reflect.get(Object(value), 'then') === 'function') return 'a promise';
+  if (hasMethod(value, 'then')) return 'a promise';
   if (typeof value !== 'object') return `a ${typeof value}`;
   return Symbol.iterator in value ? 'a collection' : 'an object';
 }

@@ -83,7 +83,7 @@ export function createClient(bus: Bus, ports: ClientPorts): Client {
 export class Client {
   readonly #bus: Bus;
   readonly #ports: ClientPorts;
-  readonly #connection: Connection;
+  readonly #channelPorts: AskingPorts;
   readonly #ids: TransactionIds;
   readonly #closed = new AbortController();
   readonly #channels = new Map<string, ChannelClient>();
@@ -94,11 +94,12 @@ export class Client {
     this.#ports = ports;
     const { roaming: pool } = bus;
     const subjects = subjectsOf(ports.prefix, ports.user);
-    const search =
-      pool && new ServerSearch({ ...ports, bus, pool, subjects, closed: this.#closed.signal });
-    this.#connection = new Connection(bus, search);
-    this.#ids = new TransactionIds(ports.clock, ports.random);
-    withManyListeners(this.#closed.signal);
+    const { clock, random, timeoutMs } = ports;
+    const closed = withManyListeners(this.#closed.signal);
+    const search = pool && new ServerSearch({ ...ports, bus, pool, subjects, closed });
+    const connection = new Connection(bus, search);
+    this.#channelPorts = { bus, connection, clock, random, timeoutMs, closed };
+    this.#ids = new TransactionIds(clock, random);
   }
 
   get connected(): boolean {
@@ -119,13 +120,12 @@ export class Client {
     const channelId = this.#channelIdOf(name, choice);
     const author = choice.author === undefined ? null : signerOf(choice.author, this.#ports.crypto);
     const signer = author === null ? '' : toHex(author.publicKey);
-    const key = [name, channelId ?? '', choice.verify !== false, signer, choice.state ?? ''].join(
-      ' ',
-    );
+    const { verify = true, state = '' } = choice;
+    const key = [name, channelId ?? '', verify, signer, state].join(' ');
     const known = this.#channels.get(key);
     if (known !== undefined) return known;
     const options = { ...this.#channelOptions(name, channelId, choice), author };
-    const channel = new ChannelClient(options, this.#channelPorts());
+    const channel = new ChannelClient(options, this.#channelPorts);
     this.#channels.set(key, channel);
     return channel;
   }
@@ -133,9 +133,8 @@ export class Client {
   /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */
   info(name: string, options: ReadOptions = {}): Promise<InfoReply> {
     checkChannelName(name);
-    return new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts()).info(
-      options,
-    );
+    const reader = new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts);
+    return reader.info(options);
   }
 
   /**
@@ -165,12 +164,6 @@ export class Client {
     };
   }
 
-  #channelPorts(): AskingPorts {
-    const { clock, random, timeoutMs } = this.#ports;
-    const { signal: closed } = this.#closed;
-    return { bus: this.#bus, connection: this.#connection, clock, random, timeoutMs, closed };
-  }
-
   #channelIdOf(channel: string, { channelId, genesis }: ChannelChoice): string | null {
     if (genesis === undefined) return channelId ?? null;
     const decoded = decodeGenesis(this.#ports.crypto, genesis);
@@ -188,8 +181,7 @@ export class Client {
 shareClass(Client, 'Client');
 
 function mustBe(holds: boolean, value: unknown, rule: string): void {
-  if (holds) return;
-  throw malformed(`${JSON.stringify(value)} ${rule}`);
+  if (!holds) throw malformed(`${JSON.stringify(value)} ${rule}`);
 }
 
 function checkPrefix(prefix: string | undefined): void {

@@ -26,6 +26,8 @@ import {
 } from '@cairn/transport/errors';
 
 const CHANNEL_ID = /^[0-9a-f]{64}$/;
+const isChannelId = (value: unknown): value is string =>
+  typeof value === 'string' && CHANNEL_ID.test(value);
 
 export class ChannelPin {
   readonly channel: string;
@@ -101,16 +103,10 @@ export class ChannelPin {
 
   /** Returns true if a reply is from the pinned ledger. The first reply sets the pin. */
   accepts(channelId: unknown): boolean {
-    const accepted =
-      this.#channelId === null ? this.#pin(channelId) : channelId === this.#channelId;
+    if (this.#channelId === null && isChannelId(channelId)) this.#channelId = channelId;
+    const accepted = this.#channelId !== null && channelId === this.#channelId;
     if (accepted) this.#served = true;
     return accepted;
-  }
-
-  #pin(channelId: unknown): boolean {
-    if (typeof channelId !== 'string' || !CHANNEL_ID.test(channelId)) return false;
-    this.#channelId = channelId;
-    return true;
   }
 
   /**
@@ -118,8 +114,8 @@ export class ChannelPin {
    * application. Has no effect if the application specified the ledger.
    */
   giveUpFor(channelId: unknown): void {
-    const isOther = typeof channelId === 'string' && channelId !== this.#channelId;
-    if (!this.isGiven && isOther && CHANNEL_ID.test(channelId)) this.#successor ??= channelId;
+    const isOther = isChannelId(channelId) && channelId !== this.#channelId;
+    if (!this.isGiven && isOther) this.#successor ??= channelId;
   }
 
   /** Returns the error for input that belongs to the ledger `wanted` instead of the pinned one. */
@@ -132,7 +128,7 @@ export class ChannelPin {
    * channel id.
    */
   mismatch(channelId: unknown): CairnError {
-    if (typeof channelId !== 'string' || !CHANNEL_ID.test(channelId)) {
+    if (!isChannelId(channelId)) {
       const message = `The reply for ${this.channel} is not from a Cairn orderer: it has no channel id.`;
       return cairnError('BAD_REPLY', { channel: this.channel, message });
     }

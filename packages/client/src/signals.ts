@@ -36,9 +36,7 @@ export function eitherSignal(first: AbortSignal, second: AbortSignal | undefined
   if (second === undefined) return { signal: first, release: () => {} };
   const either = new AbortController();
   const sources = [first, second];
-  const abort = (): void => {
-    either.abort(sources.find(({ aborted }) => aborted)?.reason);
-  };
+  const abort = (): void => either.abort(sources.find(({ aborted }) => aborted)?.reason);
   for (const source of sources) withManyListeners(source).addEventListener('abort', abort);
   if (first.aborted || second.aborted) abort();
   return {

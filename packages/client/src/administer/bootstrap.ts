@@ -98,13 +98,8 @@ async function prepareAll({ block, config }: Genesis, answers: JoinAnswers, port
   const genesis = toBase64(block.bytes);
   const channelId = toHex(block.hash);
   const steps = config.members.map(async ({ name }) => {
-    const before = answers.get(name)?.channelId ?? null;
-    const answer = await request(
-      name,
-      'join',
-      { step: 'prepare', genesis, instead: before },
-      ports,
-    );
+    const instead = answers.get(name)?.channelId ?? null;
+    const answer = await request(name, 'join', { step: 'prepare', genesis, instead }, ports);
     if (answer?.channelId === channelId) return;
     throw cairnError('NO_ANSWER', {
       message: `${name} did not answer, so channel ${config.channel} has not started on any member: run the command again.`,

@@ -157,10 +157,8 @@ function votersOf(asked: ChannelAnswers): readonly Voter[] {
   return voters.map((voter) => ({ ...voter, part: participationOf(voter, asked) }));
 }
 
-function participationOf(
-  { id, name }: InfoVoter,
-  { answers, without }: ChannelAnswers,
-): Participation {
+function participationOf({ id, name }: InfoVoter, asked: ChannelAnswers): Participation {
+  const { answers, without } = asked;
   const own = answers.find(({ orderer }) => orderer === name)?.info;
   if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
   if (own.state === 'stopped') return 'stopped';
@@ -301,10 +299,8 @@ function problemsOf(
     ...apartProblems(voters, answers),
     ...routeProblems(answers),
     ...certificationProblems(summary, answers),
-    ...answers.flatMap(({ orderer, info }) =>
-      found({
-        OLD_BLOCKS_STAY: info.staying && `${orderer} cannot prune old blocks: ${info.staying}`,
-      }),
+    ...answers.flatMap(({ orderer, info: { staying } }) =>
+      found({ OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` }),
     ),
     ...found({
       CHANNEL_ID_DIFFERS:
@@ -317,17 +313,13 @@ function problemsOf(
   ];
 }
 
-const duplicateProcessProblems = (
-  { runningTwice = [] }: ChannelAnswers,
-  { members }: Summary,
-): Problem[] =>
-  runningTwice.flatMap((name) =>
-    found({
-      RUNS_TWICE:
-        members.some((member) => member.name === name) &&
-        `Several processes run as ${name}, and a request for that name may reach any of them: stop all but the one with the right data directory.`,
-    }),
-  );
+const duplicateProcessProblems = (asked: ChannelAnswers, { members }: Summary): Problem[] =>
+  (asked.runningTwice ?? [])
+    .filter((name) => members.some((member) => member.name === name))
+    .map((name) => ({
+      code: 'RUNS_TWICE',
+      message: `Several processes run as ${name}, and a request for that name may reach any of them: stop all but the one with the right data directory.`,
+    }));
 
 export const isFork = ({ code }: Problem): boolean => code === 'CHANNEL_FORKED';
 

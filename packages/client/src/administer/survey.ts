@@ -12,12 +12,10 @@ import {
 } from '@cairn/transport';
 import { ChannelPin } from '../pin.ts';
 import {
-  type ChannelService,
   type DiscoveredService,
   type DiscoveryPorts,
   discover,
   isDiscoveryDenied,
-  isOfChannel,
 } from '../read/discovery.ts';
 import { hasCode } from '../read/fork-error.ts';
 import { infoIn } from '../read/replies.ts';
@@ -72,13 +70,11 @@ export async function surveyCluster(
   known: Known,
 ): Promise<ClusterStatus> {
   const found = await discover(ports);
-  const places = found.filter(isOfChannel);
+  const places = found.filter(({ channel }) => channel !== undefined);
   const twice = runningTwice(found);
-  const answers = channelsOf(places, known.channels).map((channel) => {
-    const serving = places.filter((place) => place.channel === channel);
-    const orderers = [...known.orderers, ...serving.map(({ orderer }) => orderer)];
-    return surveyChannel(ports, channel, orderers, twice);
-  });
+  const answers = channelsOf(found, known.channels).map((channel) =>
+    surveyChannel(ports, channel, [...known.orderers, ...orderersOf(found, channel)], twice),
+  );
   const permitted = await permittedOf(ports, answers);
   // A login that is limited to some channels cannot tell whether other orderers are running.
   const expected = found.length === 0 && (await isDiscoveryDenied(ports)) ? [] : known.orderers;
@@ -138,10 +134,7 @@ export async function surveyChannel(
   let names = [...new Set([...members.map(({ name }) => name), ...orderers])];
   // The first request reaches one random orderer, which may have lost its data or be waiting for an
   // election. That is no evidence about the others.
-  if (names.length === 0) {
-    const serving = (await discover(ports)).filter((place) => place.channel === channel);
-    names = [...new Set(serving.map(({ orderer }) => orderer))];
-  }
+  if (names.length === 0) names = [...new Set(orderersOf(await discover(ports), channel))];
   for (let round = 0; round < ROUNDS_MAX && names.length > 0; round++) {
     for (const [at, result] of (await Promise.all(names.map(askOrderer))).entries()) {
       const orderer = names[at]!;
@@ -166,16 +159,13 @@ export async function listChannels(
   ports: SurveyPorts,
   known: readonly string[],
 ): Promise<readonly InfoReply[]> {
-  const channels = channelsOf((await discover(ports)).filter(isOfChannel), known);
-  const infos = await permittedOf(
-    ports,
-    channels.map((channel) => askAnyOrderer(ports, channel)),
-  );
-  return infos.filter((info) => info !== null);
+  const channels = channelsOf(await discover(ports), known);
+  const queries = channels.map((channel) => askAnyOrderer(ports, channel));
+  return (await permittedOf(ports, queries)).filter((info) => info !== null);
 }
 
 export async function discoverChannels(ports: DiscoveryPorts): Promise<readonly string[]> {
-  return channelsOf((await discover(ports)).filter(isOfChannel), []);
+  return channelsOf(await discover(ports), []);
 }
 
 /** Returns the names of all running orderers, including those that serve no channel. */
@@ -183,19 +173,19 @@ export async function discoverOrderers(ports: DiscoveryPorts): Promise<readonly 
   return [...new Set((await discover(ports)).map(({ orderer }) => orderer))].sort();
 }
 
-function channelsOf(
-  places: readonly ChannelService[],
-  known: readonly string[],
-): readonly string[] {
-  return [...new Set([...known, ...places.map(({ channel }) => channel)])].sort();
-}
+const channelsOf = (found: readonly DiscoveredService[], known: readonly string[]): string[] =>
+  [...new Set([...known, ...found.flatMap(({ channel }) => channel ?? [])])].sort();
+
+/** Without `channel`, returns the name of each orderer process. */
+const orderersOf = (found: readonly DiscoveredService[], channel?: string): string[] =>
+  found.filter((each) => each.channel === channel).map(({ orderer }) => orderer);
 
 /**
  * Finds orderer names that several processes use. Each process advertises exactly one service
  * without a channel, so counting those services counts the processes.
  */
 function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
-  const processes = found.filter((each) => !isOfChannel(each)).map(({ orderer }) => orderer);
+  const processes = orderersOf(found);
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }
 

@@ -28,7 +28,7 @@ import {
 } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { throwIfAborted, untilDoneOrAborted } from '../signals.ts';
-import { explainAbsence, noAnswer as noOrdererAnswers } from './presence.ts';
+import { explainAbsence, noAnswer } from './presence.ts';
 
 export interface Question<T> {
   readonly pin: ChannelPin;
@@ -121,9 +121,10 @@ async function attemptOnce<T>(
   remainingMs: () => number,
   longestMs: number,
 ): Promise<Attempt<T>> {
-  if (!ports.connection.connected) await waitForConnection(ports, remainingMs(), question.signals);
-  if (!ports.connection.connected) return { why: notConnected(ports.connection) };
-  const { bus } = ports;
+  const { bus, connection } = ports;
+  if (!connection.connected) await waitForConnection(ports, remainingMs(), question.signals);
+  if (!connection.connected) return { why: notConnected(connection) };
+
   const { subject, payload, headers = {}, signals } = question;
   const options = { timeoutMs: Math.min(longestMs, remainingMs()), headers };
   let outcome = { kind: 'disconnected' } as RequestOutcome;
@@ -134,16 +135,13 @@ async function attemptOnce<T>(
       done();
     });
   });
-  switch (outcome.kind) {
-    case 'reply':
-      return classifyReply(question, outcome.message);
-    case 'noResponders':
-      return { why: await explainNoResponders(ports, question, remainingMs()) };
-    case 'timeout':
-      return { why: noAnswer(subject) };
-    case 'disconnected':
-      return { why: notConnected(ports.connection) };
+  if (outcome.kind === 'reply') return classifyReply(question, outcome.message);
+  if (outcome.kind === 'disconnected') return { why: notConnected(connection) };
+  if (outcome.kind === 'noResponders') {
+    return { why: await explainNoResponders(ports, question, remainingMs()) };
   }
+  const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
+  return { why: refusal('NO_ANSWER', { message }) };
 }
 
 /**
@@ -158,7 +156,7 @@ async function explainNoResponders(
   const { signals, pin } = question;
   const unserved = question.unserved();
   if (unserved.error.code !== 'CHANNEL_NOT_FOUND') return unserved;
-  let why = noOrdererAnswers(pin.channel);
+  let why = noAnswer(pin.channel);
   await waitAtMost(ports.clock, timeoutMs, signals, (done) =>
     explainAbsence(ports, pin.channel, (answer) => {
       why = answer;
@@ -229,12 +227,6 @@ function explainUnexpectedReply(pin: ChannelPin, found: Refusal): Refusal {
 
 export const notConnected = ({ whyNot }: Connection): Refusal =>
   refusal('DISCONNECTED', { message: whyNot });
-
-function noAnswer(subject: string): Refusal {
-  return refusal('NO_ANSWER', {
-    message: `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`,
-  });
-}
 
 const flushing = new WeakSet<Bus>();
 

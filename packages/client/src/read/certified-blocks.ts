@@ -304,24 +304,28 @@ export class CertifiedBlocks {
       : this.#proofSince(state, genesis, given));
     const wanted = { crypto, genesis, state: root };
     const verdict = checkProof(text, { ...wanted, transaction });
-    const { id } = place;
+    const { id, block, index } = place;
+    const falseReceipt = (certified: string): CairnError => {
+      const message =
+        `An orderer reported that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
+        `The voters have certified ${certified}.`;
+      return cairnError('FALSE_RECEIPT', { channel, id, message });
+    };
     if (verdict instanceof LedgerError) {
       // If the proof is valid without the expected content, the voters certified a transaction with
       // different content.
       const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
-      const found = `different content at that position: ${verdict.message}`;
-      if (isOther) throw falseReceiptError(channel, place, found);
+      if (isOther) throw falseReceipt(`different content at that position: ${verdict.message}`);
       const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
     const { blockHash, timestampMs } = verdict;
-    const isThere = verdict.id === id && verdict.index === place.index;
+    const isThere = verdict.id === id && verdict.index === index;
     if (!isThere || (place.blockHash ?? blockHash) !== blockHash) {
-      const found = `${verdict.id} at that position, in block ${blockHash}`;
-      throw falseReceiptError(channel, place, found);
+      throw falseReceipt(`${verdict.id} at that position, in block ${blockHash}`);
     }
     if ((place.timestampMs ?? timestampMs) === timestampMs) return text;
-    throw falseReceiptError(channel, place, `a different timestamp for this block: ${timestampMs}`);
+    throw falseReceipt(`a different timestamp for this block: ${timestampMs}`);
   }
 
   /** Adapts a proof for a recipient whose newest trusted state is `state`. */
@@ -346,18 +350,6 @@ export class CertifiedBlocks {
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';
   }
-}
-
-function falseReceiptError(
-  channel: string,
-  place: TransactionPlace,
-  certified: string,
-): CairnError {
-  const { id, block, index } = place;
-  const message =
-    `An orderer reported that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
-    `The voters have certified ${certified}.`;
-  return cairnError('FALSE_RECEIPT', { channel, id, message });
 }
 
 async function proofFrom(light: LightClient, block: number, text: string): Promise<[string, Root]> {

@@ -70,9 +70,8 @@ export class CertifiedHeight {
       });
     }
     const asking = this.#asking;
-    if (asking === null) return this.head?.height ?? null;
-    if (this.head === null) await asking;
-    else if (asking !== this.#stalled) {
+    if (asking !== null && this.head === null) await asking;
+    else if (asking !== null && asking !== this.#stalled) {
       await this.waitBriefly(asking);
       if (this.#asking === asking) this.#stalled = asking;
     }
@@ -85,9 +84,8 @@ export class CertifiedHeight {
       this.#intervalMs = REFRESH_INTERVAL_MS;
     } catch (error) {
       if (!isHarmless(error)) throw error;
-      this.#intervalMs = hasCode(error, 'PIN_NEEDED')
-        ? PIN_NEEDED_INTERVAL_MS
-        : REFRESH_INTERVAL_MS;
+      const needsPin = hasCode(error, 'PIN_NEEDED');
+      this.#intervalMs = needsPin ? PIN_NEEDED_INTERVAL_MS : REFRESH_INTERVAL_MS;
     }
   }
 

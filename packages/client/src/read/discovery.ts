@@ -8,13 +8,11 @@ export interface DiscoveryPorts {
   readonly clock: Clock;
 }
 
-export interface ChannelService {
-  readonly channel: string;
+/** The channel and orderer in a service's metadata. The orderer's own service has no channel. */
+export interface DiscoveredService {
+  readonly channel?: string;
   readonly orderer: string;
 }
-
-/** The channel and orderer in a service's metadata. The orderer's own service has no channel. */
-export type DiscoveredService = Partial<ChannelService> & Pick<ChannelService, 'orderer'>;
 
 /** Discovery ends after this time without a reply. */
 const QUIET_MS = 100;
@@ -67,15 +65,10 @@ export const isDenied = (outcome: RequestOutcome): boolean =>
 export const isDiscoveryDenied = ({ bus }: DiscoveryPorts): Promise<boolean> =>
   new Promise<RequestOutcome>((done) => probe(bus, PING, DENIAL_WAIT_MS, done)).then(isDenied);
 
-export const isOfChannel = (found: DiscoveredService): found is ChannelService =>
-  found.channel !== undefined;
+const isValidName = (name: unknown): name is string => typeof name === 'string' && isName(name);
 
 function parseServiceMetadata(value: unknown): DiscoveredService | null {
-  const metadata = (value as { metadata?: Partial<ChannelService> } | null | undefined)?.metadata;
-  const { channel, orderer } = metadata ?? {};
-  const areNames = [channel ?? orderer, orderer].every(
-    (name) => typeof name === 'string' && isName(name),
-  );
-  if (!areNames) return null;
-  return channel === undefined ? { orderer: orderer! } : { channel, orderer: orderer! };
+  const { channel, orderer } = Object(Object(value).metadata);
+  if (!isValidName(orderer) || !isValidName(channel ?? orderer)) return null;
+  return channel === undefined ? { orderer } : { channel, orderer };
 }

@@ -25,15 +25,10 @@ import {
   votersOf,
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
-import { unverified } from './fork-error.ts';
+import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient } from './light-client.ts';
-import {
-  type ConfigHistory,
-  type LightFetch,
-  readConfigHistory,
-  TreeSource,
-} from './tree-source.ts';
+import { type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
 import { formatState, trustIn } from './verify-proof.ts';
 
 export interface StateSource {
@@ -81,11 +76,8 @@ export async function findState(source: StateSource, before: string | null): Pro
     return await fromSeveral(() => stateFromHistory(source, tree, older), HISTORY_RETRIES);
   } catch (error) {
     const { channel } = trust.config;
-    throw unverified(
-      `${channel}: cannot build a trusted state from the orderers' replies`,
-      error,
-      channel,
-    );
+    const what = `${channel}: cannot build a trusted state from the orderers' replies`;
+    throw unverified(what, error, channel);
   }
 }
 
@@ -103,12 +95,9 @@ async function isOtherHistory(
   error: unknown,
   older: OlderState | null,
 ): Promise<boolean> {
-  if (!(error instanceof CairnError)) return false;
-  if (error.code === 'PIN_NEEDED') return true;
-  const isBehind = error.code === 'STALE' || error.code === 'NOT_CERTIFIED';
-  return (
-    isBehind && older !== null && (await fetchLatestCheckpoint(tree)).origin !== older.trust.origin
-  );
+  if (hasCode(error, 'PIN_NEEDED')) return true;
+  if (older === null || !hasCode(error, 'STALE', 'NOT_CERTIFIED')) return false;
+  return (await fetchLatestCheckpoint(tree)).origin !== older.trust.origin;
 }
 
 const fetchLatestCheckpoint = async (tree: TreeSource) => (await tree.update(1)).checkpoint;
@@ -121,10 +110,9 @@ interface OlderState {
 async function stateFromHistory(source: StateSource, tree: TreeSource, older: OlderState | null) {
   const { crypto, genesis } = source;
   const checkpoint = await fetchLatestCheckpoint(tree);
-  const history = await readConfigHistory(tree, trustIn(crypto, genesis), checkpoint);
-  const { trust, blocks } = history;
+  const { trust, blocks } = await readConfigHistory(tree, trustIn(crypto, genesis), checkpoint);
   orThrow(certifiersOf(crypto, trust, checkpoint));
-  const lost = older && (await findLostBlocks(tree, older, history, checkpoint));
+  const lost = older && (await findLostBlocks(tree, older, blocks, checkpoint));
   const light = new LightClient({ ...source, state: formatState({ trust, checkpoint }) });
   await light.update();
   // The changes that led to the older state's configuration are already trusted.
@@ -143,7 +131,7 @@ const hasAdministrators = (block: Block): boolean =>
 async function findLostBlocks(
   tree: TreeSource,
   { checkpoint: older, trust }: OlderState,
-  { blocks }: ConfigHistory,
+  blocks: readonly Block[],
   newest: SignedCheckpoint,
 ): Promise<FoundState['lost']> {
   const { channel } = trust.config;
@@ -155,17 +143,9 @@ async function findLostBlocks(
     return [Math.min(recovery, older.size - 1), older.size - 1];
   }
   const isAncestor = blocks.some(({ hash }) => equalBytes(hash, trust.block.hash));
-  if (isAncestor && (await isPrefixOf(tree, older, newest))) return null;
+  const prefix =
+    isAncestor && older.size <= newest.size ? await tree.beginning(older.size, newest) : null;
+  if (prefix !== null && equalBytes(prefix.root, older.root)) return null;
   const message = `${channel}: the orderers' history differs from your trusted state, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`;
   throw cairnError('VERIFICATION_FAILED', { channel, message });
-}
-
-async function isPrefixOf(
-  tree: TreeSource,
-  { size, root }: SignedCheckpoint,
-  newest: SignedCheckpoint,
-): Promise<boolean> {
-  if (size > newest.size) return false;
-  const beginning = await tree.beginning(size, newest);
-  return beginning !== null && equalBytes(beginning.root, root);
 }

@@ -4,13 +4,7 @@
  * An orderer of release 0.6 or earlier rejects key requests. The rest of the call then looks up one
  * version at a time, and verifies its whole block.
  */
-import {
-  findFirstVersion,
-  toHex,
-  type VersionProbe,
-  type VersionRange,
-  versionId,
-} from '@cairn/ledger';
+import { findFirstVersion, toHex, type VersionProbe, versionId } from '@cairn/ledger';
 import type { KeyQuery } from '@cairn/transport';
 import type { ReadOptions } from '../options.ts';
 import { throwIfAborted } from '../signals.ts';
@@ -90,11 +84,8 @@ export class KeyHistory {
   #readAhead(rest: KeyQuery, pagesMax: number): void {
     while (this.#ahead.length < pagesMax) {
       const count = this.#ahead.reduce((sum, { limit }) => sum + limit, 0);
-      const next = continueAfter(
-        rest,
-        rest.reverse ? rest.before - count : rest.after + count,
-        count,
-      );
+      const version = rest.reverse ? rest.before - count : rest.after + count;
+      const next = continueAfter(rest, version, count);
       if (isEmpty(next)) return;
       this.#ahead.push(this.#request(next));
     }
@@ -139,10 +130,7 @@ export class KeyHistory {
 
 const END: Page = { entries: [], truncated: false };
 
-function toEntry(
-  reader: ChannelReader,
-  excerpt: KeyPage<VerifiedExcerpt>['entries'][number],
-): KeyEntry {
+function toEntry(reader: ChannelReader, excerpt: VerifiedExcerpt & { version: number }): KeyEntry {
   const { transaction, head, index, certified, version } = excerpt;
   const { number: block, timestampMs } = head.header;
   const timestamp = new Date(timestampMs).toISOString();
@@ -154,7 +142,7 @@ const isEmpty = ({ after, before, limit }: KeyQuery): boolean => limit <= 0 || b
 
 /** Returns the query for the page after `version`. `count` versions have been read so far. */
 function continueAfter(query: KeyQuery, version: number, count: number): KeyQuery {
-  const start: Partial<VersionRange> = query.reverse
+  const start = query.reverse
     ? { before: version, until: undefined }
     : { after: version, since: undefined };
   return { ...query, ...start, limit: query.limit - count };

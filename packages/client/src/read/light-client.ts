@@ -227,8 +227,11 @@ export class LightClient {
 
   async #attempt(maxAgeMs: number): Promise<CertifiedHead> {
     const before = this.#state;
-    if (this.#supplied === null) return await this.#follow(maxAgeMs);
-    this.#state = await this.#stateAt(this.#supplied);
+    const checkpoint = this.#supplied;
+    if (checkpoint === null) return await this.#follow(maxAgeMs);
+    // The voters of a checkpoint that the application supplied must still descend from the genesis block.
+    const { trust } = await readConfigHistory(this.#tree, this.#genesis, checkpoint);
+    this.#state = { trust, checkpoint };
     try {
       const head = await this.#follow(maxAgeMs);
       this.#supplied = null;
@@ -284,15 +287,6 @@ export class LightClient {
   }
 
   /**
-   * Returns the state at a checkpoint supplied by the application. Its voters must still descend
-   * from the genesis block.
-   */
-  async #stateAt(checkpoint: SignedCheckpoint): Promise<Root> {
-    const { trust } = await readConfigHistory(this.#tree, this.#genesis, checkpoint);
-    return { trust, checkpoint };
-  }
-
-  /**
    * Follows the orderers' handovers from the current state to the voters that signed the
    * checkpoint.
    */
@@ -310,8 +304,11 @@ export class LightClient {
     // signed alone. Only signatures from unknown keys indicate a change.
     const isByOthers =
       found.code === 'TOO_FEW_SIGNATURES' && isSignedByOthers(this.#crypto, last, checkpoint);
-    if (found.code === 'OTHER_HISTORY' || isByOthers) throw this.#pinNeeded(found.message);
-    throw found;
+    if (found.code !== 'OTHER_HISTORY' && !isByOthers) throw found;
+    const how =
+      'Its voters changed without a handover, as after `cairn recover`. Ask an administrator for the ' +
+      'file that `cairn channel info -c CHANNEL --state` writes, and pass it with `--state FILE`, or as the `state` option of the library.';
+    throw this.#error('PIN_NEEDED', `${how} (${found.message})`);
   }
 
   /**
@@ -385,13 +382,6 @@ export class LightClient {
     return unverified(`${channel}: a reply failed verification`, error, channel);
   }
 
-  #pinNeeded(why: string): CairnError {
-    const how =
-      'Its voters changed without a handover, as after `cairn recover`. Ask an administrator for the ' +
-      'file that `cairn channel info -c CHANNEL --state` writes, and pass it with `--state FILE`, or as the `state` option of the library.';
-    return this.#error('PIN_NEEDED', `${how} (${why})`);
-  }
-
   #error(code: ErrorCode, why: string): CairnError {
     const { channel } = this.#genesis.config;
     return cairnError(code, { channel, message: `${channel}: ${why}` });
@@ -401,13 +391,9 @@ export class LightClient {
 shareClass(LightClient, 'LightClient');
 
 /** Returns true if the checkpoint carries cosignatures from orderer keys that are not trusted. */
-function isSignedByOthers(
-  crypto: Crypto,
-  { cosigners }: Trust,
-  { signatures }: SignedCheckpoint,
-): boolean {
+function isSignedByOthers(crypto: Crypto, trust: Trust, { signatures }: SignedCheckpoint): boolean {
   const type = signatureTypes.cosignature;
-  const known = cosigners.map(({ name, verifier: { publicKey } }) =>
+  const known = trust.cosigners.map(({ name, verifier: { publicKey } }) =>
     toHex(keyIdOf(crypto, { name, type, publicKey })),
   );
   return signatures.some(

@@ -19,36 +19,23 @@ import { type DiscoveryPorts, discover, isDenied, PING, probe } from './discover
  */
 type Answered = (answer: Refusal, isSure: boolean) => void;
 
-export class Presence {
-  readonly #ports: DiscoveryPorts;
-  readonly #subject: string;
-  readonly #pin: ChannelPin;
-  readonly #asking: Answered[] = [];
-
-  constructor(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
-    this.#ports = ports;
-    this.#subject = subjects.info(pin.channel);
-    this.#pin = pin;
-  }
-
-  /**
-   * Reports `NO_LEADER` if an orderer serves or may serve the channel, and `CHANNEL_NOT_FOUND`
-   * otherwise.
-   */
-  ask(done: Answered): void {
-    this.#asking.push(done);
-    if (this.#asking.length > 1) return;
-    const { channel } = this.#pin;
-    probe(this.#ports.bus, this.#subject, ATTEMPT_TIMEOUT_MS, ({ kind }) => {
+/**
+ * Returns a function that reports `NO_LEADER` if an orderer serves or may serve the channel, and
+ * `CHANNEL_NOT_FOUND` otherwise.
+ */
+export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, pin: ChannelPin) {
+  const waiting: Answered[] = [];
+  const answerAll: Answered = (answer, isSure) => {
+    for (const done of waiting.splice(0)) done(answer, isSure);
+  };
+  return (done: Answered): void => {
+    if (waiting.push(done) > 1) return;
+    probe(ports.bus, subjects.info(pin.channel), ATTEMPT_TIMEOUT_MS, ({ kind }) => {
       const isGone = kind === 'noResponders';
-      if (!isGone || this.#pin.served) return this.#answer(noLeader(channel, isGone), true);
-      explainAbsence(this.#ports, channel, (answer, isSure) => this.#answer(answer, isSure));
+      if (!isGone || pin.served) answerAll(noLeader(pin.channel, isGone), true);
+      else explainAbsence(ports, pin.channel, answerAll);
     });
-  }
-
-  #answer(answer: Refusal, isSure: boolean): void {
-    for (const done of this.#asking.splice(0)) done(answer, isSure);
-  }
+  };
 }
 
 /** `isGone` is true if the channel used to be served, but no orderer serves it now. */
@@ -65,16 +52,16 @@ function noLeader(channel: string, isGone: boolean): Refusal {
  * login may not use discovery to find out. The result is inconclusive if the request times out.
  */
 export function explainAbsence(
-  { bus, clock }: DiscoveryPorts,
+  ports: DiscoveryPorts,
   channel: string,
   done: Answered,
 ): Cancellable {
   const starting = () => done(noAnswer(channel), false);
   const missing = (isSure: boolean) => done(noSuchChannel(channel), isSure);
-  return probe(bus, PING, ATTEMPT_TIMEOUT_MS, (outcome) => {
+  return probe(ports.bus, PING, ATTEMPT_TIMEOUT_MS, (outcome) => {
     if (outcome.kind === 'noResponders' || isDenied(outcome)) return starting();
     if (outcome.kind !== 'reply') return missing(false);
-    discover({ bus, clock }).then(
+    discover(ports).then(
       (found) => (found.some((each) => each.channel === channel) ? starting() : missing(true)),
       // The connection was closed during discovery.
       () => missing(false),

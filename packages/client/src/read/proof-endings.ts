@@ -80,10 +80,8 @@ export async function addWitness(
     const isSame = signed.origin === given.checkpoint.origin;
     const moved = isSame && (await moveProof(signed, next, new TreeSource(crypto, fetch)));
     if (moved) return moved;
-    throw new LedgerError(
-      'FALSE_PROOF',
-      `the witness signed a history with a different block ${number}`,
-    );
+    const why = `the witness signed a history with a different block ${number}`;
+    throw new LedgerError('FALSE_PROOF', why);
   } catch (error) {
     throw unverified('The signature of the witness cannot be added', error);
   }

@@ -28,7 +28,6 @@ import {
   type InfoReply,
   isCount,
   type KeyQuery,
-  type Refusal,
   refusal,
   type Subjects,
   type TransactionReply,
@@ -99,12 +98,7 @@ export interface ReaderOptions {
   readonly verify: boolean;
 }
 
-interface Source {
-  readonly subject: string;
-  readonly unserved: () => Refusal;
-  /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
-  readonly isNamed?: boolean;
-}
+type Source = Pick<Question<unknown>, 'subject' | 'unserved' | 'isNamed'>;
 
 const NOTHING = new Uint8Array(0);
 
@@ -572,8 +566,7 @@ export class ChannelReader {
       const message = `${JSON.stringify(orderer)} is not the name of an orderer.`;
       throw cairnError('MALFORMED_REQUEST', { channel, message });
     }
-    const subject =
-      verb === 'fetch' ? subjects.fetchFrom(channel, orderer) : subjects.infoFrom(channel, orderer);
+    const subject = subjects[`${verb}From`](channel, orderer);
     const message = `Orderer ${orderer} does not serve ${channel}, or is not running. See \`cairn status\`.`;
     return { subject, unserved: () => refusal('NOT_FOUND', { channel, message }), isNamed: true };
   }

@@ -63,8 +63,7 @@ export function noteUpdate(text: Uint8Array, pin: ChannelPin): void {
 export function headerIn(payload: Uint8Array, pin: ChannelPin): HeaderJson | null {
   const event = parseJson(utf8Decode(payload) ?? '') as { readonly block?: unknown } | null;
   const header = event?.block;
-  if (typeof header !== 'object' || header === null) return null;
-  const { channel, channelId, number, hash, previousHash } = header as Fields;
+  const { channel, channelId, number, hash, previousHash }: Fields = Object(header);
   const isComplete =
     isCount(number) && typeof hash === 'string' && typeof previousHash === 'string';
   if (!isComplete || channel !== pin.channel) return null;

@@ -20,7 +20,6 @@ import {
   type BlockNumber,
   brokenWriteRule,
   type ChainState,
-  type ChainVerdict,
   type Crypto,
   decodeBlock,
   equalBytes,
@@ -170,7 +169,9 @@ export class BlockVerifier {
 
   /** Verifies the block that follows `state`, hash chain included. */
   advance(state: ChainState, block: Block): ChainState {
-    const next = this.#requireValid(advanceChain(this.#options.crypto, state, block));
+    const verdict = advanceChain(this.#options.crypto, state, block);
+    if (!verdict.ok) throw this.#failed(verdict.number, verdict.message, verdict.reason);
+    const next = verdict.state;
     if (block.header.kind === 'config') {
       const recoveries = isRecovery(block) ? [[next.number, next.hash] as const] : [];
       this.#cache([next], new Map(recoveries));
@@ -201,23 +202,17 @@ export class BlockVerifier {
     const state = startChain(crypto, block);
     if (state instanceof LedgerError) throw this.#failed(0, state.message);
     if (toHex(state.channelId) !== pin.channelId) throw pin.mismatch(toHex(state.channelId));
-    if (state.config.config.channel !== channel) {
-      throw this.#failed(
-        0,
-        `it is the genesis block of a channel named ${state.config.config.channel}`,
-      );
-    }
-    return state;
+    const { channel: name } = state.config.config;
+    if (name === channel) return state;
+    throw this.#failed(0, `it is the genesis block of a channel named ${name}`);
   }
 
   /** Returns the chain state after a config block. `known` is that block, if the caller has it. */
   async #configuration(number: BlockNumber, known?: Block): Promise<ChainState> {
     const state = this.#states.get(number) ?? (await this.#walkTo(number, known));
     if (known === undefined || equalBytes(known.hash, state.hash)) return state;
-    throw this.#failed(
-      number,
-      `two different config blocks have this number: ${toHex(known.hash)} and ${toHex(state.hash)}`,
-    );
+    const hashes = `${toHex(known.hash)} and ${toHex(state.hash)}`;
+    throw this.#failed(number, `two different config blocks have this number: ${hashes}`);
   }
 
   /** Shares one walk among concurrent callers, which usually need the same configuration. */
@@ -254,11 +249,8 @@ export class BlockVerifier {
       if (header.kind === 'config' && isRecovery(block)) recoveries.set(header.number, hash);
       return block;
     };
-    const walk = walkConfigs(
-      { crypto, begin, known: (each) => from.get(each) },
-      number,
-      given && note(given),
-    );
+    const walker = { crypto, begin, known: (each: number) => from.get(each) };
+    const walk = walkConfigs(walker, number, given && note(given));
     let step = walk.next();
     while (step.done !== true) step = walk.next(note(await this.#fetch(step.value)));
     const found = step.value;
@@ -274,9 +266,8 @@ export class BlockVerifier {
     const { number, kind, configNumber } = block.header;
     if (this.#states.size === 0) return false;
     const given = kind === 'config' && 'body' in block ? block : undefined;
-    const way = await this.#walkFrom(given ? number : configNumber, given, new Map()).catch(
-      () => null,
-    );
+    const start = given ? number : configNumber;
+    const way = await this.#walkFrom(start, given, new Map()).catch(() => null);
     if (way === null) return false;
     const isNew = ([each, hash]: readonly [number, Hash]): boolean => {
       const known = this.#recoveries.get(each);
@@ -296,11 +287,6 @@ export class BlockVerifier {
     const { genesis, fetch } = this.#options;
     const bytes = number === 0 && genesis !== null ? genesis : await fetch(number);
     return this.read(bytes, number);
-  }
-
-  #requireValid(verdict: ChainVerdict): ChainState {
-    if (verdict.ok) return verdict.state;
-    throw this.#failed(verdict.number, verdict.message, verdict.reason);
   }
 
   #failed(number: number | null, why: string, reason?: string): CairnError {

@@ -1,7 +1,6 @@
 /** Verifies proofs and evidence offline, in Node.js or a browser, and serializes trusted states. */
 import {
   asBytes,
-  type Checkpoint,
   type Contradiction,
   type Crypto,
   checkProof,
@@ -169,7 +168,10 @@ export function verifyEvidence(
     const found = judgeEvidence(crypto, evidence, first && namesIn(known));
     if (found instanceof LedgerError) return found;
     const isHere = ({ channelId, origin }: Trust) => [toHex(channelId), origin].includes(found.of);
-    if (first !== null && !known.some(isHere)) return otherHistoryError(found.of);
+    if (first !== null && !known.some(isHere)) {
+      const why = `it is about ${found.of}, which matches neither the given block 0 nor the given state`;
+      return new LedgerError('OTHER_HISTORY', `${why}. Use a state of that history`);
+    }
     const suspect = (signatory: Signatory): Suspect => ({ ...signatory, isMember: first && true });
     return { ...found, liars: found.liars.map(suspect), others: found.others.map(suspect) };
   });
@@ -179,11 +181,6 @@ export function verifyEvidence(
 function namesIn(trusts: readonly Trust[]): ReadonlyMap<string, string> {
   const owners = trusts.flatMap(({ config: { members, nodes } }) => [...members, ...nodes]);
   return new Map(owners.map(({ key, name }) => [key, cosignerName(name)]));
-}
-
-function otherHistoryError(of: string): LedgerError {
-  const why = `it is about ${of}, which matches neither the given block 0 nor the given state`;
-  return new LedgerError('OTHER_HISTORY', `${why}. Use a state of that history`);
 }
 
 /**
@@ -285,8 +282,7 @@ function fieldsOf(text: string): StateText {
 export function parseTrustedCheckpoint(text: string): SignedCheckpoint {
   const tidy = normalizeNoteText(text.trim());
   if (tidy.includes('\n\n')) return orThrow(parseCheckpoint(tidy));
-  const checkpoint: Checkpoint = orThrow(parseCheckpointText(tidy));
-  return { ...checkpoint, text: tidy, signatures: [] };
+  return { ...orThrow(parseCheckpointText(tidy)), text: tidy, signatures: [] };
 }
 
 const badState = (why: string): LedgerError => new LedgerError('BAD_STATE', why);

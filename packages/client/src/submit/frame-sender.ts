@@ -45,7 +45,7 @@ import {
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../read/asking.ts';
-import { noAnswer, Presence } from '../read/presence.ts';
+import { createPresenceCheck, noAnswer } from '../read/presence.ts';
 import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
 import { type Leader, type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
@@ -124,7 +124,7 @@ export class FrameSender {
   readonly #needs: FrameSenderNeeds;
   readonly #ports: AskingPorts;
   readonly #channel: string;
-  readonly #presence: Presence;
+  readonly #checkPresence: ReturnType<typeof createPresenceCheck>;
   readonly #leaders: LeaderWatch;
   readonly #pauses = new Set<Pause>();
   readonly #window = new Window();
@@ -135,7 +135,7 @@ export class FrameSender {
     this.#ports = ports;
     const { subjects, pin } = needs;
     this.#channel = pin.channel;
-    this.#presence = new Presence(ports, subjects, pin);
+    this.#checkPresence = createPresenceCheck(ports, subjects, pin);
     this.#leaders = new LeaderWatch(ports, subjects, pin);
   }
 
@@ -270,7 +270,7 @@ export class FrameSender {
       }
       case 'noResponders': {
         const pause = this.#plan(frame, outcome);
-        this.#presence.ask((answer, isSure) => {
+        this.#checkPresence((answer, isSure) => {
           this.#conclude(frame, open, this.#absenceFor(open, answer, isSure), pause);
         });
       }
