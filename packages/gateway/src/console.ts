@@ -49,10 +49,8 @@ export function serveConsole(app: Hono<ServerEnvironment>, frontPage: string): v
     const name = req.param('name');
     const isCompressed = acceptsGzip(req.header('Accept-Encoding'));
     if (name === 'cairn-verifier.html') return partResponse(verifier, isCompressed, download);
-    const part = Object.hasOwn(parts, name) ? parts[name] : undefined;
-    return part === undefined
-      ? refuseWith('NOT_FOUND')
-      : partResponse(part, isCompressed, immutable);
+    if (!Object.hasOwn(parts, name)) return refuseWith('NOT_FOUND');
+    return partResponse(parts[name]!, isCompressed, immutable);
   });
 }
 

@@ -20,7 +20,7 @@ import {
   type Subjects,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { type Context, Hono, type HonoRequest } from 'hono';
+import { Hono, type HonoRequest } from 'hono';
 import { atomicRoute } from './atomic-route.ts';
 import { batchRoute } from './batch-route.ts';
 import { blockRoutes } from './block-routes.ts';
@@ -206,7 +206,10 @@ function createFallback(served: readonly Route[]): Hono<ServerEnvironment> {
     const methods = served.filter((route) => route.path === path).map(({ method }) => method);
     allowMethods(app, routerPath(path), methods);
   }
-  app.notFound((context) => refuseWith('NOT_FOUND', { message: notFoundMessage(context) }));
+  app.notFound(({ req }) => {
+    const message = `No route matches ${JSON.stringify(req.path.slice(0, 100))}. /openapi.json lists the routes.`;
+    return refuseWith('NOT_FOUND', { message });
+  });
   return app;
 }
 
@@ -329,11 +332,6 @@ function routeRequest(
     signal,
     reading: { timeoutMs: READ_TIMEOUT_MS, signal },
   };
-}
-
-function notFoundMessage({ req }: Context): string {
-  const shown = JSON.stringify(req.path.slice(0, 100));
-  return `No route matches ${shown}. /openapi.json lists the routes.`;
 }
 
 function frontPage(name: string, version: string, isSecure: boolean): string {

@@ -147,12 +147,11 @@ export class LiveStates {
     const nowMs = this.#clock.monotonicMs();
     const recent = watched.recent.filter(({ heardAtMs }) => nowMs - heardAtMs < RETENTION_MS);
     const newest = new Map(recent.map((report) => [report.orderer, report]));
-    return recent
-      .flatMap((report) => {
-        if (newest.get(report.orderer) !== report) return votesOf(report);
-        return eventsOf(report, Math.round(nowMs - report.heardAtMs));
-      })
-      .join('');
+    const events = recent.flatMap((report) => {
+      if (newest.get(report.orderer) !== report) return votesOf(report);
+      return eventsOf(report, Math.round(nowMs - report.heardAtMs));
+    });
+    return events.join('');
   }
 
   close(): void {

@@ -9,6 +9,8 @@ type JsonSchema = z.core.JSONSchema.BaseSchema;
 
 const referenceTo = (id: string): string => `#/components/schemas/${id}`;
 
+const conversion = { io: 'input', override: adaptForGenerators } as const;
+
 export function openapiOf(routes: readonly Route[], version: string): Json {
   const paths: Record<string, Record<string, Json>> = {};
   for (const route of routes) {
@@ -72,21 +74,16 @@ function responsesOf({ method, answer, content, hasEtag, refusals }: Route): Jso
     description: 'The request was rejected. The error code identifies the cause and the remedy.',
     content: contentOf({ [contentTypes.json]: refusalSchema }),
   };
+  const statuses = [...guardStatuses[method], ...refusals];
   return {
     200: { description: answer, content: contentOf(content) },
     ...(hasEtag && { 304: { description: 'The If-None-Match header lists the current ETag.' } }),
-    ...Object.fromEntries(
-      [...guardStatuses[method], ...refusals].map((status) => [status, refusal]),
-    ),
+    ...Object.fromEntries(statuses.map((status) => [status, refusal])),
   };
 }
 
 function componentSchemas(): Json {
-  const { schemas } = z.toJSONSchema(schemaNames, {
-    io: 'input',
-    uri: referenceTo,
-    override: adaptForGenerators,
-  });
+  const { schemas } = z.toJSONSchema(schemaNames, { ...conversion, uri: referenceTo });
   const named = Object.fromEntries(
     Object.entries(schemas).map(([id, { $schema: _, $id: __, ...schema }]) => [id, schema]),
   );
@@ -101,10 +98,7 @@ function componentSchemas(): Json {
 function schemaOf(schema: z.ZodType): Json {
   const named = schemaNames.get(schema);
   if (named !== undefined) return { $ref: referenceTo(named.id) };
-  const { $schema: _, ...rest } = z.toJSONSchema(schema, {
-    io: 'input',
-    override: adaptForGenerators,
-  });
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, conversion);
   return rest;
 }
 

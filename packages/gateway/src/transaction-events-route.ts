@@ -126,11 +126,8 @@ async function encodeEvent(group: TransactionGroup): Promise<string> {
       await setImmediate();
   }
   const { number, hash } = group.position;
-  const event = eventText(
-    'transactions',
-    { status: 200, ...jsonOfGroup(group) },
-    `${number}:${hash}`,
-  );
+  const data = { status: 200, ...jsonOfGroup(group) };
+  const event = eventText('transactions', data, `${number}:${hash}`);
   cachedCharacters += event.length;
   return event;
 }
