@@ -187,6 +187,8 @@ describe('an orderer can delete a channel after missing its own removal', () => 
       cluster.world.runFor(3_000);
       cluster.isCut = () => false;
       expect(left(cluster, name)).toBe(true);
+      // Rebalancing may be transferring the leadership right now.
+      cluster.awaitLeader();
       expect(cluster.ask(submit, 'x').status).toBe(200);
     },
   );
