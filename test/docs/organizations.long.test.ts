@@ -187,7 +187,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilConnected(...founders);
     await expect
       .poll(async () => (await as('acme').here('status')).stdout)
-      .toContain('1 of 1 orderers up');
+      .toContain('3 of 3 orderers up');
     expect((await as('acme').here('doctor')).stdout).toContain(
       'globex: Its orderers are reachable',
     );
