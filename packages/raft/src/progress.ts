@@ -45,7 +45,6 @@ export class Progress {
   #sentCommit: Index = NO_INDEX;
   /** Whether a heartbeat was sent since the last `resume`. */
   #mayResume = true;
-  #heartbeatsSinceProgress = Number.POSITIVE_INFINITY;
   #catchUpShare = CATCH_UP_SHARE_MIN;
 
   constructor(id: MemberId, learner: boolean, next: Index, limits: FlowLimits) {
@@ -100,15 +99,9 @@ export class Progress {
     this.isPaused = false;
   }
 
-  /** Whether `match` has advanced since the heartbeat before the latest one was sent. */
-  get isProgressing(): boolean {
-    return this.#heartbeatsSinceProgress <= 1;
-  }
-
   sentHeartbeat(commit: Index): void {
     this.sentCommit(commit);
     this.#mayResume = true;
-    this.#heartbeatsSinceProgress += 1;
   }
 
   /**
@@ -131,7 +124,6 @@ export class Progress {
   acknowledge(index: Index): boolean {
     if (index <= this.match) return false;
     this.match = index;
-    this.#heartbeatsSinceProgress = 0;
     this.next = higherIndex(this.next, indexAfter(index));
     this.isPaused = false;
     return true;

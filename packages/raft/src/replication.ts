@@ -171,10 +171,7 @@ export function handleHeartbeatResponse(
   // Ignore the echoed number if this leader never started a quorum check with that number.
   if (message.probe <= state.checkRound) member.answered = Math.max(member.answered, message.probe);
   member.resume();
-  // An empty append reveals whether entries or their acknowledgement were lost. A member that is
-  // making progress usually just has entries in flight, so it is asked only once it stalls.
-  const isStalled = !member.isProgressing && member.match < state.log.last;
-  if (isStalled || member.state === 'probe') sendAppend(state, member, true);
+  if (member.match < state.log.last || member.state === 'probe') sendAppend(state, member, true);
 }
 
 /** The transport failed to deliver a message, so pipelined appends are probably lost. */

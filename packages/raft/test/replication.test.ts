@@ -181,37 +181,9 @@ describe('the receiver', () => {
     expect(brief(solo.step(append(2, 2, { prev: [2, 1], commit: 2 })))).toEqual(['2<ack 2']);
   });
 
-  test('a member that is making progress is asked for its position only once it stalls', () => {
-    const solo = leader();
-    const afterHeartbeat = () => {
-      solo.tick();
-      return brief(solo.step(heartbeatAnswer(2, 1)));
-    };
-    for (let last = 2; last < 6; last++) {
-      solo.propose('a');
-      expect(afterHeartbeat()).toEqual([]);
-      solo.step(acknowledged(2, 1, last));
-    }
-    solo.propose('lost');
-    expect([0, 1, 2].map(() => afterHeartbeat().length)).toEqual([0, 1, 1]);
-  });
-
-  test('an acknowledgement that is lost under load is repeated after two heartbeats', () => {
-    const net = new Network(3);
-    net.campaign(1);
-    net.propose(1, 'a');
-    net.drop = (message) => message.type === 'appendResponse' && message.from === 3;
-    net.propose(1, 'b');
-    net.drop = () => false;
-    net.tick(1);
-    net.tick(1);
-    expect(net.core(1).status.progress.map(({ match }) => match)).toEqual([3, 3, 3]);
-  });
-
   test('a lost acknowledgement is repeated after the next heartbeat', () => {
     const net = new Network(3);
     net.campaign(1);
-    net.tick(1);
     net.drop = (message) => message.type === 'appendResponse' && message.from === 3;
     net.propose(1, 'a');
     net.drop = () => false;
@@ -477,7 +449,6 @@ describe('progress', () => {
     net.propose(1, 'x');
     expect(net.core(1).commit).toBe(2);
     net.heal();
-    net.tick(1);
     net.tick(1);
     expect(net.node(2).data).toEqual(['x']);
   });
