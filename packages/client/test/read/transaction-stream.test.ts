@@ -1,5 +1,5 @@
 import { nodeCrypto } from '@cairn/platform';
-import { startTestLedger } from '@cairn/testing';
+import { startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { FollowTransactionsOptions, TransactionGroup } from '../../src/index.ts';
 import { CHANNEL, sampleChannel } from '../support/sample-channel.ts';
@@ -21,7 +21,7 @@ async function take(count: number, groups: AsyncIterable<TransactionGroup>) {
 
 describe('on the test ledger', () => {
   async function start() {
-    const ledger = await startTestLedger();
+    const ledger = await startObservedLedger();
     onTestFinished(() => ledger.close());
     const { channel } = ledger;
     await channel.submitAtomic([
