@@ -307,7 +307,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'channel join --yes': [true, /orderer1 joined mychannel/],
   'channel join --json': [true, /"state":"active"/, '--yes'],
   'organization --route': ['localhost:1', /no PEM certificate/],
-  'admin --replaces': ['admin', /would need 1 of these 2/],
+  'admin --replaces': ['app', /is not an administrator of mychannel/],
   'organization --fingerprint': organizations,
   'organization --out': organizations,
   'organization --yes': organizations,
