@@ -1,6 +1,6 @@
 /** Checks the arguments of `update`, and converts a decision to the items of an atomic batch. */
 import { asBytes } from '@cairn/ledger';
-import { cairnError, type Receipt } from '@cairn/transport';
+import { BATCH_TRANSACTIONS_MAX, cairnError, type Receipt } from '@cairn/transport';
 import { checkOptions, kindOf, malformed, must, readChecks, writeChecks } from '../checks.ts';
 import type { SubmitOptions } from '../options.ts';
 import { type CheckedItem, checkItem } from './atomic.ts';
@@ -48,6 +48,10 @@ export function checkUpdate(channel: string, options: UpdateOptions, decide: Dec
   if (id.includes('@')) {
     const message = `The id ${id} could collide with a version of a key. Use an id without @.`;
     throw cairnError('BAD_ID', { channel, id, message });
+  }
+  // One item of the atomic batch records the decision.
+  if (keys.length >= BATCH_TRANSACTIONS_MAX) {
+    throw malformed(`update takes at most ${BATCH_TRANSACTIONS_MAX - 1} keys, not ${keys.length}.`);
   }
   for (const key of keys) checkKeyName(channel, key);
   const repeated = keys.find((key, at) => keys.indexOf(key) < at);

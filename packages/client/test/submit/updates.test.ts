@@ -199,6 +199,7 @@ describe('decisions', () => {
       [{ keys: 'hot' }, /must be an array/],
       [{ keys: ['a', 'b', 'a'] }, /key a is listed twice/],
       [{ keys: ['a b'] }, /Invalid key/],
+      [{ keys: Array.from({ length: 2_000 }, (_, at) => `key-${at}`) }, /at most 1999 keys/],
       [{ authorship }, /no option "authorship"/],
       [{ signal: AbortSignal.abort(new Error('too late')) }, /too late/],
     ] as const) {
