@@ -1,6 +1,7 @@
 /** An operator who holds every key rewrites a real ledger, and outside witnesses expose it. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { verifyProof } from '@cairn/client/verification';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster } from '../support/cluster.ts';
@@ -134,3 +135,17 @@ test('a rewritten history verifies without a policy and fails with one', async (
   );
   expect(report.isExtended).toBe(false);
 }, 180_000);
+
+test('the trusted state is printed once the voters have signed their first checkpoint', async () => {
+  const cluster = await startCluster({ orderers: 3 });
+  onTestFinished(() => cluster.close());
+  for (const name of cluster.names) await cluster.kill(name);
+  await cluster.launch('orderer1');
+  await until('orderer1 is running', () => cluster.readiness('orderer1'));
+  const { done } = commandsIn(cluster.directory);
+  const state = done('channel', 'info', '-c', 'mychannel', '--state', '--timeout-ms', '60000');
+  // One voter cannot sign a checkpoint, so the command must still be waiting.
+  expect(await Promise.race([state, sleep(3_000, 'waiting')])).toBe('waiting');
+  await cluster.start('orderer2');
+  expect(JSON.parse(await state)).toHaveProperty('checkpoint');
+}, 120_000);

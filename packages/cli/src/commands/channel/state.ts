@@ -13,7 +13,7 @@ import { readGenesis } from '@cairn/command/given-file';
 import { columns } from '@cairn/command/present';
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { writeFile } from '@cairn/platform/files';
-import { formatRange, readTextOrFail, verificationFailed } from '@cairn/toolkit';
+import { formatRange, readTextOrFail, retryOnCode, verificationFailed } from '@cairn/toolkit';
 import { type ChannelInput, channelIn } from './config.ts';
 
 export async function showState(input: ChannelInput, session: Session): Promise<Result> {
@@ -31,7 +31,8 @@ export async function showState(input: ChannelInput, session: Session): Promise<
 }
 
 /** `file` is where the state belongs, or null if it is not stored on this machine. */
-export async function findCurrentState({ client, cluster, clusterDir }: Connection, name: string) {
+export async function findCurrentState(connection: Connection, name: string) {
+  const { client, cluster, clusterDir, patient } = connection;
   const genesisFile = clusterDir.genesis(name);
   const known = existsSync(genesisFile) ? readGenesis(genesisFile) : null;
   // A different cluster may have a channel with the same name.
@@ -40,7 +41,10 @@ export async function findCurrentState({ client, cluster, clusterDir }: Connecti
     (cluster !== null || (await client.channel(name).info()).channelId === known.channelId);
   const channel = client.channel(name, isOwn ? { genesis: known.bytes } : {});
   const before = isOwn ? stateBefore(clusterDir, name, known.channelId) : null;
-  const found = await channel.findState(before);
+  // After a start or a recovery, the voters need a moment to sign the first checkpoint.
+  const found = await retryOnCode('NOT_CERTIFIED', patient.timeoutMs, () =>
+    channel.findState(before),
+  );
   const isProved = found.isProved || areOwnKeys(clusterDir, found);
   return { found: { ...found, isProved }, file: isOwn ? clusterDir.state(name) : null };
 }
