@@ -23,6 +23,7 @@ export * from './directory/ports.ts';
 export { prefixInEffect } from './directory/prefix.ts';
 export * from './directory/processes.ts';
 export * from './directory/program.ts';
+export { readOwnAuthority } from './directory/routes.ts';
 export * from './directory/stored-data.ts';
 export * from './directory/user-lists.ts';
 export * from './lifecycle/administrator-key.ts';

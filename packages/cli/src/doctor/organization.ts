@@ -13,14 +13,15 @@ import {
   organizationOf,
   ownerOf,
   readOrganizationFiles,
+  readOwnAuthority,
   withClusterUser,
 } from '@cairn/cluster';
-import { nullOnCairnError } from '@cairn/toolkit';
+import { describeFailure, nullOnCairnError } from '@cairn/toolkit';
 import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
 import { checkExpiry } from './nats.ts';
 
-/** Established routes outlive a certificate, so its expiry would show only at the next restart. */
+/** Established routes outlive a certificate, so its faults would show only at the next restart. */
 export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[] {
   const files = readOrganizationFiles(clusterDir);
   const [own] = knownOrganizations(clusterDir, files);
@@ -38,7 +39,15 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
   );
   const text = 'Its "operators" setting does not list your administrator key.';
   const fix = `Set it to [${own.administrator}], and restart the orderer.`;
-  return [...expiries, ...disobedient.map((name) => finding('keys', name, 'problem', text, fix))];
+  const keys = disobedient.map((name) => finding('keys', name, 'problem', text, fix));
+  try {
+    const route = files.find(({ name }) => name === own.name)?.routes[0];
+    if (route !== undefined) readOwnAuthority(clusterDir, route);
+    return [...expiries, ...keys];
+  } catch (error) {
+    const { message } = describeFailure(error);
+    return [...expiries, finding('routes', own.name, 'warning', message, remedy), ...keys];
+  }
 }
 
 /** Needs the administrator's login, because clients may not ask orderers what they have joined. */

@@ -225,6 +225,18 @@ test.each(['kept', 'lost'])('an administrator key that is %s can be replaced', a
   await expectRejected('acme', 'organization add @bad.yaml', /confirms the new fingerprint/);
 });
 
+test('doctor reports a route certificate that does not match its key', () => {
+  const warnings = () =>
+    examineOrganizationFiles(clusterDirectoryAt(at('initech'))).filter(
+      ({ check, state }) => check === 'routes' && state === 'warning',
+    );
+  expect(warnings()).toEqual([]);
+  const key = textOf('initech', 'tls', 'nats.key');
+  cpSync(at('acme', 'tls', 'nats.key'), at('initech', 'tls', 'nats.key'));
+  expect(warnings()).toMatchObject([{ message: expect.stringContaining('not the private key') }]);
+  writeFileSync(at('initech', 'tls', 'nats.key'), key);
+});
+
 test('doctor reports an expired route certificate, and an orderer that obeys another key', () => {
   const problems = () =>
     examineOrganizationFiles(clusterDirectoryAt(at('initech')))
