@@ -76,11 +76,12 @@ async function exportOwn({ route, out }: Input, session: CommandSession): Promis
   return { json, text: [done, describe(file)], notes: natsNotes(change, session) };
 }
 
-async function replaceKey({ yes }: Input, session: CommandSession): Promise<Result> {
+async function replaceKey({ yes, json }: Input, session: CommandSession): Promise<Result> {
   const name = requireOrganization(session.clusterDir);
   const loss = `${name} gets a new administrator key and fingerprint, and its orderers restart.`;
   await confirm(session, { loss, word: name, yes });
-  const report = await replaceAdministratorKey(session.clusterDir);
+  const progress = (step: string) => void (json || session.terminal.note(`  ${step}`));
+  const report = await replaceAdministratorKey(session.clusterDir, progress);
   const { key, oldKey, oldSeed, others } = report;
   const steps = [
     `cairn organization export --out ${name}.yaml`,

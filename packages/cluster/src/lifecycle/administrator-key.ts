@@ -11,10 +11,13 @@ import { replaceOperator } from '../directory/orderer-file.ts';
 import { ownAdministrator } from '../directory/organizations.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import { runningProcess } from '../directory/processes.ts';
-import { startOrderer } from './start.ts';
+import { ORDERER_READY_TIMEOUT_MS, startOrderer, waitForCatchUp } from './start.ts';
 import { stopOrderer } from './stop.ts';
 
-export const replaceAdministratorKey = (clusterDir: ClusterDirectory) =>
+export const replaceAdministratorKey = (
+  clusterDir: ClusterDirectory,
+  progress: (step: string) => void,
+) =>
   withProcessLock(clusterDir, async () => {
     const oldKey = ownAdministrator(clusterDir);
     const seed = clusterDir.signingSeed(administratorName);
@@ -23,10 +26,13 @@ export const replaceAdministratorKey = (clusterDir: ClusterDirectory) =>
     const key = publicKeyOf(next);
     const names = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
     for (const name of names) replaceOperator(clusterDir, name, oldKey, key);
+    const timeoutMs = ORDERER_READY_TIMEOUT_MS;
     const restarted = names.filter((name) => runningProcess(clusterDir, name) !== null);
     for (const name of restarted) {
       await stopOrderer(clusterDir, name);
-      await startOrderer(clusterDir, name);
+      const started = await startOrderer(clusterDir, name, progress);
+      // Stopping the next orderer before this one votes again could cost a channel its quorum.
+      await waitForCatchUp(clusterDir, name, { started, timeoutMs, progress });
     }
     // Channels still list the old key, and may need its signature to replace it.
     const oldSeed = clusterDir.removedSigningSeed(oldKey);

@@ -34,7 +34,7 @@ import { catchUpProgress, surveyAllChannels } from './survey.ts';
 
 const NATS_READY_TIMEOUT_MS = 15_000;
 const CONSOLE_READY_TIMEOUT_MS = 30_000;
-const ORDERER_READY_TIMEOUT_MS = 60_000;
+export const ORDERER_READY_TIMEOUT_MS = 60_000;
 const CHECK_REPORT_MS = 5_000;
 const POLL_MS = 50;
 
