@@ -62,6 +62,19 @@ describe('creating a channel', () => {
     for (const name of NAMES) expect(cluster.channelOf(name).leaderName).not.toBeNull();
   });
 
+  test('can be withdrawn from an orderer until that orderer has started the channel', () => {
+    const { cluster, join, prepare, begin } = unfounded(85);
+    const ended = { channelId: begin.channelId, approvals: [] };
+    const leave = JSON.stringify({ channel: 'mychannel', ended });
+    const withdraw = (name: string) => cluster.ask(subjects.admin(name, 'leave'), leave).json;
+    for (const name of NAMES) join(name, prepare);
+    expect(withdraw('orderer1')).toMatchObject({ state: 'none' });
+    for (const name of NAMES) join(name, begin);
+    cluster.awaitLeader();
+    expect(cluster.node('orderer1').orderer!.channels).toEqual([]);
+    expect(withdraw('orderer2')).toMatchObject({ error: { code: 'STILL_A_MEMBER' } });
+  });
+
   test('is rejected if a different block 0 is already stored under that name, unless it is replaced', () => {
     const { cluster, join, prepare, begin } = unfounded(84);
     const wider = { ...new MemoryCluster({ seed: 84, orderers: 3, batch: { timeoutMs: 7 } }) };

@@ -109,7 +109,7 @@ async function withdraw(removal: Removal, prepared: readonly JoinReply[]): Promi
     throw usageError(`${channel} has not started, so it needs no signatures. Omit --out.`);
   }
   const names = prepared.map(({ orderer }) => orderer).join(', ');
-  const loss = `${channel} has not started on any responding orderer. ${names} will forget it.`;
+  const loss = `${channel} has not started on any responding orderer. ${names} will forget it. If it has started on a member that is not responding, it loses these votes.`;
   await confirm(removal, { loss, word: channel, yes: input.yes });
   for (const { orderer, channelId } of prepared) {
     const ended = { channelId: channelId!, approvals: [] };
