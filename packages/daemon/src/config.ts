@@ -6,10 +6,10 @@
  * Relative paths are resolved against the configuration file's directory, so that the directory can
  * be moved. Each error names the file and the key, and has exit code 2.
  */
-import { accessSync, constants } from 'node:fs';
+import { constants } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { type Environment, readTextFile, TextError, variableIn } from '@cairn/platform';
-import { FileError } from '@cairn/platform/files';
+import { accessErrorOf, FileError } from '@cairn/platform/files';
 import {
   describeIssues,
   linesOfValues,
@@ -94,12 +94,9 @@ export function natsLoginOf({ nats, keys }: OrdererConfig): NatsCredentials {
 }
 
 function requireFile(source: string, key: string, path: string | undefined): void {
-  try {
-    if (path !== undefined) accessSync(path, constants.R_OK);
-  } catch {
-    const message = `${source}: "${key}" refers to ${path}, which cannot be read.`;
-    throw new SettingsError('CONFIG_NOT_FOUND', message);
-  }
+  if (path === undefined || accessErrorOf(path, constants.R_OK) === null) return;
+  const message = `${source}: "${key}" refers to ${path}, which cannot be read.`;
+  throw new SettingsError('CONFIG_NOT_FOUND', message);
 }
 
 function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {

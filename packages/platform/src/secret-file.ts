@@ -1,17 +1,9 @@
 /** Checks whether a secret file is readable by other users or has been replaced. */
-import { accessSync, constants, type Stats, statSync } from 'node:fs';
+import { constants, type Stats, statSync } from 'node:fs';
+import { accessErrorOf, errnoOf } from './files/errors.ts';
 import { isWindows } from './system.ts';
 
 type Ownership = Pick<Stats, 'mode' | 'uid'>;
-
-function isOnReadOnlyMount(path: string): boolean {
-  try {
-    accessSync(path, constants.W_OK);
-    return false;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EROFS';
-  }
-}
 
 /**
  * Returns a warning with the fix if other users can access the file, and null otherwise.
@@ -22,7 +14,7 @@ function isOnReadOnlyMount(path: string): boolean {
  */
 export function exposureOf(path: string, { mode, uid }: Ownership = statSync(path)): string | null {
   if (isWindows() || (mode & 0o077) === 0) return null;
-  const isMounted = isOnReadOnlyMount(path);
+  const isMounted = errnoOf(accessErrorOf(path, constants.W_OK)) === 'EROFS';
   const isProvided = isMounted || uid !== process.getuid?.();
   if (isProvided && (mode & 0o027) === 0) return null;
   const fact = `The key file ${path} can be read by other users (mode ${(mode & 0o777).toString(8)})`;

@@ -1,11 +1,12 @@
 /** Reads files with user-friendly errors, and defines how the tools write secrets and lists. */
 
 import { randomBytes } from 'node:crypto';
-import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
+import { constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readInput, readTextFile, shownPath, TextError } from '@cairn/platform';
 import {
+  accessErrorOf,
   errnoOf,
   makeDirectory,
   overwriteFile,
@@ -30,7 +31,7 @@ export function readError(path: string, error: unknown): CommandError {
   return new CommandError('FILE_UNREADABLE', exitCode, sentence);
 }
 
-function readOrFail<Content>(path: string, read: (path: string) => Content): Content {
+export function readOrFail<Content>(path: string, read: (path: string) => Content): Content {
   try {
     return read(path);
   } catch (error) {
@@ -98,14 +99,8 @@ export function writeShorterList(path: string, text: string, write: Writer): voi
   }
 }
 
-export function isAccessible(path: string, mode: number): boolean {
-  try {
-    accessSync(path, mode);
-    return true;
-  } catch {
-    return false;
-  }
-}
+export const isAccessible = (path: string, mode: number): boolean =>
+  accessErrorOf(path, mode) === null;
 
 const nextOf = (path: string): string => `${path}.next`;
 

@@ -2,7 +2,7 @@
  * Checks the files, data directory and listeners of an orderer on this machine. Nothing is
  * modified, but the data directory is briefly locked if no orderer is using it.
  */
-import { accessSync, constants, existsSync } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { get as getHttp } from 'node:http';
 import { get as getHttps } from 'node:https';
 import { dirname } from 'node:path';
@@ -18,6 +18,7 @@ import { urlOf } from '@cairn/command/present';
 import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
 import { Certificate, CertificateError } from '@cairn/http/certificate';
 import type { ReadinessCode } from '@cairn/orderer';
+import { accessErrorOf } from '@cairn/platform/files';
 import { freeBytesAt } from '@cairn/platform/free-space';
 import { SettingsError } from '@cairn/settings';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
@@ -162,10 +163,11 @@ export async function examineData(
   expected: readonly string[],
 ): Promise<Finding[]> {
   const present = existing(directory);
-  const reason = unwritable(present);
+  const denial = accessErrorOf(present, constants.R_OK | constants.W_OK | constants.X_OK);
   const space = checkFreeSpace(orderer, present, freeBytesAt(present));
   const report = (...diagnosis: Diagnosis) => [finding('data', orderer, ...diagnosis), space];
-  if (reason !== null) {
+  if (denial !== null) {
+    const reason = systemReason(denial);
     const isThere = present === directory;
     const message = isThere
       ? `${directory} cannot be written: ${reason}.`
@@ -204,15 +206,6 @@ export async function examineData(
 
 const existing = (directory: string): string =>
   existsSync(directory) ? directory : existing(dirname(directory));
-
-function unwritable(directory: string): string | null {
-  try {
-    accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
-    return null;
-  } catch (error) {
-    return systemReason(error);
-  }
-}
 
 const FREE_BYTES_NEEDED = 256 * 1024 ** 2;
 const FREE_BYTES_WANTED = 2 * 1024 ** 3;

@@ -1,6 +1,7 @@
 /** Detects a directory that is unusable because another user, usually root, created it. */
-import { accessSync, constants, statSync } from 'node:fs';
+import { constants, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { accessErrorOf, errnoOf } from '@cairn/platform/files';
 import { CommandError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 
@@ -20,12 +21,5 @@ export function requireAccess(directory: string, top = directory): void {
   throw new CommandError('FILE_UNWRITABLE', exitCodes.refused, message);
 }
 
-function isDenied(path: string): boolean {
-  try {
-    accessSync(path, constants.R_OK | constants.W_OK);
-    return false;
-  } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    return code === 'EACCES' || code === 'EPERM';
-  }
-}
+const isDenied = (path: string): boolean =>
+  ['EACCES', 'EPERM'].includes(errnoOf(accessErrorOf(path, constants.R_OK | constants.W_OK)));

@@ -1,4 +1,5 @@
 /** Describes file system errors, and recognizes those that mean "not supported". */
+import { accessSync } from 'node:fs';
 
 /** A failed change to a file. The system's error, if any, is the `cause`. */
 export class FileError extends Error {
@@ -12,6 +13,16 @@ const systemErrorOf = (error: unknown) =>
 
 /** Returns the system's error code, such as `ENOSPC`, or an empty string. */
 export const errnoOf = (error: unknown): string => systemErrorOf(error).code ?? '';
+
+/** Returns the error that prevents this process from accessing `path` in `mode`, or null. */
+export function accessErrorOf(path: string, mode: number): unknown {
+  try {
+    accessSync(path, mode);
+    return null;
+  } catch (error) {
+    return error;
+  }
+}
 
 const systemReasons: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',

@@ -9,7 +9,7 @@
  * load the writers.
  */
 export * from './append-only-file.ts';
-export { errnoOf, FileError, isRenameUnsupported, systemReason } from './errors.ts';
+export { accessErrorOf, errnoOf, FileError, isRenameUnsupported, systemReason } from './errors.ts';
 export * from './large-files.ts';
 export { resolveLinks } from './links.ts';
 export { openFile, openInput, withSafeFiles } from './open.ts';
