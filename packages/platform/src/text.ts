@@ -7,9 +7,9 @@
  * position, because a wrong guess would silently change the text.
  */
 import { isUtf8 } from 'node:buffer';
-import { closeSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { withoutCopyArtifacts } from './copy-artifacts.ts';
-import { openInput } from './files/open.ts';
+import { openInput, withDescriptor } from './files/open.ts';
 
 /** An encoding error. The message is addressed to the author of the text. */
 export class TextError extends Error {
@@ -43,14 +43,8 @@ export function decodeText(bytes: Uint8Array, source: string): string {
 }
 
 /** Like `readFileSync`, but root does not follow a link that another user controls. */
-export function readInput(path: string): Buffer {
-  const descriptor = openInput(path);
-  try {
-    return readFileSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-}
+export const readInput = (path: string): Buffer =>
+  withDescriptor(openInput(path), (descriptor) => readFileSync(descriptor));
 
 export const readTextFile = (path: string): string => decodeText(readInput(path), path);
 

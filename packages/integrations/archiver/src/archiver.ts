@@ -39,7 +39,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { removeTree, writeLargeFile } from '@cairn/platform/files';
-import { until } from '@cairn/toolkit';
+import { nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { ChainVerifier } from './chain-verifier.ts';
 import { checkHandover, parseHandover, votersBefore } from './handover.ts';
@@ -168,10 +168,7 @@ export class Archiver {
   /** Returns null if there is no leader. The blocks that are certified can still be copied. */
   async #height(): Promise<number | null> {
     const { channel, signal } = this.#options;
-    return await channel.height({ signal }).catch((error: unknown) => {
-      if (error instanceof CairnError && error.code === 'NO_LEADER') return null;
-      throw error;
-    });
+    return await channel.height({ signal }).catch(nullOnCairnError('NO_LEADER'));
   }
 
   /**

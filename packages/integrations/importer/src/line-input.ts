@@ -11,7 +11,7 @@ import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
 import { openInput } from '@cairn/platform/files';
-import { CommandError, readError } from '@cairn/toolkit';
+import { CommandError, readError, readOrFail } from '@cairn/toolkit';
 import { isJson, separatorIn } from './cells.ts';
 import { InputError, unreadable } from './input-error.ts';
 import {
@@ -86,21 +86,12 @@ async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
   }
 }
 
-function openOrFail(path: string): number {
-  if (path === '-') return STANDARD_INPUT;
-  try {
-    return openInput(path);
-  } catch (error) {
-    throw readError(path, error);
-  }
-}
-
 /**
  * Opens the input exactly once, because a path such as `<(...)` cannot be reopened. Throws if a
  * file is unreadable, or if its lines may not correspond to its records.
  */
 export async function openLines(path: string, options: LineOptions): Promise<LineInput> {
-  const fd = openOrFail(path);
+  const fd = path === '-' ? STANDARD_INPUT : readOrFail(path, openInput);
   const name = path === '-' ? 'Standard input' : path;
   const source = { name, isTable: isTableName(path), columnName: options.columnName };
   let latest = new RecordReader(source, options);

@@ -40,6 +40,15 @@ const FLAGS = {
   'a+': O_RDWR | O_CREAT | O_APPEND,
 };
 
+/** Runs `work`, and closes the descriptor even if it throws. */
+export function withDescriptor<Result>(descriptor: number, work: (descriptor: number) => Result) {
+  try {
+    return work(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
 /** Returns false if this user or this file system cannot change the attribute. */
 function trySet(set: () => void): boolean {
   try {

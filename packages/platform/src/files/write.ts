@@ -1,7 +1,6 @@
 /** Creates, replaces, moves and deletes small files and directories, synchronously and durably. */
 import { randomBytes } from 'node:crypto';
 import {
-  closeSync,
   constants,
   existsSync,
   fsyncSync,
@@ -23,7 +22,7 @@ import { basename, dirname, join } from 'node:path';
 import { isWindows } from '../system.ts';
 import { attempt, errnoOf, ignoreUnsupported, isRenameUnsupported } from './errors.ts';
 import { isDescriptorPath, isRoot, resolveLinks, withEntry } from './links.ts';
-import { createEntry, inheritOwner, openFile } from './open.ts';
+import { createEntry, inheritOwner, openFile, withDescriptor } from './open.ts';
 
 type Content = string | Uint8Array;
 
@@ -37,14 +36,6 @@ export interface WriteOptions extends SyncOptions {
   readonly mode?: number;
   /** A file whose mode and owner to copy. Defaults to the file that is replaced. */
   readonly like?: string | undefined;
-}
-
-function withDescriptor(descriptor: number, work: (descriptor: number) => void): void {
-  try {
-    work(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
 }
 
 function syncDescriptor(descriptor: number): void {

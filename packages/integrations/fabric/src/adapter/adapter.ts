@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import type { Client } from '@cairn/client';
 import { readInput } from '@cairn/platform';
 import { makeDirectory, removeFile, writeFile } from '@cairn/platform/files';
-import { CairnError } from '@cairn/transport';
+import { nullOnCairnError } from '@cairn/toolkit';
 import { type BlockSigner, hashOf } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
@@ -139,10 +139,7 @@ export class Adapter {
     // If the Cairn channel already has a start record, which marks where the Fabric chain migrated,
     // copy only the blocks before that point. Later blocks are derived from Cairn.
     const orders = cairn.channel(name);
-    const height = await orders.height().catch((error: unknown) => {
-      if (error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND') return 0;
-      throw error;
-    });
+    const height = (await orders.height().catch(nullOnCairnError('CHANNEL_NOT_FOUND'))) ?? 0;
     // The start record is the first transaction, but config blocks can precede it.
     let payload: Uint8Array | undefined;
     for (let number = 1; number < height && payload === undefined; number++) {
