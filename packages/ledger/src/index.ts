@@ -1,6 +1,7 @@
 /** The block format: bytes, hashes, proofs, signatures, and the channel configuration. */
 export * from './approvals.ts';
 export * from './authors.ts';
+export * from './binary-search.ts';
 export * from './block.ts';
 export * from './body.ts';
 export * from './byte-writer.ts';

@@ -3,7 +3,7 @@
  * sample of the ids divides the records into groups of adjacent ids. Each record is appended to its
  * group in temporary storage, and the groups are then sorted one at a time.
  */
-import { compareSlices } from '@cairn/ledger';
+import { compareSlices, findFirstIndex } from '@cairn/ledger';
 import { blockOfRecord, idOfRecord, recordEnd } from '../id-index/pages.ts';
 
 const SAMPLES_PER_GROUP = 256;
@@ -76,12 +76,5 @@ export function* sortedRecords(
   }
 }
 
-function groupOf(id: string, bounds: readonly string[]): number {
-  let [low, high] = [0, bounds.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (id < bounds[middle]!) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
+const groupOf = (id: string, bounds: readonly string[]): number =>
+  findFirstIndex(bounds.length, (at) => id < bounds[at]!);

@@ -7,6 +7,7 @@
  * submitting it does not change the stored value.
  */
 
+import { findFirstIndex } from '@cairn/ledger';
 import type { Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
 import { assert, checkedBytes } from '@cairn/store';
 
@@ -166,13 +167,5 @@ export class MemoryDisk implements Disk {
   }
 }
 
-function firstAtLeast(keys: readonly string[], wanted: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (keys[middle]! < wanted) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+const firstAtLeast = (keys: readonly string[], wanted: string): number =>
+  findFirstIndex(keys.length, (at) => keys[at]! >= wanted);

@@ -13,6 +13,7 @@ import {
   jsonOf,
   type VerifiedBlock,
 } from '@cairn/client';
+import { findFirstIndex } from '@cairn/ledger';
 import { errnoOf } from '@cairn/platform/files';
 import { LINGER } from '@cairn/transport';
 import { type BlockSigner, type DerivedBlock, hashOf, signedBlock } from '../blocks.ts';
@@ -461,13 +462,8 @@ export class FollowedChannel {
       const place = store.placeAfter(number);
       return place !== null && (place.block - at.block || place.index - at.index) > 0;
     };
-    let [low, high] = [0, store.height];
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (isAfter(middle)) high = middle;
-      else low = middle + 1;
-    }
-    const items = low < store.height ? (block.read(this.read(low)).data?.items ?? []) : [];
+    const first = findFirstIndex(store.height, isAfter);
+    const items = first < store.height ? (block.read(this.read(first)).data?.items ?? []) : [];
     const isThere = [...items, ...(this.#state?.pending ?? [])].some(
       (bytes) => bytes.includes(id) && readEnvelope(bytes).transactionId === id,
     );
