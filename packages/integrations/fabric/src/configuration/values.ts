@@ -44,7 +44,6 @@ export const configGroup: Codec<ConfigGroup> = message({
 });
 
 export const config = message({ sequence: [1, varint], group: [2, one(configGroup)] });
-export type Config = Decoded<typeof config>;
 export const configUpdate = message({
   channelId: [1, string],
   readSet: [2, one(configGroup)],

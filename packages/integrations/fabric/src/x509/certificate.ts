@@ -9,6 +9,7 @@ import { createPublicKey, type KeyObject, verify } from 'node:crypto';
 import { UnsupportedInput } from '../errors.ts';
 import {
   bitsIn,
+  contentOf,
   type Element,
   Elements,
   elementsOf,
@@ -215,14 +216,6 @@ function purposesIn(extension: Buffer | undefined): readonly string[] | null {
   return found.length === 0 || found.includes('2.5.29.37.0') ? null : found;
 }
 
-function subjectKeyIdIn(extension: Buffer | undefined): Buffer | null {
-  if (extension === undefined) return null;
-  const elements = new Elements(extension);
-  const { content } = elements.next(tags.octetString);
-  elements.end();
-  return content;
-}
-
 /** Parses a certificate in PEM format. */
 export function readCertificate(pem: Buffer, features: Features): Certificate {
   const raw = fromPem(pem);
@@ -247,6 +240,7 @@ export function readCertificate(pem: Buffer, features: Features): Certificate {
     );
   }
   const extensions = readExtensions(list);
+  const keyId = extensions.get('2.5.29.14');
   return {
     ...signed,
     raw,
@@ -260,7 +254,7 @@ export function readCertificate(pem: Buffer, features: Features): Certificate {
     basicConstraints: basicConstraintsIn(extensions.get('2.5.29.19')),
     maySignCertificates: maySignCertificates(extensions.get('2.5.29.15')),
     purposes: purposesIn(extensions.get('2.5.29.37')),
-    subjectKeyId: subjectKeyIdIn(extensions.get('2.5.29.14')),
+    subjectKeyId: keyId === undefined ? null : contentOf(keyId, tags.octetString),
     hasNameConstraints: extensions.has('2.5.29.30'),
   };
 }

@@ -87,13 +87,17 @@ export class Elements {
   }
 }
 
-/** Returns a reader for the children of the single element in `bytes`, which must have this tag. */
-export function elementsOf(bytes: Buffer, tag: number = tags.sequence): Elements {
+/** Returns the content of the single element in `bytes`, which must have this tag. */
+export function contentOf(bytes: Buffer, tag: number): Buffer {
   const outer = new Elements(bytes);
   const { content } = outer.next(tag);
   outer.end();
-  return new Elements(content);
+  return content;
 }
+
+/** Returns a reader for the children of the single sequence in `bytes`. */
+export const elementsOf = (bytes: Buffer): Elements =>
+  new Elements(contentOf(bytes, tags.sequence));
 
 export function integerIn({ content }: Element): bigint {
   const [first, second = 0] = content;
