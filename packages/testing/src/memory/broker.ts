@@ -16,7 +16,6 @@ import {
   MemoryConnection,
   type MemoryConnectOptions,
   type OutgoingMessage,
-  type Router,
 } from './connection.ts';
 import { SubjectTable } from './subject-table.ts';
 
@@ -61,7 +60,14 @@ export class MemoryBroker {
   }
 
   connect(options: MemoryConnectOptions): MemoryBus {
-    const connection = new MemoryConnection(options, this.createRouter());
+    const connection = new MemoryConnection(options, {
+      setTimer: this.options.setTimer,
+      nowMs: this.options.nowMs,
+      payloadBytesMax: () => this.payloadBytesMax,
+      nextNumber: () => ++this.numbers,
+      register: (subject, interest) => this.interests.add(subject, interest),
+      route: (from, message) => this.route(from, message),
+    });
     this.connections.add(connection);
     return connection;
   }
@@ -80,17 +86,6 @@ export class MemoryBroker {
   start({ payloadBytesMax = this.payloadBytesMax } = {}): void {
     this.payloadBytesMax = payloadBytesMax;
     for (const connection of this.connections) connection.reconnect();
-  }
-
-  private createRouter(): Router {
-    return {
-      setTimer: this.options.setTimer,
-      nowMs: this.options.nowMs,
-      payloadBytesMax: () => this.payloadBytesMax,
-      nextNumber: () => ++this.numbers,
-      register: (subject, interest) => this.interests.add(subject, interest),
-      route: (from, message) => this.route(from, message),
-    };
   }
 
   private route(from: MemoryConnection, message: OutgoingMessage): void {

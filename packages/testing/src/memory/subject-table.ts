@@ -39,7 +39,7 @@ export class SubjectTable<T> {
   private readonly exact = new Map<string, Row<T>[]>();
   private readonly under = new Map<string, Row<T>[]>();
   /** All other patterns, keyed by their first token. These are searched linearly. */
-  private readonly patterns = new Map<string, Set<Row<T>>>();
+  private readonly patterns = new Map<string, Row<T>[]>();
   /** Recent results, valid until a row is added or removed. */
   private readonly found = new Map<string, readonly T[]>();
   private added = 0;
@@ -54,13 +54,7 @@ export class SubjectTable<T> {
     if (wildcards === 1 && row.pattern.length > 1 && row.pattern.at(-1) === '*') {
       return this.addTo(this.under, subject.slice(0, -2), row);
     }
-    const rows = getOrCreate(this.patterns, row.pattern[0]!, () => new Set<Row<T>>());
-    rows.add(row);
-    return () => {
-      this.found.clear();
-      // A second call must not remove rows that were added later.
-      if (rows.delete(row) && rows.size === 0) this.patterns.delete(row.pattern[0]!);
-    };
+    return this.addTo(this.patterns, row.pattern[0]!, row);
   }
 
   find(subject: string): readonly T[] {
@@ -96,16 +90,14 @@ export class SubjectTable<T> {
 
   private addTo(rowsOf: Map<string, Row<T>[]>, name: string, row: Row<T>): () => void {
     getOrCreate(rowsOf, name, () => []).push(row);
-    return () => this.removeFrom(rowsOf, name, row);
-  }
-
-  private removeFrom(rowsOf: Map<string, Row<T>[]>, name: string, row: Row<T>): void {
-    this.found.clear();
-    const rows = rowsOf.get(name) ?? [];
-    // A closing connection removes thousands of rows in insertion order, so the search finds each
-    // row immediately.
-    const at = rows.indexOf(row);
-    if (at >= 0) rows.splice(at, 1);
-    if (rows.length === 0) rowsOf.delete(name);
+    return () => {
+      this.found.clear();
+      const rows = rowsOf.get(name) ?? [];
+      // A closing connection removes thousands of rows in insertion order, so the search finds each
+      // row immediately.
+      const at = rows.indexOf(row);
+      if (at >= 0) rows.splice(at, 1);
+      if (rows.length === 0) rowsOf.delete(name);
+    };
   }
 }
