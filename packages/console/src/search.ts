@@ -49,16 +49,11 @@ export async function findMatches(info: Searched, text: string): Promise<readonl
 
 const OTHER_CHANNELS_MAX = 20;
 
-export interface SearchMatch {
-  readonly channel: string;
-  readonly href: string;
-}
-
 /** Finds the first other channel that has a match. */
 export async function findElsewhere(
   others: readonly ChannelSummary[],
   text: string,
-): Promise<SearchMatch | null> {
+): Promise<{ readonly channel: string; readonly href: string } | null> {
   for (const other of others.slice(0, OTHER_CHANNELS_MAX)) {
     const { channel } = other;
     const [match, ...more] = await findMatches(other, text);
