@@ -5,7 +5,7 @@
  * simulator, and processes that already have a bus.
  */
 import { type Crypto, decodeGenesis, isName, LedgerError, shareClass, toHex } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/platform';
+import { getOrCreate, nodeCrypto } from '@cairn/platform';
 import { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 import {
   type Bus,
@@ -122,12 +122,10 @@ export class Client {
     const signer = author === null ? '' : toHex(author.publicKey);
     const { verify = true, state = '' } = choice;
     const key = [name, channelId ?? '', verify, signer, state].join(' ');
-    const known = this.#channels.get(key);
-    if (known !== undefined) return known;
-    const options = { ...this.#channelOptions(name, channelId, choice), author };
-    const channel = new ChannelClient(options, this.#channelPorts);
-    this.#channels.set(key, channel);
-    return channel;
+    return getOrCreate(this.#channels, key, () => {
+      const options = { ...this.#channelOptions(name, channelId, choice), author };
+      return new ChannelClient(options, this.#channelPorts);
+    });
   }
 
   /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */

@@ -1,4 +1,5 @@
 /** A `cairn doctor` finding: a message, and a remedy if something is wrong. */
+import { getOrCreate } from '@cairn/platform';
 
 export type FindingState = 'ok' | 'warning' | 'problem';
 
@@ -55,10 +56,7 @@ const ALIKE_MAX = 3;
  */
 export function collapseSimilar(findings: readonly Finding[]): CollapsedFinding[] {
   const groups = new Map<string, Finding[]>();
-  for (const each of findings) {
-    const kind = kindOf(each);
-    groups.set(kind, [...(groups.get(kind) ?? []), each]);
-  }
+  for (const each of findings) getOrCreate(groups, kindOf(each), () => []).push(each);
   return [...groups.values()].flatMap((alike): CollapsedFinding[] => {
     if (alike.length <= ALIKE_MAX) return alike.map((each) => ({ ...each, others: [] }));
     return [{ ...alike[0]!, others: alike.slice(1).map(({ subject }) => subject) }];

@@ -5,6 +5,7 @@
  * The rules are those of capability V1_4_3 and later. No rule depends on a clock, so all peers and
  * adapters always reach the same result.
  */
+import { getOrCreate } from '@cairn/platform';
 import { sha256 } from '../blocks.ts';
 import { require, UnsupportedInput } from '../errors.ts';
 import {
@@ -115,9 +116,7 @@ export class Msp {
 
   /** Returns true if the member's certificate is not revoked and has the required OUs. */
   isValid(certificate: Certificate): boolean {
-    const verdict = this.#verdicts.get(certificate) ?? this.#validate(certificate);
-    this.#verdicts.set(certificate, verdict);
-    return verdict;
+    return getOrCreate(this.#verdicts, certificate, () => this.#validate(certificate));
   }
 
   #validate(certificate: Certificate): boolean {
@@ -177,12 +176,10 @@ export class Msp {
    * if its issuer has subordinate CAs.
    */
   #chainOf(certificate: Certificate): Chain | null {
-    const before = this.#chains.get(certificate);
-    if (before !== undefined) return before;
-    const chain = isAuthority(certificate) ? null : onlyChain(certificate, this.#authorities);
-    const found = chain?.[1] === undefined || this.#isParent(chain[1]) ? null : chain;
-    this.#chains.set(certificate, found);
-    return found;
+    return getOrCreate(this.#chains, certificate, () => {
+      const chain = isAuthority(certificate) ? null : onlyChain(certificate, this.#authorities);
+      return chain?.[1] === undefined || this.#isParent(chain[1]) ? null : chain;
+    });
   }
 
   #isParent(authority: Certificate): boolean {
