@@ -1,8 +1,8 @@
 /** Creates the data directory durably. */
 
-import { closeSync, existsSync, fstatSync, openSync } from 'node:fs';
+import { existsSync, fstatSync, openSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { errnoOf, makeDirectory, resolveLinks } from '@cairn/platform/files';
+import { errnoOf, makeDirectory, resolveLinks, withDescriptor } from '@cairn/platform/files';
 import { StoreError } from './errors.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 
@@ -29,12 +29,8 @@ function rejectLockDirectory(path: string): void {
 
 /** LMDB crashes with SIGSEGV if it opens an empty file in read-only mode. */
 function requireContent(directory: string): void {
-  const file = openSync(join(directory, DATA_FILE), 'r');
-  try {
-    if (fstatSync(file).size === 0) throw new Error(`its ${DATA_FILE} is empty`);
-  } finally {
-    closeSync(file);
-  }
+  const { size } = withDescriptor(openSync(join(directory, DATA_FILE), 'r'), (it) => fstatSync(it));
+  if (size === 0) throw new Error(`its ${DATA_FILE} is empty`);
 }
 
 function reasonOf(error: unknown, directory: string): string {

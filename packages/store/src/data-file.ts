@@ -19,8 +19,9 @@
  * The layout is LMDB data format 2 as used by lmdb-js 3.5: 64-bit, in native byte order.
  */
 
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { fstatSync, openSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
+import { withDescriptor } from '@cairn/platform/files';
 import { StoreError } from './errors.ts';
 
 const MAGIC = 0xbeefc0de;
@@ -69,11 +70,8 @@ const NO_DATA: DataSizes = { treeBytes: 0, valueBytes: 0 };
 export function checkDataFile(path: string): DataSizes {
   const file = openIfExists(path);
   if (file === null) return NO_DATA;
-  try {
-    return fstatSync(file).size > 0 ? checkContent(path, file) : NO_DATA;
-  } finally {
-    closeSync(file);
-  }
+  const check = () => (fstatSync(file).size > 0 ? checkContent(path, file) : NO_DATA);
+  return withDescriptor(file, check);
 }
 
 function openIfExists(path: string): number | null {

@@ -12,7 +12,7 @@ export { assert, damagedRecord, ID_INDEX, StoreError, type StoreErrorCode } from
 export type { IndexStatistics } from './id-index/id-index.ts';
 export { downgradeData, downgradeSteps } from './legacy/downgrade.ts';
 export { returnToFirstRelease } from './legacy/first-release-return.ts';
-export { type FileDisk, openLmdbDisk } from './lmdb-disk.ts';
+export { type FileDisk, openLmdbDisk, withLmdbDisk } from './lmdb-disk.ts';
 export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';
 export { LOST_RECORDS, type Restored, renumberData, restoreData } from './restore.ts';
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';

@@ -18,7 +18,7 @@
  * path, and the event loop never waits for a write.
  */
 
-import { closeSync, fstatSync, ftruncateSync, statSync } from 'node:fs';
+import { closeSync, fstatSync, ftruncateSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import {
@@ -54,7 +54,7 @@ import {
   type OpenLmdb,
   unloadFreeList,
 } from './lmdb-file.ts';
-import { type SizeLimit, sizeLimitAt } from './size-limit.ts';
+import { type SizeLimit, sizeLimitOn } from './size-limit.ts';
 import {
   checkBeforeOpening,
   createOpenMarker,
@@ -110,7 +110,7 @@ export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> 
     await options.onLocked?.();
     if (!readOnly) await removeUnfinished(directory);
     await checkBeforeOpening({ fullCheck: readOnly, ...options });
-    const limit = sizeLimitAt(directory, fileBytesIn(directory), options.mapBytes);
+    const limit = sizeLimitOn(statfsSync(directory), fileBytesIn(directory), options.mapBytes);
     if (!readOnly) marker = createOpenMarker(directory);
     const open = await lmdbOpener(directory, limit.mapBytes, readOnly);
     const disk = new LmdbDisk({ ...options, limit, marker }, open, lock);
@@ -120,6 +120,16 @@ export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> 
     marker?.close(false);
     await lock.release();
     throw error;
+  }
+}
+
+/** Opens a disk for `work`, and closes it even if `work` throws. */
+export async function withLmdbDisk<T>(options: LmdbDiskOptions, work: (disk: FileDisk) => T) {
+  const disk = await openLmdbDisk(options);
+  try {
+    return await work(disk);
+  } finally {
+    await disk.close();
   }
 }
 

@@ -16,7 +16,7 @@ import { prepareDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { isDamage, StoreError, type StoreErrorDetails } from './errors.ts';
 import { isIndexDamage } from './id-index/pages.ts';
-import { changeData, openLmdbDisk } from './lmdb-disk.ts';
+import { changeData, withLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { type Salvage, salvageRecords } from './salvage.ts';
 import { Store } from './store.ts';
@@ -105,17 +105,14 @@ function fatal(error: StoreError): never {
 
 async function copyChecked(directory: string, target: string, report: OnProgress): Promise<void> {
   const onCheckProgress = (done: number, total: number): void => report(done / total / 2);
-  const disk = await openLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress });
-  try {
+  await withLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress }, async (disk) => {
     if (readStoreRecord(currentFormatView(disk)) === null) {
       throw new StoreError('STORE_MISSING', `${directory} holds no store.`, { path: directory });
     }
     const source = join(directory, DATA_FILE);
     const { size } = statSync(source);
     await cloneFile(source, target, (bytes) => report((1 + bytes / size) / 2));
-  } finally {
-    await disk.close();
-  }
+  });
 }
 
 async function salvageAfter(error: unknown, from: string, directory: string): Promise<Salvage> {
@@ -131,8 +128,7 @@ const LISTED_MAX = 20;
 async function describeDamage(directory: string): Promise<string[]> {
   const ranges: (StoreErrorDetails & { last?: number })[] = [];
   let unlisted = 0;
-  const disk = await openLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false });
-  try {
+  await withLmdbDisk({ directory, fatal, readOnly: true, fullCheck: false }, (disk) => {
     for (const finding of verifyStore(disk)) {
       if (finding.type !== 'damage' || isIndexDamage(finding.error as unknown)) continue;
       const { channel, record, number } = finding.error.details;
@@ -142,9 +138,7 @@ async function describeDamage(directory: string): Promise<string[]> {
       else if (ranges.length < LISTED_MAX) ranges.push({ ...finding.error.details });
       else unlisted += 1;
     }
-  } finally {
-    await disk.close();
-  }
+  });
   const listed = ranges.map(({ channel, record = 'data file', number, last }) => {
     if (channel === undefined) return record === 'store' ? `channel number ${number}` : record;
     if (last !== undefined) return `${record}s ${number} to ${last} of ${channel}`;
@@ -162,9 +156,8 @@ async function checkIndexes(
   onProgress: OnProgress,
 ): Promise<string[]> {
   let failure = null as StoreError | null;
-  const disk = await openLmdbDisk({ directory, fatal: (error) => (failure = error) });
   const damaged: string[] = [];
-  try {
+  await withLmdbDisk({ directory, fatal: (error) => (failure = error) }, (disk) => {
     const store = Store.open(disk, { directory: () => number, randomBytes, filterCacheBytes: 0 });
     const places = store.channels();
     for (const [at, { name, channelId }] of places.entries()) {
@@ -182,9 +175,7 @@ async function checkIndexes(
       damaged.push(name);
       if (index.manifest.rebuild === null) channel.rebuildIndex(null, () => {});
     }
-  } finally {
-    await disk.close();
-  }
+  });
   if (failure !== null) throw failure;
   return damaged;
 }

@@ -39,7 +39,7 @@ import {
 } from './disk.ts';
 import { isDamage } from './errors.ts';
 import { hasOwnChecksum, REST_AT, TABLES } from './keys.ts';
-import { type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
+import { type LmdbDiskOptions, withLmdbDisk } from './lmdb-disk.ts';
 import { blockChecksum, FORMS, isSound, readIntact } from './records.ts';
 import { allUnverified } from './unverified.ts';
 
@@ -84,8 +84,7 @@ async function unlessDamaged<Result>(work: () => Result): Promise<Awaited<Result
 /** Returns whether the copy is known to be current, or null if it is not a store. */
 async function copyTree(path: string, file: FileHandle, meta: Meta, options: LmdbDiskOptions) {
   const { directory, fatal, signal, onCheckProgress: onProgress } = options;
-  const disk = await openLmdbDisk({ directory, fatal });
-  try {
+  return withLmdbDisk({ directory, fatal }, async (disk) => {
     const reading = { includeValues: false, signal, onProgress };
     const isCurrent = await copyRecords(path, file, disk, (salvageLeaves) =>
       readLeaves(file, meta, { ...reading, salvageLeaves }),
@@ -95,9 +94,7 @@ async function copyTree(path: string, file: FileHandle, meta: Meta, options: Lmd
     if (readStoreRecord(currentFormatView(disk)) === null) return null;
     await commitDurably(disk, allUnverified(disk));
     return isCurrent && rebuilt.length === 0;
-  } finally {
-    await disk.close();
-  }
+  });
 }
 
 type ReadLeaves = (add: (leaves: readonly Leaf[]) => Promise<void>) => Promise<boolean>;

@@ -2,7 +2,6 @@
  * Determines how large a data file can become, apart from the free space on its disk. Two limits
  * apply: the size of LMDB's memory map, and the largest file that the file system supports.
  */
-import { statfsSync } from 'node:fs';
 import { fittingMapBytes } from './address-space.ts';
 
 /** The smallest map that is requested. A map takes address space, but neither memory nor disk. */
@@ -25,9 +24,6 @@ export interface SizeLimit {
 }
 
 type FileSystem = Readonly<Record<'type' | 'bsize' | 'blocks', number>>;
-
-export const sizeLimitAt = (directory: string, fileBytes: number, wantedMapBytes?: number) =>
-  sizeLimitOn(statfsSync(directory), fileBytes, wantedMapBytes);
 
 export function sizeLimitOn(
   { type, bsize, blocks }: FileSystem,

@@ -28,14 +28,9 @@ export async function readDisk<Result>(
   options: { fullCheck?: boolean; onCheckProgress?: (done: number, total: number) => void } = {},
 ): Promise<Result> {
   // Imported lazily, because most commands do not need the database.
-  const { openLmdbDisk } = await import('@cairn/store');
+  const { withLmdbDisk } = await import('@cairn/store');
   const fatal = (error: Error): never => {
     throw error;
   };
-  const disk = await openLmdbDisk({ ...options, directory, readOnly: true, fatal });
-  try {
-    return await read(disk);
-  } finally {
-    await disk.close();
-  }
+  return await withLmdbDisk({ ...options, directory, readOnly: true, fatal }, read);
 }
