@@ -16,6 +16,7 @@ import type { Lease } from './lease.ts';
 import { runTogether } from './run-together.ts';
 
 export interface CopyOptions {
+  /** The client signs submissions if it has an author. */
   readonly channel: ChannelClient;
   readonly database: Database;
   readonly lease: Lease;

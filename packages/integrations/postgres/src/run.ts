@@ -7,7 +7,7 @@
 
 import { CairnError, type ChannelClient, type Place } from '@cairn/client';
 import { pause } from '@cairn/toolkit';
-import { bytesMaxOf, copyBlocks, newestPlace } from './copy.ts';
+import { bytesMaxOf, type CopyOptions, copyBlocks, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
 import { explained, isTransient, LeaseLost, PostgresError } from './errors.ts';
 import { requireNoInterference } from './interference.ts';
@@ -16,11 +16,7 @@ import { Outbox } from './outbox.ts';
 import { runTogether } from './run-together.ts';
 import { openSchema } from './schema.ts';
 
-export interface RunOptions {
-  /** The client signs submissions if it has an author. */
-  readonly channel: ChannelClient;
-  readonly database: Database;
-  readonly isSigned: boolean;
+export interface RunOptions extends Pick<CopyOptions, 'channel' | 'database' | 'isSigned'> {
   /** Aborting this signal stops the loop. */
   readonly signal: AbortSignal;
   /**
