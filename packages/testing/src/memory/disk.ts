@@ -33,8 +33,7 @@ const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
 const bytesOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 
 export class MemoryDisk implements Disk {
-  readonly #schedule: MemoryDiskOptions['schedule'];
-  readonly #freeBytes: () => number;
+  readonly #options: MemoryDiskOptions;
   readonly #content: Content;
   readonly #outstanding: Outstanding[] = [];
   #sortedKeys: string[] = [];
@@ -44,8 +43,7 @@ export class MemoryDisk implements Disk {
   #idle: () => void = () => {};
 
   constructor(options: MemoryDiskOptions, content: Content = new Map()) {
-    this.#schedule = options.schedule;
-    this.#freeBytes = options.freeBytes ?? (() => Number.POSITIVE_INFINITY);
+    this.#options = options;
     this.#content = content;
     this.#changedKeys = new Set(content.keys());
   }
@@ -72,7 +70,7 @@ export class MemoryDisk implements Disk {
     assert(!this.#closed, 'nothing is committed after close');
     checkedBytes(operations);
     this.#outstanding.push({ operations, done });
-    this.#schedule(() => this.#settleOldest());
+    this.#options.schedule(() => this.#settleOldest());
   }
 
   /** The number of commits that would be lost in a crash. */
@@ -118,7 +116,7 @@ export class MemoryDisk implements Disk {
   }
 
   freeBytes(): number {
-    return this.#freeBytes();
+    return this.#options.freeBytes?.() ?? Number.POSITIVE_INFINITY;
   }
 
   /** Waits for outstanding commits, like every implementation of the disk port. */
