@@ -164,10 +164,7 @@ export async function runOrderer(
       log.reopen();
       gateway.reopenAccessLog();
     },
-    stop: () => {
-      stopped ??= stop();
-      return stopped;
-    },
+    stop: () => (stopped ??= stop()),
   };
 }
 

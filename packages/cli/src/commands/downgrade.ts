@@ -21,13 +21,11 @@ export const downgradeCommand = defineCommand({
     ...commonOptions,
   }),
   run: async ({ data }, { terminal }) => {
-    try {
-      await withProgress(terminal, 'converting ids', 0, (progress) =>
-        downgradeData(data, progress),
-      );
-    } catch (error) {
+    await withProgress(terminal, 'converting ids', 0, (progress) =>
+      downgradeData(data, progress),
+    ).catch((error: unknown) => {
       throw error instanceof StoreError ? refused(error.message) : error;
-    }
+    });
     return { json: { data }, text: [`${tick} Release 0.5 can now open ${data}.`] };
   },
 });

@@ -99,11 +99,9 @@ export async function transferLeadership(
     return leader === before ? null : leader;
   });
   if (after !== null && (to === null || after === to)) return after;
-  if (after !== null) {
-    const message = `${after} took over ${name} instead of ${to}. Check that ${to} is running and has caught up, and retry.`;
-    throw cairnError('NO_ANSWER', { message });
-  }
-  throw cairnError('NO_ANSWER', {
-    message: `${before} still leads ${name}: ${to === null ? 'no other voter is caught up and responding' : `${to} has not caught up or is not responding`}.`,
-  });
+  const message =
+    after === null
+      ? `${before} still leads ${name}: ${to === null ? 'no other voter is caught up and responding' : `${to} has not caught up or is not responding`}.`
+      : `${after} took over ${name} instead of ${to}. Check that ${to} is running and has caught up, and retry.`;
+  throw cairnError('NO_ANSWER', { message });
 }

@@ -39,7 +39,6 @@ const pathOf = (clusterDir: ClusterDirectory): string =>
  * were left.
  */
 function readSavedRound(clusterDir: ClusterDirectory, names: readonly string[]): Round | null {
-  if (!existsSync(pathOf(clusterDir))) return null;
   try {
     const round = roundSchema.parse(parseEditedJson(readTextOrFail(pathOf(clusterDir))));
     const left = round.left.filter((name) => names.includes(name));
