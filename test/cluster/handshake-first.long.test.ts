@@ -34,6 +34,7 @@ test('one environment variable lets the orderer, the CLI and doctor connect to a
     cairnHere([...words, '--dir', cluster.directory, '--server', url], { environment });
 
   await cluster.start('orderer1', environment);
+  await cluster.waitForNats();
   expect(await cairn('channel', 'create', '-f', cluster.definitions)).toMatchObject({
     exitCode: 0,
   });

@@ -36,6 +36,7 @@ beforeAll(async () => {
     CAIRN_NATS_TLS_KEY_FILE: client.keyFile,
   };
   await cluster.start('orderer1', environment);
+  await cluster.waitForNats();
   const words = ['channel', 'create', '-f', cluster.definitions, '--dir', cluster.directory];
   expect(await cairnHere(words, { environment })).toMatchObject({ exitCode: 0 });
   await cluster.waitForLeader();

@@ -55,12 +55,6 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     await cluster.startNats();
     if (options.apartMs) await cluster.separate(options.apartMs);
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
-    // Poll `/metrics`, because it succeeds only once the orderer has connected to NATS. The other
-    // routes respond earlier.
-    for (const name of cluster.names) {
-      const url = `${cluster.place(name).operations}/metrics`;
-      await until(`${name} has started`, async () => (await fetch(url)).ok, readyTimeoutMs);
-    }
     await cluster.found();
     for (const channel of cluster.channels) await cluster.waitForLeader(channel);
     return cluster;
@@ -168,8 +162,20 @@ export class TestCluster {
     this.#nats = null;
   }
 
-  /** Runs `cairn channel create` for every channel. All orderers must be running. */
+  /**
+   * Waits until the orderers have connected to NATS, which can be long after `start` resolves. Only
+   * `/metrics` shows this, because the other routes respond earlier.
+   */
+  async waitForNats(): Promise<void> {
+    for (const name of this.names) {
+      const url = `${this.place(name).operations}/metrics`;
+      await until(`${name} has connected`, async () => (await fetch(url)).ok, readyTimeoutMs);
+    }
+  }
+
+  /** Runs `cairn channel create` for every channel. All orderers must have been started. */
   async found(): Promise<void> {
+    await this.waitForNats();
     const words = ['channel', 'create', '-f', this.definitions, '--dir', this.directory];
     const [program] = this.#programs.values();
     const { exitCode, stderr } = await commandOf(program!)(words);
