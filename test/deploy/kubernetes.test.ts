@@ -1,5 +1,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -190,6 +198,8 @@ describe.each([
       if (subPathExpr === undefined) {
         for (const key of Object.keys(files)) writeFileSync(join(root, mountPath, key), bytes(key));
       } else {
+        // Only root could overwrite the read-only file that an earlier test left.
+        rmSync(join(root, mountPath), { force: true });
         writeFileSync(join(root, mountPath), bytes(expand(subPathExpr)));
         chmodSync(join(root, mountPath), 0o400);
       }
