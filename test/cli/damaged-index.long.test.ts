@@ -14,7 +14,7 @@ import { anyFreePorts, commandsIn } from './support.ts';
 const directory = makeGuardedDirectory('cairn-damaged-index-', { hasDetached: true });
 const dir = join(directory.path, '.cairn');
 const data = join(dir, 'data', 'orderer1');
-const { here, done } = commandsIn(dir);
+const { here, done, startUnready } = commandsIn(dir);
 
 const submit = async (): Promise<unknown> => {
   const { block, index } = JSON.parse(
@@ -85,7 +85,7 @@ test('a rebuilt index is intact, and can be converted for release 0.5', async ()
 
 test('the only voter keeps its blocks after damage to its Raft state and a recovery', async () => {
   expect(await flipBits(data, 'S')).toBeGreaterThan(0);
-  await here('orderer', 'start', 'orderer1', '--timeout-ms', '2000');
+  await startUnready('orderer1');
   await done('recover', '--all', '--yes');
   expect(await done('verify', '-c', 'mychannel')).toContain('mychannel');
   await done('orderer', 'stop', 'orderer1', '--force');

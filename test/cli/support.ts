@@ -24,8 +24,18 @@ export function commandsIn(dir: string) {
     if (exitCode === 0) return stdout;
     throw new Error(`cairn ${words.join(' ')} ended with ${exitCode}: ${stderr}`);
   };
-  return { here, done };
+  /** Starts an orderer that cannot become ready, and waits until it has connected to NATS. */
+  const startUnready = async (name: string): Promise<void> => {
+    await here('orderer', 'start', name, '--timeout-ms', '1000');
+    const { operations } = readClusterJson(dir).orderers.find((each) => each.name === name)!;
+    const isConnected = async () => (await fetch(`${operations}/metrics`).catch(() => null))?.ok;
+    await until(`${name} has connected`, isConnected, 60_000);
+  };
+  return { here, done, startUnready };
 }
+
+const readClusterJson = (dir: string): ClusterJson =>
+  JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
 
 export const anyFreePorts = ['--nats-port', '0', '--http-port', '0', '--operations-port', '0'];
 
@@ -74,7 +84,7 @@ export async function startLocalCluster(orderers: number): Promise<LocalCluster>
     dir,
     up,
     output,
-    clusterJson: () => JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8')) as ClusterJson,
+    clusterJson: () => readClusterJson(dir),
     run: (words, options = {}) => {
       const start = options.input === undefined ? cairnHere : cairn;
       return start([...words, '--dir', dir], options);
