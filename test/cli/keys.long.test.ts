@@ -22,6 +22,7 @@ afterAll(() => cluster?.close(), 60_000);
 const names = ['orderer1', 'orderer2', 'orderer3', 'orderer4', 'orderer5'];
 
 const done = (...words: readonly string[]) => commandsIn(cluster.dir).done(...words);
+const startUnready = (name: string) => commandsIn(cluster.dir).startUnready(name);
 
 const genesis = (): Uint8Array => readFileSync(join(cluster.dir, 'channels', 'mychannel.genesis'));
 
@@ -191,7 +192,10 @@ test('a channel is removed while a member with an older copy waits for its invit
   const { settledBy } = await brief.configuration();
   await brief.configure(settingsOf(config), { settledBy, force: true });
   await done('channel', 'remove', '-c', 'brief', '--yes', '--detach');
-  await cluster.run(['start', 'orderer3', '--timeout-ms', '3000']);
+  await startUnready('orderer3');
+  // Any member can answer a read, and orderer3 has the settings from before the removal. A command
+  // that believes them asks for confirmation again, which fails without a terminal.
+  for (let run = 0; run < 25; run++) await done('channel', 'remove', '-c', 'brief', '--detach');
   const { deletedOn } = JSON.parse(await done('channel', 'remove', '-c', 'brief', '--json'));
   expect(deletedOn.sort()).toEqual(['orderer1', 'orderer2', 'orderer3']);
 }, 120_000);
@@ -206,9 +210,7 @@ test('recover changes no channel until it has the required signatures for every 
     await done('kill', name);
     rmSync(join(cluster.dir, 'data', name), { recursive: true });
   }
-  for (const name of ['orderer2', 'orderer3']) {
-    await cluster.run(['start', name, '--timeout-ms', '1000']);
-  }
+  for (const name of ['orderer2', 'orderer3']) await startUnready(name);
   const recover = ['recover', '--all', '--yes'];
   expect(await cluster.run(recover)).toMatchObject({
     exitCode: 1,

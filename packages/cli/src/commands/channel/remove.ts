@@ -5,7 +5,7 @@
  * steps remain, so the command is safe to repeat. An organization deletes only its own copies.
  */
 
-import { askOrderer, leaveChannel } from '@cairn/client';
+import { askOrderer, type Configuration, leaveChannel } from '@cairn/client';
 import {
   deleteCopy,
   findChannelCopies,
@@ -70,7 +70,7 @@ async function remove(removal: Removal): Promise<Result> {
     if (isShared) await forgetChannel(removal);
     return result;
   }
-  const before = await client.channel(channel).configuration();
+  const before = await readSettings(removal, holders);
   const members = before.config.members.map(({ name }) => `${name}`);
   if (before.config.removed !== true) {
     if (!dryRun && input.out === undefined) {
@@ -99,6 +99,23 @@ async function remove(removal: Removal): Promise<Result> {
   const reachable = members.filter((name) => !unaware.some(({ orderer }) => orderer === name));
   await waitUntilKnown(removal, reachable);
   return await deleteAll(removal, [...new Set([...ownOf(members), ...names])], unaware);
+}
+
+/**
+ * A member that missed the removal can answer with the earlier settings. If another member reports
+ * the removal, this reads again, because only the verified config block proves it.
+ */
+async function readSettings(
+  { channel, client, input, signal }: Removal,
+  holders: readonly JoinReply[],
+): Promise<Configuration> {
+  const read = () => client.channel(channel).configuration();
+  if (!holders.some(({ removed }) => removed)) return await read();
+  const poll = async () => {
+    const found = await read();
+    return found.confirmed || found.config.removed === true ? found : null;
+  };
+  return (await until(input.timeoutMs, poll, { everyMs: 50, signal })) ?? (await read());
 }
 
 /** Takes back the consent to a channel that no responding orderer has started. */
