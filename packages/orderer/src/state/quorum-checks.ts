@@ -61,9 +61,13 @@ export class QuorumChecks {
     }
   }
 
-  /** Called on each of the leader's ticks to retransmit the round, because messages may be lost. */
+  /**
+   * Called on each of the leader's ticks, because messages may be lost. The callers keep waiting
+   * for their original round, whose replies may take longer than a tick. A reply to a later round
+   * confirms that round too.
+   */
   retransmit(): void {
-    if (this.#waiting.length > 0) this.#round = this.#raft.startQuorumCheck();
+    if (this.#waiting.length > 0) this.#raft.startQuorumCheck();
   }
 
   /** Fails all pending checks. Called when this orderer loses leadership or stops. */
