@@ -115,7 +115,7 @@ export const messageReaders: Exceptions = {
   'packages/integrations/fabric/src/command.ts':
     'the parse error of a leader from an older release',
   'packages/cli/src/doctor/nats.ts': 'an expiry, which OpenSSL or the NATS server may report',
-  'packages/client/src/read/verify-proof.ts': 'the SyntaxError of parseEditedJson',
+  'packages/client/src/verify/verify-proof.ts': 'the SyntaxError of parseEditedJson',
   'packages/integrations/postgres/src/database.ts': 'errors of `pg` that have no code',
   'packages/platform/src/edited-json.ts': 'the SyntaxError of JSON.parse',
   'packages/settings/src/issues.ts': "zod's issues",

@@ -11,7 +11,9 @@ import { type ChannelSettings, type HeaderJson, shareClass, type Transaction } f
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
 import { type Configuration, configure, readConfiguration } from './administer/settings.ts';
 import { checkOptions, configureChecks, readChecks } from './checks.ts';
-import { ChannelKey } from './key.ts';
+import type { Decide, UpdateOptions, UpdateReceipt } from './keys/decision.ts';
+import { ChannelKey } from './keys/key.ts';
+import { Updates } from './keys/updates.ts';
 import type {
   AtomicOptions,
   Author,
@@ -28,35 +30,33 @@ import type {
   TreeOptions,
 } from './options.ts';
 import type { ChannelPin } from './pin.ts';
-import type { AskingPorts } from './read/asking.ts';
-import type { LightOptions } from './read/certified-blocks.ts';
-import { countDown } from './read/deadline.ts';
-import type { FoundState } from './read/find-state.ts';
-import type { LightClient } from './read/light-client.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
+import { type BlockName, ChannelReader } from './read/reader.ts';
+import type { VerifiedBlock } from './read/verified-block.ts';
+import type { AskingPorts } from './request/asking.ts';
+import { countDown } from './request/deadline.ts';
 import {
   type BlockRange,
   firstBlockSince,
   followBlocks,
   followHeaders,
   readBlocks,
-} from './read/ranges.ts';
-import { type BlockName, ChannelReader } from './read/reader.ts';
+} from './stream/ranges.ts';
 import {
   type FollowTransactionsOptions,
   followTransactions,
   type TransactionGroup,
-} from './read/transaction-stream.ts';
-import type { VerifiedBlock } from './read/verified-block.ts';
+} from './stream/transaction-stream.ts';
 import type { AtomicItem, AtomicReceipt } from './submit/atomic.ts';
 import type { SubmittedList } from './submit/awaited.ts';
-import type { Decide, UpdateOptions, UpdateReceipt } from './submit/decision.ts';
 import { OpenIds } from './submit/open-ids.ts';
 import { ReceiptAudit } from './submit/receipt-audit.ts';
 import type { Submissions, Submitted } from './submit/submit-many.ts';
 import type { Submission } from './submit/transactions.ts';
-import { Updates } from './submit/updates.ts';
 import { ChannelWriter, type WriterOptions } from './submit/writer.ts';
+import type { LightOptions } from './verify/certified-blocks.ts';
+import type { FoundState } from './verify/find-state.ts';
+import type { LightClient } from './verify/light-client.ts';
 
 export interface ChannelOptions extends Omit<WriterOptions, 'openIds'> {
   readonly administrator: Author | null;

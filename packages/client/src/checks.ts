@@ -23,7 +23,6 @@ import type {
   TreeOptions,
 } from './options.ts';
 import { rejectHarmful, releasedCalls } from './released-options.ts';
-import { isSignal } from './signals.ts';
 
 /** Returns null for a valid value, or a description of valid values that follows "must be". */
 export type Check = (value: unknown) => string | null;
@@ -287,4 +286,10 @@ export function kindOf(value: unknown): string {
   if (hasMethod(value, 'then')) return 'a promise';
   if (typeof value !== 'object') return `a ${typeof value}`;
   return Symbol.iterator in value ? 'a collection' : 'an object';
+}
+
+/** Also recognizes signals from another realm or library, such as jsdom, unlike `instanceof`. */
+export function isSignal(value: unknown): value is AbortSignal {
+  const { aborted, addEventListener } = Object(value) as Partial<AbortSignal>;
+  return typeof aborted === 'boolean' && typeof addEventListener === 'function';
 }

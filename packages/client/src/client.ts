@@ -24,10 +24,10 @@ import { signingSeedBeside } from './connect/login.ts';
 import { findTarget } from './connect/target.ts';
 import type { Author, ChannelChoice, ConnectOptions, ReadOptions } from './options.ts';
 import { ChannelPin } from './pin.ts';
-import type { AskingPorts } from './read/asking.ts';
 import { ChannelReader } from './read/reader.ts';
-import { ServerSearch } from './read/server-search.ts';
-import { withManyListeners } from './signals.ts';
+import type { AskingPorts } from './request/asking.ts';
+import { ServerSearch } from './request/server-search.ts';
+import { withManyListeners } from './request/signals.ts';
 import { signerOf } from './submit/signing.ts';
 import { TransactionIds } from './submit/transactions.ts';
 

@@ -32,13 +32,20 @@ export {
   type Target,
   targetVariables,
 } from './connect/target.ts';
+export type {
+  Decide,
+  Decision,
+  KeyVersion,
+  UpdateOptions,
+  UpdateReceipt,
+} from './keys/decision.ts';
 export {
   type AppendOptions,
   ChannelKey,
   type HistoryOptions,
   type KeyEntry,
   type KeyReceipt,
-} from './key.ts';
+} from './keys/key.ts';
 export { nearestOf } from './nearest.ts';
 export type {
   AtomicOptions,
@@ -61,26 +68,19 @@ export type {
   TraceHeaders,
 } from './options.ts';
 export { jsonOf, textOf } from './payload.ts';
-export type { FoundState } from './read/find-state.ts';
 export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
-export type { BlockRange } from './read/ranges.ts';
 export type { BlockName } from './read/reader.ts';
+export type { VerifiedBlock } from './read/verified-block.ts';
+export { rejectConditions } from './released-options.ts';
+export type { BlockRange } from './stream/ranges.ts';
 export {
   type FollowTransactionsOptions,
   jsonOfGroup,
   type StreamedTransaction,
   type TransactionGroup,
-} from './read/transaction-stream.ts';
-export type { VerifiedBlock } from './read/verified-block.ts';
-export { rejectConditions } from './released-options.ts';
+} from './stream/transaction-stream.ts';
 export type { AtomicItem, AtomicReceipt, IdItem, KeyItem } from './submit/atomic.ts';
-export type {
-  Decide,
-  Decision,
-  KeyVersion,
-  UpdateOptions,
-  UpdateReceipt,
-} from './submit/decision.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';
 export type { Submissions, Submitted } from './submit/submit-many.ts';
 export { type Submission, transactionIdOf } from './submit/transactions.ts';
+export type { FoundState } from './verify/find-state.ts';

@@ -9,19 +9,19 @@ export {
   certifyCopy,
   type Handover,
   headerIn,
-} from './read/copies.ts';
-export { ForkError } from './read/fork-error.ts';
-export { type FromSeveralOptions, fromSeveral } from './read/from-several.ts';
+} from './verify/copies.ts';
+export { ForkError } from './verify/fork-error.ts';
+export { type FromSeveralOptions, fromSeveral } from './verify/from-several.ts';
 export {
   type CertifiedHead,
   LightClient,
   type LightClientOptions,
   type UpdateOptions,
-} from './read/light-client.ts';
-export { fetchFromLog } from './read/light-http.ts';
-export { type AddHandoversOptions, addHandovers, addWitness } from './read/proof-endings.ts';
-export { type LightFetch, TreeSource } from './read/tree-source.ts';
-export { BlockVerifier, type VerifierOptions } from './read/verifier.ts';
+} from './verify/light-client.ts';
+export { fetchFromLog } from './verify/light-http.ts';
+export { type AddHandoversOptions, addHandovers, addWitness } from './verify/proof-endings.ts';
+export { type LightFetch, TreeSource } from './verify/tree-source.ts';
+export { BlockVerifier, type VerifierOptions } from './verify/verifier.ts';
 export {
   parseState,
   type Suspect,
@@ -32,4 +32,4 @@ export {
   verifyEvidence,
   verifyProof,
   type Witness,
-} from './read/verify-proof.ts';
+} from './verify/verify-proof.ts';

@@ -11,7 +11,7 @@ test.each([
     'channel.ts',
     ['submit', 'submitMany', 'transaction', 'block', 'blocks', 'follow', 'info', 'prove'],
   ],
-  ['read/verify-proof.ts', ['verifyProof']],
+  ['verify/verify-proof.ts', ['verifyProof']],
 ])('the main functions of %s have an example', (file, names) => {
   const source = sourceOf(file);
   const inComment = String.raw`(?:(?!\*/)[^])*`;

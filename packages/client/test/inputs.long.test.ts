@@ -11,10 +11,10 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import * as checks from '../src/checks.ts';
 import * as connecting from '../src/connect/connect-target.ts';
 import { ChannelClient, ChannelKey, Client, connect, createClient } from '../src/index.ts';
-import { LIGHT_OPTIONS, UPDATE_OPTIONS } from '../src/read/light-client.ts';
-import { PROOF_OPTIONS } from '../src/read/verify-proof.ts';
 import { releasedCalls } from '../src/released-options.ts';
 import { LightClient, verifyProof } from '../src/verification.ts';
+import { LIGHT_OPTIONS, UPDATE_OPTIONS } from '../src/verify/light-client.ts';
+import { PROOF_OPTIONS } from '../src/verify/verify-proof.ts';
 
 let ledger: ObservedLedger;
 let nats: TestNatsServer;

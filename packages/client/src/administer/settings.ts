@@ -21,10 +21,10 @@ import { type BusMessage, isReceipt, type Receipt, refusal } from '@cairn/transp
 import { checkOptions, readChecks } from '../checks.ts';
 import type { Author, ConfigureOptions, ReadOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
-import { type AskingPorts, ask, signalsOf } from '../read/asking.ts';
-import { countDown } from '../read/deadline.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { badReply, fieldsIn } from '../read/replies.ts';
+import { type AskingPorts, ask, signalsOf } from '../request/asking.ts';
+import { countDown } from '../request/deadline.ts';
+import { badReply, fieldsIn } from '../request/replies.ts';
 import { signerOf } from '../submit/signing.ts';
 
 export interface Configuration {

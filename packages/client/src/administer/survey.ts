@@ -16,9 +16,9 @@ import {
   type DiscoveryPorts,
   discover,
   isDiscoveryDenied,
-} from '../read/discovery.ts';
-import { hasCode } from '../read/fork-error.ts';
-import { infoIn } from '../read/replies.ts';
+} from '../request/discovery.ts';
+import { infoIn } from '../request/replies.ts';
+import { hasCode } from '../verify/fork-error.ts';
 import {
   type ChannelAnswers,
   type ClusterStatus,

@@ -22,7 +22,7 @@ import {
   keyReplyShape,
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { badReply, fieldsIn, laggingError } from './replies.ts';
+import { badReply, fieldsIn, laggingError } from '../request/replies.ts';
 
 /** One transaction of a block, with the evidence that the block contains it. */
 export interface BlockExcerpt {

@@ -49,16 +49,9 @@ import {
 } from '../limits.ts';
 import type { BlockOptions, Place, ProveOptions, ReadOptions, TreeOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
-import { eitherSignal } from '../signals.ts';
-import { type AskingPorts, ask, type Question, signalsOf } from './asking.ts';
-import { splitBatch } from './block-batch.ts';
-import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
-import { ChannelVerifier, type Verification, type VerifiedExcerpt } from './channel-verifier.ts';
-import { countDown, waitWithin } from './deadline.ts';
-import { hasCode } from './fork-error.ts';
-import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
-import type { LiveStream } from './live-stream.ts';
-import { notServed } from './presence.ts';
+import { type AskingPorts, ask, type Question, signalsOf } from '../request/asking.ts';
+import { countDown, waitWithin } from '../request/deadline.ts';
+import { notServed } from '../request/presence.ts';
 import {
   badReply,
   headerIn,
@@ -66,10 +59,21 @@ import {
   noteUpdate,
   presentInfo,
   transactionReplyIn,
-} from './replies.ts';
-import { type Check, type StreamRange, streamBlocks } from './stream.ts';
-import { findFirstSince } from './time-range.ts';
-import { nullIfMissing } from './tree-source.ts';
+} from '../request/replies.ts';
+import { eitherSignal } from '../request/signals.ts';
+import type { LiveStream } from '../stream/live-stream.ts';
+import { type Check, type StreamRange, streamBlocks } from '../stream/stream.ts';
+import { findFirstSince } from '../stream/time-range.ts';
+import type { CertifiedBlocks, TreeReadOptions } from '../verify/certified-blocks.ts';
+import {
+  ChannelVerifier,
+  type Verification,
+  type VerifiedExcerpt,
+} from '../verify/channel-verifier.ts';
+import { hasCode } from '../verify/fork-error.ts';
+import { nullIfMissing } from '../verify/tree-source.ts';
+import { splitBatch } from './block-batch.ts';
+import { createKeyReplyParser, type KeyPage } from './key-replies.ts';
 import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
 /**

@@ -7,12 +7,12 @@
 import { AUTHORSHIP_BYTES, type Authorship, type Transaction, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, type Receipt, refusal, requiredIdsBytes } from '@cairn/transport';
 import { type Checks, checkOptions, kindOf, malformed, writeChecks } from '../checks.ts';
+import { checkKeyName, requireEventId, versionCheck } from '../keys/versions.ts';
 import type { AtomicOptions } from '../options.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { timed } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
-import { checkKeyName, requireEventId, versionCheck } from './versions.ts';
 
 interface ItemContent {
   /** At least one byte. Strings are sent as UTF-8. */

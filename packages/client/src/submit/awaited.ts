@@ -9,7 +9,7 @@
  * an async function, so the resulting array also works as an async iterator. Other inputs may be
  * infinite and can only be iterated.
  */
-import type { AskingPorts } from '../read/asking.ts';
+import type { AskingPorts } from '../request/asking.ts';
 import {
   type Begin,
   type HasRoom,

@@ -44,8 +44,8 @@ import {
 } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { AskingPorts } from '../read/asking.ts';
-import { createPresenceCheck, noAnswer } from '../read/presence.ts';
+import type { AskingPorts } from '../request/asking.ts';
+import { createPresenceCheck, noAnswer } from '../request/presence.ts';
 import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
 import { type Leader, type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {

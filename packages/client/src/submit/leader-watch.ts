@@ -17,8 +17,8 @@ import { getOrCreate } from '@cairn/platform';
 import type { Cancellable } from '@cairn/platform/clock';
 import { type BusMessage, headerNames, type RequestOutcome, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import type { AskingPorts } from '../read/asking.ts';
-import { infoIn } from '../read/replies.ts';
+import type { AskingPorts } from '../request/asking.ts';
+import { infoIn } from '../request/replies.ts';
 
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
 const HEDGE_DELAY_MS = 50;

@@ -18,8 +18,8 @@
  * the queue group.
  */
 import type { Random } from '@cairn/platform/clock';
-import { backoffMs } from '../backoff.ts';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
+import { backoffMs } from '../request/backoff.ts';
 
 /** The timeout doubles after each unanswered attempt, up to this limit. */
 const ATTEMPT_TIMEOUT_MS_MAX = 4_000;

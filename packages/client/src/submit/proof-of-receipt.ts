@@ -21,8 +21,8 @@ import {
 } from '@cairn/ledger';
 import { CairnError, type Receipt, refusal } from '@cairn/transport';
 import type { ReadOptions } from '../options.ts';
-import type { CertifiedBlocks } from '../read/certified-blocks.ts';
 import type { ChannelReader } from '../read/reader.ts';
+import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
 
 /** Modifies the given receipt, because a copy would lose its non-enumerable timestamp. */
 export async function withProof(

@@ -12,7 +12,7 @@
 
 import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
-import type { CertifiedBlocks } from '../read/certified-blocks.ts';
+import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
 /** A block is typically certified about 50 ms after its receipt is issued. */

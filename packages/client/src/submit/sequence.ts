@@ -11,8 +11,8 @@
  */
 import type { Transaction } from '@cairn/ledger';
 import { type ErrorCode, type HeaderRecord, type Refusal, refusal } from '@cairn/transport';
-import { backoffMs } from '../backoff.ts';
-import type { AskingPorts } from '../read/asking.ts';
+import type { AskingPorts } from '../request/asking.ts';
+import { backoffMs } from '../request/backoff.ts';
 import {
   bodyBytesOf,
   type Group,

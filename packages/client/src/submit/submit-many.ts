@@ -9,8 +9,8 @@
  * await` requires, with no timer and no copy.
  */
 import type { Clock, Random } from '@cairn/platform/clock';
-import { backoffMs } from '../backoff.ts';
 import { kindOf, malformed } from '../checks.ts';
+import { backoffMs } from '../request/backoff.ts';
 import { isReceipt, type Outcome, type Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 

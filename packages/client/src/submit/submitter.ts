@@ -8,7 +8,7 @@
 import { type Refusal, type Subjects, unknownBecauseOf } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
-import type { AskingPorts } from '../read/asking.ts';
+import type { AskingPorts } from '../request/asking.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
 import type { OpenIds } from './open-ids.ts';

@@ -15,12 +15,13 @@ import {
   TIMEOUT_MS_MAX,
 } from '@cairn/transport';
 import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
+import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
-import type { AskingPorts } from '../read/asking.ts';
-import { countDown } from '../read/deadline.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { throwIfAborted, withManyListeners } from '../signals.ts';
+import type { AskingPorts } from '../request/asking.ts';
+import { countDown } from '../request/deadline.ts';
+import { throwIfAborted, withManyListeners } from '../request/signals.ts';
 import {
   type AtomicItem,
   type AtomicReceipt,
@@ -31,7 +32,6 @@ import {
   receiptsOf,
 } from './atomic.ts';
 import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
-import type { UpdateOptions } from './decision.ts';
 import type { OpenIds } from './open-ids.ts';
 import { OpenLimit } from './open-limit.ts';
 import {

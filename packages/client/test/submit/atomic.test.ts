@@ -3,9 +3,9 @@ import { errorOf } from '@cairn/test/support/rejection';
 import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledger';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type AtomicItem, jsonOf } from '../../src/index.ts';
-import { CertifiedBlocks } from '../../src/read/certified-blocks.ts';
 import { ChannelReader } from '../../src/read/reader.ts';
 import { verifyProof } from '../../src/verification.ts';
+import { CertifiedBlocks } from '../../src/verify/certified-blocks.ts';
 
 let ledger: TestLedger;
 beforeEach(async () => {

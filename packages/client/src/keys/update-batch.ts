@@ -1,0 +1,234 @@
+/**
+ * Reads, decides and commits a batch of `update` calls, until each call has an outcome or has left.
+ *
+ *   result of a submission     | effect
+ *   -------------------------- | -----------------------------------------------------------------
+ *   receipts                   | Each call that was sent gets its receipt.
+ *   BATCH_CONFLICT on an id    | That call is answered from the ledger. The others decide again.
+ *   BATCH_CONFLICT on a key    | After a random delay, the key is read again, and all decide again.
+ *   BATCH_EXCEEDS_BLOCK        | Half as many calls are sent at a time.
+ *   an item is rejected        | That call fails. The others decide again.
+ *   anything else              | Each call that was sent fails.
+ *
+ * Invariants:
+ * - The writer resends the same bytes until the last deadline of the batch, and reports a rejection
+ *   only if no attempt can still commit. Calls therefore decide again only after such a rejection.
+ * - No call joins a running batch, so every version was read after every call began.
+ */
+import type { Signer } from '@cairn/ledger';
+import { CairnError, cairnError } from '@cairn/transport';
+import type { ReadOptions } from '../options.ts';
+import type { ChannelPin } from '../pin.ts';
+import { createLookup } from '../read/lookup.ts';
+import type { ChannelReader } from '../read/reader.ts';
+import { asBuffer } from '../read/verified-block.ts';
+import type { AskingPorts } from '../request/asking.ts';
+import { untilDoneOrAborted } from '../request/signals.ts';
+import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic.ts';
+import { frameLimits } from '../submit/request.ts';
+import { timed } from '../submit/timed-receipt.ts';
+import type { ChannelWriter } from '../submit/writer.ts';
+import {
+  type Decide,
+  decideItems,
+  type KeyVersion,
+  type UpdateOptions,
+  type UpdateReceipt,
+} from './decision.ts';
+
+export const CALLS_MAX = 100;
+/** How long a batch waits for a key. Calls that need a slower key must not delay the others. */
+const READ_MS_MAX = 3_000;
+const CONFLICT_DELAY_MS = { first: 4, max: 64 };
+
+export interface UpdateCall extends UpdateOptions {
+  readonly decide: Decide;
+  readonly author: Signer | undefined;
+  /** The call's signal and remaining time. */
+  readonly limits: ReadOptions;
+  readonly resolve: (receipt: UpdateReceipt) => void;
+  readonly reject: (error: unknown) => void;
+  batch: UpdateBatch | null;
+  hasFailed: boolean;
+}
+
+export interface UpdateLedger {
+  readonly ports: AskingPorts;
+  readonly pin: ChannelPin;
+  readonly reader: ChannelReader;
+  readonly writer: ChannelWriter;
+  readNewest(key: string, limits: ReadOptions): Promise<KeyVersion | null>;
+}
+
+export interface UpdateQueue {
+  readonly ledger: UpdateLedger;
+  /** The number of calls that a batch may send at a time. It adapts to the size of a block. */
+  callsMax: number;
+  enqueue(call: UpdateCall): void;
+}
+
+interface Decided {
+  readonly call: UpdateCall;
+  readonly items: readonly CheckedItem[];
+}
+
+export class UpdateBatch {
+  /** The calls that still need this batch, oldest first. */
+  readonly #calls: Set<UpdateCall>;
+  readonly #queue: UpdateQueue;
+  readonly #newest = new Map<string, KeyVersion | null>();
+  readonly #abandoned = new AbortController();
+  #delayMsMax = CONFLICT_DELAY_MS.first;
+
+  constructor(calls: UpdateCall[], queue: UpdateQueue) {
+    this.#calls = new Set(calls);
+    for (const call of calls) call.batch = this;
+    this.#queue = queue;
+  }
+
+  async run(): Promise<void> {
+    while (this.#calls.size > 0) {
+      await this.#read();
+      const decided = await this.#decide();
+      if (decided.length === 0) continue;
+      await this.#commit(decided).catch((error: unknown) => this.#recover(decided, error));
+    }
+  }
+
+  /** Removes a call that has failed. The requests of the batch end only with its last call. */
+  remove(call: UpdateCall): void {
+    if (this.#calls.delete(call) && this.#calls.size === 0) this.#abandoned.abort();
+  }
+
+  get #remainingMs(): number {
+    return Math.max(1, ...Array.from(this.#calls, ({ limits }) => limits.timeoutMs!));
+  }
+
+  async #read(): Promise<void> {
+    const { readNewest } = this.#queue.ledger;
+    const isUnread = (key: string) => !this.#newest.has(key);
+    const keys = new Set([...this.#calls].flatMap((call) => call.keys.filter(isUnread)));
+    const timeoutMs = Math.min(READ_MS_MAX, this.#remainingMs);
+    const limits = { timeoutMs, signal: this.#abandoned.signal };
+    await Promise.allSettled(
+      Array.from(keys, async (key) => this.#newest.set(key, await readNewest(key, limits))),
+    );
+    for (const call of this.#calls) {
+      const unread = call.keys.find(isUnread);
+      if (unread === undefined) continue;
+      // The call waits for the key on its own, so that it holds none of its other keys.
+      this.#calls.delete(call);
+      readNewest(unread, call.limits).then(() => this.#queue.enqueue(call), call.reject);
+    }
+  }
+
+  /** Decides the oldest calls that fit in one request. Each sees the decisions before it. */
+  async #decide(): Promise<Decided[]> {
+    const { pin, ports, writer } = this.#queue.ledger;
+    const limits = frameLimits(ports.bus.payloadBytesMax);
+    const newest = new Map(this.#newest);
+    const decided: Decided[] = [];
+    let [count, bytes] = [0, 0];
+    for (const call of this.#calls) {
+      if (decided.length >= this.#queue.callsMax) break;
+      try {
+        const { author, keys } = call;
+        let items = decideItems(pin.channel, call, newest, author !== undefined);
+        if (author !== undefined) items = await writer.signItems(items, author, call.limits);
+        checkFrameSize(items, false, limits);
+        count += items.length;
+        bytes += frameBytesOf(items, false);
+        if (count > limits.transactionsMax || bytes > limits.bodyBytesMax) break;
+        for (const [at, { version, transaction }] of items.slice(1).entries()) {
+          newest.set(keys[at]!, { version: version!, payload: transaction.payload });
+        }
+        decided.push({ call, items });
+      } catch (error) {
+        // A failure must not rest on versions that may never be committed, so it waits its turn.
+        const isFinal = call.keys.every((key) => newest.get(key) === this.#newest.get(key));
+        if (isFinal) this.#answerFromLedger([call], error);
+      }
+    }
+    return decided;
+  }
+
+  async #commit(decided: readonly Decided[]): Promise<void> {
+    const all = decided.flatMap(({ items }) => items);
+    const limits = { timeoutMs: this.#remainingMs, signal: this.#abandoned.signal };
+    const receipts = await this.#queue.ledger.writer.commitItems(all, limits);
+    const queue = this.#queue;
+    if (decided.length >= queue.callsMax) queue.callsMax = Math.min(CALLS_MAX, decided.length + 1);
+    let at = 0;
+    for (const { call, items } of decided) {
+      this.#calls.delete(call);
+      for (const key of call.keys) this.#newest.delete(key);
+      const payload = asBuffer(items[0]!.transaction.payload);
+      call.resolve(Object.assign(receipts[at]!, { payload }));
+      at += items.length;
+    }
+  }
+
+  async #recover(decided: readonly Decided[], error: unknown): Promise<void> {
+    const owners = decided.flatMap(({ call, items }) => items.map(() => call));
+    const refused = error instanceof CairnError ? error.refusal.error : undefined;
+    const culprit = owners[refused?.item ?? -1];
+    const isTooLarge = refused?.code === 'BATCH_EXCEEDS_BLOCK';
+    if (refused?.code === 'BATCH_CONFLICT') {
+      await this.#resolveConflicts(decided, error as CairnError);
+    } else if (isTooLarge && decided.length > 1) {
+      this.#queue.callsMax = Math.ceil(decided.length / 2);
+    } else {
+      // The rejection may be for a version that `cairn recover` has discarded.
+      this.#newest.clear();
+      for (const call of culprit === undefined ? new Set(owners) : [culprit]) {
+        this.#calls.delete(call);
+        call.reject(error instanceof CairnError ? errorOfCall(error, call) : error);
+      }
+    }
+  }
+
+  async #resolveConflicts(decided: readonly Decided[], error: CairnError): Promise<void> {
+    const taken = new Set(error.conflicts.map(({ id }) => id));
+    const repeated = decided.map(({ call }) => call).filter(({ id }) => taken.has(id));
+    this.#answerFromLedger(repeated, cairnError('NO_ANSWER', {}, error));
+    if (repeated.length === taken.size) return;
+    const unused = new Set<string | null>();
+    for (const [position, { call, items }] of decided.entries()) {
+      for (const [at, { transaction, requiredId }] of items.slice(1).entries()) {
+        if (taken.has(transaction.id)) this.#newest.delete(call.keys[at]!);
+        else unused.add(transaction.id);
+        // A version beyond a gap is not found until the calls before this one have closed the gap.
+        const isBeyondGap = taken.has(transaction.id) && unused.has(requiredId);
+        if (isBeyondGap) this.#queue.callsMax = Math.min(this.#queue.callsMax, position);
+      }
+    }
+    const { clock, random, closed } = this.#queue.ledger.ports;
+    const delayMs = random.below(this.#delayMsMax);
+    this.#delayMsMax = Math.min(2 * this.#delayMsMax, CONFLICT_DELAY_MS.max);
+    const signals = [closed, this.#abandoned.signal];
+    await untilDoneOrAborted(signals, (done) => clock.after(delayMs, done));
+  }
+
+  /** Answers each call with the transaction that has its id, or with `error` if there is none. */
+  #answerFromLedger(calls: readonly UpdateCall[], error: unknown): void {
+    const { pin, reader } = this.#queue.ledger;
+    const lookup = createLookup(reader, { timeoutMs: this.#remainingMs });
+    for (const call of calls) {
+      this.#calls.delete(call);
+      lookup(call.id).then((found) => {
+        if (found === null) return call.reject(error);
+        const { id, block, index, blockHash, timestampMs, payload } = found;
+        const ledger = { channel: pin.channel, channelId: pin.channelId! };
+        const place = { id, block, index, blockHash, timestampMs };
+        const receipt = timed({ status: 200, ...ledger, ...place, duplicate: true });
+        call.resolve(Object.assign(receipt, { payload }));
+      }, call.reject);
+    }
+  }
+}
+
+/** The error of a batch has the id of its first call, and an item that no caller can identify. */
+function errorOfCall({ refusal, cause }: CairnError, { id }: UpdateCall): CairnError {
+  const { item: _, ...error } = refusal.error;
+  return new CairnError({ ...refusal, id, error }, cause === undefined ? {} : { cause });
+}

@@ -1,0 +1,111 @@
+/**
+ * Groups the `update` calls of one ledger into batches, which `update-batch.ts` runs.
+ *
+ * Invariants:
+ * - A key or id belongs to at most one running batch, so a client never conflicts with itself.
+ * - A call that waits for a key holds all its keys, so later calls cannot starve it.
+ */
+import { type CairnError, cairnError } from '@cairn/transport';
+import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
+import { countDown, waitWithin } from '../request/deadline.ts';
+import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
+import { CALLS_MAX, UpdateBatch, type UpdateCall, type UpdateLedger } from './update-batch.ts';
+import { isOutage } from './versions.ts';
+
+/** Keeps the reads of one client within the number that an orderer queues. */
+const BATCHES_MAX = 16;
+
+/** Ids contain no `@`, so the names of keys never collide with them. */
+const namesOf = ({ id, keys }: UpdateCall): string[] => [id, ...keys.map((key) => `${key}@`)];
+
+export class Updates {
+  callsMax = CALLS_MAX;
+  readonly ledger: UpdateLedger;
+  readonly #running = new Set<readonly UpdateCall[]>();
+  /** For each key and id, the calls of the batch that holds it, or `#skipped`. */
+  readonly #holders = new Map<string, readonly UpdateCall[]>();
+  /** These calls are examined again when a batch ends. They are older than `#arrived`. */
+  readonly #skipped: UpdateCall[] = [];
+  #arrived: UpdateCall[] = [];
+  #isDue = false;
+
+  constructor(ledger: UpdateLedger) {
+    this.ledger = ledger;
+  }
+
+  async update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
+    const { pin, ports, writer } = this.ledger;
+    checkUpdate(pin.channel, options, decide);
+    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = ports;
+    const { id, keys, signal, timeoutMs = defaultMs } = options;
+    const author = writer.beginUpdate(options) ?? undefined;
+    const limits = countDown(clock, { timeoutMs, signal });
+    let call!: UpdateCall;
+    const outcome = new Promise<UpdateReceipt>((resolve, reject) => {
+      const state = { batch: null, hasFailed: false };
+      call = { id, keys: [...keys], decide, author, limits, resolve, reject, ...state };
+    });
+    this.enqueue(call);
+    try {
+      return await waitWithin(clock, limits, outcome);
+    } catch (error) {
+      call.hasFailed = true;
+      call.batch?.remove(call);
+      throw isOutage(error) ? outcomeUnknown(pin.channel, id, error) : error;
+    }
+  }
+
+  enqueue(call: UpdateCall): void {
+    this.#arrived.push(call);
+    this.#startSoon();
+  }
+
+  /** Waits for the event loop, so that callers who were just answered can join the next batch. */
+  #startSoon(): void {
+    if (!this.#isDue) this.ledger.ports.clock.soon(() => this.#start());
+    this.#isDue = true;
+  }
+
+  #start(): void {
+    this.#isDue = false;
+    let batch: UpdateCall[] = [];
+    for (const call of this.#arrived.splice(0)) {
+      if (call.hasFailed) continue;
+      const isRepeated = this.#holders.has(call.id);
+      const isShared = (name: string) => (this.#holders.get(name) ?? batch) === batch;
+      const isFree = this.#running.size < BATCHES_MAX && namesOf(call).every(isShared);
+      const holder = isFree && !isRepeated ? batch : this.#skipped;
+      holder.push(call);
+      // A repeated id will almost certainly change no key, so it must not end the batch.
+      if (!isRepeated) this.#hold(call, holder);
+      if (batch.length < this.callsMax) continue;
+      void this.#run(batch);
+      batch = [];
+    }
+    if (batch.length > 0) void this.#run(batch);
+  }
+
+  #hold(call: UpdateCall, holder: readonly UpdateCall[]): void {
+    for (const name of namesOf(call)) this.#holders.set(name, holder);
+  }
+
+  async #run(calls: UpdateCall[]): Promise<void> {
+    this.#running.add(calls);
+    await new UpdateBatch(calls, this).run();
+    this.#running.delete(calls);
+    this.#holders.clear();
+    for (const batch of this.#running) for (const call of batch) this.#hold(call, batch);
+    this.#arrived = this.#skipped.splice(0).concat(this.#arrived);
+    if (this.#arrived.length > 0) this.#startSoon();
+  }
+}
+
+/** Even if this call has sent nothing, an earlier call with the same id may be committed. */
+function outcomeUnknown(channel: string, id: string, error: CairnError): CairnError {
+  const isUnknown = error.code === 'OUTCOME_UNKNOWN';
+  const cause = isUnknown ? error.refusal.error.cause : error.code;
+  const why = isUnknown ? '' : ` ${error.message}`;
+  const message = `The update ${id} may or may not be committed (${cause}). Repeating it with the same id is always safe.${why}`;
+  const details = { channel, id, cause, message };
+  return cairnError('OUTCOME_UNKNOWN', details, isUnknown ? error.cause : error);
+}

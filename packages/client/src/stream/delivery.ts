@@ -1,0 +1,313 @@
+/**
+ * Receives one stream of blocks from one orderer, until the stream ends or fails. Several consumers
+ * can take the same messages. Nothing here is verified.
+ *
+ * A message is acknowledged only when the fastest consumer asks for a later block. A slow consumer
+ * that is alone thus applies backpressure, and the sender's window bounds its buffer. Messages that
+ * slower consumers may still need are retained up to `RETAINED_BYTES_MAX`.
+ */
+import { isName, utf8 } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform/clock';
+import {
+  type BusMessage,
+  errorRow,
+  headerNames,
+  inboxPrefixOf,
+  isErrorCode,
+  isPublishAcknowledgement,
+  isRefusal,
+  jsonIn,
+  type Refusal,
+  refusal,
+  refusalIn,
+  type Subjects,
+  type Subscription,
+} from '@cairn/transport';
+import { type ChannelPin, pinHeaders } from '../pin.ts';
+import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
+import { type AskingPorts, notConnected } from '../request/asking.ts';
+import { isDenied, probe } from '../request/discovery.ts';
+
+/** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
+const SILENCE_MS = 4_000;
+/** An orderer sends its first message within 2 s, even without blocks. */
+const FIRST_SILENCE_MS = 2_500;
+/** After this much silence, the client probes whether the sender is still running. */
+const FIRST_PROBE_MS = 250;
+/** The interval of further probes. NATS reports no responders as soon as the sender has exited. */
+const PROBE_INTERVAL_MS = 1_000;
+/** Acknowledgments are sent at these sizes, which are at most a quarter of the sender's window. */
+const ACKNOWLEDGE_BLOCKS = 4;
+const ACKNOWLEDGE_BYTES = 256 * 1024;
+const ACKNOWLEDGE_DELAY_MS = 100;
+/** The number of acknowledgments that are sent immediately after a delay that combined none. */
+const PROMPT_ACKNOWLEDGMENTS = 64;
+/** The sender stops at 16 unacknowledged messages. Sending many more violates the protocol. */
+const UNACKNOWLEDGED_MAX = 64;
+export const RETAINED_BYTES_MAX = 4 * 1024 * 1024;
+/** Covers the objects that describe a message and its decoded block. */
+const MESSAGE_OVERHEAD_BYTES = 4 * 1024;
+
+export interface StreamSource {
+  readonly ports: AskingPorts;
+  readonly subjects: Subjects;
+  /** Sent with the request, so that an orderer with a different ledger rejects it. */
+  readonly pin: ChannelPin;
+  /** A stream carries either canonical bytes or the JSON of each block without its transactions. */
+  readonly content: 'bytes' | 'header';
+}
+
+export interface BlockMessage {
+  readonly kind: 'blocks';
+  /** The number of the first block in the message. */
+  readonly number: number;
+  readonly blocks: readonly Uint8Array[];
+  /** A message is a view, which keeps a whole socket buffer alive. */
+  readonly memoryBytes: number;
+  /** True if more than one consumer may read these bytes, so that none may receive the originals. */
+  isShared: boolean;
+}
+
+/** `why` is null if nothing has failed, but the consumer was too slow to stay on this stream. */
+export interface StreamEnd {
+  readonly kind: 'end';
+  readonly why: Refusal | null;
+}
+
+export interface Consumer {
+  /** Set while the consumer is waiting for a message. */
+  readonly wake: (() => void) | null;
+}
+
+const NOTHING = new Uint8Array(0);
+const TOO_SLOW: StreamEnd = { kind: 'end', why: null };
+
+export class Delivery {
+  readonly consumers = new Set<Consumer>();
+  /** The number of the block after the last one that has arrived. */
+  next: number;
+  /** True once the orderer has sent a block or a heartbeat. */
+  isServed = false;
+  /** False once the stream has ended or has failed a consumer, and for a range with an end. */
+  isJoinable: boolean;
+  readonly #source: StreamSource;
+  readonly #subscription: Subscription;
+  readonly #watch: Cancellable;
+  #messages: BlockMessage[] = [];
+  #retainedBytes = 0;
+  #end: StreamEnd | null = null;
+  /** Each message is processed once a consumer has asked for block `next` or a later one. */
+  #unacknowledged: { readonly message: BusMessage; readonly next: number }[] = [];
+  /** The highest block number that a consumer has asked for, and its value at the last acknowledgment. */
+  #asked: number;
+  #acknowledged: number;
+  #acknowledgeTimer: Cancellable | null = null;
+  #promptAcknowledgments = 0;
+  #silence: Cancellable | null = null;
+  #probe: Cancellable | null = null;
+  /** False if the login may not send probes, as with credentials that an early release generated. */
+  #mayProbe = true;
+  /** The name of the sending orderer, or null if it is unknown. */
+  #sender: string | null = null;
+
+  constructor(source: StreamSource, start: number, stop: number | null) {
+    const { ports, subjects, content, pin } = source;
+    const { bus, connection } = ports;
+    this.#source = source;
+    this.next = this.#asked = this.#acknowledged = start;
+    this.isJoinable = stop === null;
+    const reply = bus.createInbox();
+    this.#subscription = bus.subscribe(reply, (message) => this.#received(message));
+    this.#watch = connection.onChange((connected) => {
+      if (!connected) this.close(notConnected(connection));
+    });
+    const body = { start, ...(stop !== null && { stop }), content };
+    const headers = { [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX), ...pinHeaders(pin) };
+    bus.publish(subjects.deliver(pin.channel), utf8(JSON.stringify(body)), { reply, headers });
+    bus.flush();
+    this.#listen(FIRST_SILENCE_MS);
+  }
+
+  /** Returns true if the block is buffered, or is the next to arrive. */
+  covers(number: number): boolean {
+    return number >= (this.#messages[0]?.number ?? this.next) && number <= this.next;
+  }
+
+  /**
+   * Returns the message with this block, or null if it has not arrived yet. Marks all earlier blocks
+   * as processed. Unless `isShared`, no other consumer can take the message afterward.
+   */
+  take(number: number, isShared: boolean): BlockMessage | StreamEnd | null {
+    if (!this.covers(number)) return TOO_SLOW;
+    if (number > this.#asked) this.#advance(number);
+    if (number === this.next) return this.#end;
+    const at = this.#messages.findLastIndex((each) => each.number <= number);
+    const message = this.#messages[at]!;
+    if (isShared) message.isShared = true;
+    else for (let count = 0; count <= at; count++) this.#dropOldest();
+    return message;
+  }
+
+  /** Fails the stream if the login has lost access. A denied stream request looks like silence. */
+  probeAccess(): void {
+    const { ports, subjects, pin } = this.#source;
+    probe(ports.bus, subjects.info(pin.channel), PROBE_INTERVAL_MS, (outcome) => {
+      const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : null;
+      if (why?.error.code === 'NOT_ALLOWED') this.close(why);
+    });
+  }
+
+  /** Ends the stream after the messages that have already arrived. */
+  close(why: Refusal | null): void {
+    if (this.#end !== null) return;
+    this.#end = { kind: 'end', why };
+    this.isJoinable = false;
+    this.#unacknowledged = [];
+    for (const each of [this.#silence, this.#probe, this.#acknowledgeTimer, this.#watch]) {
+      each?.cancel();
+    }
+    this.#subscription.close();
+    this.#wakeConsumers();
+  }
+
+  #advance(number: number): void {
+    this.#asked = number;
+    this.#trim();
+    const processed = this.#unacknowledged.filter(({ next }) => next <= number);
+    const bytes = processed.reduce((sum, { message }) => sum + message.payload.length, 0);
+    const isEnough =
+      number - this.#acknowledged >= ACKNOWLEDGE_BLOCKS || bytes >= ACKNOWLEDGE_BYTES;
+    if (isEnough || this.#promptAcknowledgments-- > 0) this.#acknowledge();
+    else if (processed.length > 0) {
+      this.#acknowledgeTimer ??= this.#source.ports.clock.after(ACKNOWLEDGE_DELAY_MS, () => {
+        // At a user's limit, the orderer sends one message at a time, and waits for each delay.
+        if (this.#unacknowledged.length === 1) this.#promptAcknowledgments = PROMPT_ACKNOWLEDGMENTS;
+        this.#acknowledge();
+      });
+    }
+  }
+
+  /** Never drops a message that the fastest consumer still needs. */
+  #trim(): void {
+    const isProcessed = () => (this.#messages[1]?.number ?? this.next) <= this.#asked;
+    while (this.#retainedBytes > RETAINED_BYTES_MAX && isProcessed()) this.#dropOldest();
+  }
+
+  #dropOldest(): void {
+    this.#retainedBytes -= this.#messages.shift()!.memoryBytes;
+  }
+
+  /**
+   * Acknowledges the processed messages in one socket write. The last acknowledgment would suffice
+   * for the orderer, but nats-server keeps the permission for each unused reply for two minutes.
+   */
+  #acknowledge(): void {
+    const { bus } = this.#source.ports;
+    this.#acknowledgeTimer?.cancel();
+    this.#acknowledgeTimer = null;
+    this.#acknowledged = this.#asked;
+    while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.next <= this.#asked) {
+      const { reply } = this.#unacknowledged.shift()!.message;
+      if (reply !== null) bus.publish(reply, NOTHING);
+    }
+    bus.flush();
+  }
+
+  #received(message: BusMessage): void {
+    if (this.#end !== null || isPublishAcknowledgement(message)) return;
+    const status = message.header(headerNames.status);
+    const number = message.header(headerNames.block);
+    if (status !== '100' && number === undefined) return this.close(refusalOf(message, this.next));
+    this.#sender ??= senderOf(message);
+    this.#listen(SILENCE_MS);
+    // Dropping a message leaves a gap, which restarts the stream.
+    if (this.#unacknowledged.length >= UNACKNOWLEDGED_MAX) return;
+    if (status !== '100') this.#add(Number(number), message);
+    if (this.#end !== null) return;
+    this.#unacknowledged.push({ message, next: this.next });
+    // No consumer will take a heartbeat or a repeated block.
+    if (this.next <= this.#asked) this.#acknowledge();
+    this.isServed = true;
+    this.#wakeConsumers();
+  }
+
+  #add(first: number, message: BusMessage): void {
+    const number = this.next;
+    if (!(first <= number)) {
+      return this.close(interrupted(`continued with block ${first} instead of ${number}`));
+    }
+    const blocks = splitBatch(message).slice(number - first);
+    if (blocks.length === 0) return;
+    const memoryBytes = message.payload.buffer.byteLength + MESSAGE_OVERHEAD_BYTES;
+    this.#messages.push({ kind: 'blocks', number, blocks, memoryBytes, isShared: false });
+    this.#retainedBytes += memoryBytes;
+    this.next += blocks.length;
+    this.#trim();
+  }
+
+  #wakeConsumers(): void {
+    for (const { wake } of this.consumers) wake?.();
+  }
+
+  /** Probes the sender during a silence, to detect its exit before the silence limit is reached. */
+  #listen(longestMs: number, leftMs = longestMs, pauseMs = FIRST_PROBE_MS): void {
+    this.#silence?.cancel();
+    this.#silence = this.#source.ports.clock.after(Math.min(leftMs, pauseMs), () => {
+      if (leftMs > pauseMs) {
+        this.#listen(longestMs, leftMs - pauseMs, PROBE_INTERVAL_MS);
+        return this.#probeSender();
+      }
+      // Silence is expected if every consumer is busy, because the sender's window is then full.
+      const isAwaited = [...this.consumers].some(({ wake }) => wake !== null);
+      this.close(
+        isAwaited ? noAnswer(`The stream of blocks was silent for ${longestMs} ms.`) : null,
+      );
+    });
+  }
+
+  #probeSender(): void {
+    if (this.#sender === null || !this.#mayProbe) return;
+    const { ports, subjects, pin } = this.#source;
+    const subject = subjects.infoFrom(pin.channel, this.#sender);
+    this.#probe?.cancel();
+    this.#probe = probe(ports.bus, subject, PROBE_INTERVAL_MS, (outcome) => {
+      if (outcome.kind === 'noResponders') this.close(noAnswer(SENDER_ENDED));
+      if (outcome.kind === 'reply') this.#mayProbe = !isDenied(outcome);
+    });
+  }
+}
+
+/** Extracts the orderer's name from the acknowledgment subject. Returns null for a custom inbox. */
+function senderOf({ reply }: BusMessage): string | null {
+  const tokens = (reply ?? '').split('.');
+  const [, name = ''] = tokens;
+  const isOwnInbox = tokens.length === 4 && reply?.startsWith(`${inboxPrefixOf(name)}.`);
+  return isOwnInbox && isName(name) ? name : null;
+}
+
+/** An orderer that deletes a removed channel ends its streams with this status. */
+const REMOVED = String(errorRow('CHANNEL_REMOVED').status);
+
+/** Explains the last message of a stream to a consumer that still needs block `next`. */
+function refusalOf(message: BusMessage, next: number): Refusal {
+  const status = message.header(headerNames.status);
+  if (status === '200') return interrupted(`ended before block ${next}`);
+  const value = jsonIn(message);
+  if (isRefusal(value)) return value;
+  const sentence = message.header(headerNames.error);
+  if (sentence === undefined && status === '503') {
+    return noAnswer('No orderer is currently serving the channel.');
+  }
+  if (status === REMOVED) return refusal('CHANNEL_REMOVED', { message: sentence });
+  const code = message.header(headerNames.refusal) ?? '';
+  // Any other error ends only this stream, because another orderer may have the next block.
+  if (isErrorCode(code) && errorRow(code).retryable) return refusal(code, { message: sentence });
+  const how = `with status ${status ?? 'none'}: ${sentence ?? 'no reason given'}`;
+  return noAnswer(`The stream of blocks ended ${how}`);
+}
+
+const SENDER_ENDED = 'The orderer that was streaming blocks has stopped.';
+
+export const noAnswer = (message: string): Refusal => refusal('NO_ANSWER', { message });
+
+export const interrupted = (how: string): Refusal => noAnswer(`The stream of blocks ${how}.`);

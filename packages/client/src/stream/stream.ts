@@ -1,0 +1,139 @@
+/**
+ * Streams blocks in order, exactly once, across interruptions. Implements `blocks` and `follow`.
+ *
+ * If a stream ends early, fails, skips a block or goes silent, a new stream starts at the next
+ * block number on any orderer. Invariant: yields from, from + 1, from + 2, ... without gaps or
+ * duplicates.
+ */
+import { CairnError, type Refusal } from '@cairn/transport';
+import { STRANGE_REPLIES_MAX } from '../limits.ts';
+import type { FollowOptions } from '../options.ts';
+import { isMismatch } from '../pin.ts';
+import { notConnected, waitForConnection } from '../request/asking.ts';
+import { backoffMs } from '../request/backoff.ts';
+import { untilDoneOrAborted } from '../request/signals.ts';
+import { interrupted, noAnswer } from './delivery.ts';
+import { Cursor, type LiveStream } from './live-stream.ts';
+
+export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'signal'> {
+  readonly from: NonNullable<FollowOptions['from']>;
+  /** The last block, or null to follow the channel indefinitely. */
+  readonly to: number | 'newest' | null;
+  /** The last error is thrown if no block arrives for this long. Null disables the timeout. */
+  readonly stallTimeoutMs: number | null;
+  /** Receives the number of the first block. The stream starts when the call has finished. */
+  readonly onStart?: ((first: number) => Promise<void>) | undefined;
+}
+
+interface StreamOptions extends StreamRange {
+  readonly from: number;
+  readonly to: number | null;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Verifies a block. Returns null if it is not the expected block, which restarts the stream. After
+ * a retryable error, it is called again for the same block. If `isShared`, other consumers read the
+ * same bytes, so the result must not expose them.
+ */
+export type Check<T> = (bytes: Uint8Array, number: number, isShared: boolean) => Promise<T | null>;
+
+interface Progress {
+  next: number;
+  atMs: number;
+  /** The number of streams that have failed since the last block. */
+  failures: number;
+  /** The connection state that was last reported to the application. */
+  connected: boolean;
+}
+
+export async function* streamBlocks<T>(
+  shared: LiveStream,
+  options: StreamOptions,
+  check: Check<T>,
+): AsyncGenerator<T, void, undefined> {
+  const { ports, pin } = shared;
+  const { clock, connection, random } = ports;
+  const { from, to, stallTimeoutMs, signal, onConnectionChange } = options;
+  const progress = { next: from, atMs: clock.monotonicMs(), failures: 0, connected: true };
+  let mismatches = 0;
+  while (to === null || progress.next <= to) {
+    await waitForConnection(ports, stallTimeoutMs, [signal]);
+    signal.throwIfAborted();
+    if (stallTimeoutMs !== null && !connection.connected) {
+      throw new CairnError(notConnected(connection));
+    }
+    const why = yield* readStream(shared, options, progress, check);
+    if (why === null) continue;
+    const { code, retryable, retryAfterMs = null } = why.error;
+    connection.noteFailure(pin, code);
+    // A single orderer with a different ledger may just have old data, so others are tried first.
+    mismatches = code === 'CHANNEL_MISMATCH' ? mismatches + 1 : 0;
+    // An orderer that does not have the block may lag behind the one that served the last block.
+    const isTransient = retryable || code === 'BLOCK_NOT_FOUND' || mismatches > 0;
+    const hasStalled = clock.monotonicMs() - progress.atMs >= (stallTimeoutMs ?? Infinity);
+    if (!isTransient || mismatches >= STRANGE_REPLIES_MAX || hasStalled) throw new CairnError(why);
+    if (progress.connected) onConnectionChange?.(false, new CairnError(why));
+    progress.connected = false;
+    // Retry the first interruption immediately, because another orderer can take over.
+    if (++progress.failures === 1) continue;
+    const delayMs = backoffMs(random, progress.failures, retryAfterMs);
+    await untilDoneOrAborted([signal], (done) => clock.after(delayMs, done));
+  }
+}
+
+/** Returns the reason for an interruption, or null if the range is complete or the consumer lagged. */
+async function* readStream<T>(
+  shared: LiveStream,
+  { to, stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
+  progress: Progress,
+  check: Check<T>,
+): AsyncGenerator<T, Refusal | null, undefined> {
+  const { clock } = shared.ports;
+  const cursor = new Cursor(shared, progress.next, to, progress.failures > 0);
+  const abort = () => cursor.close();
+  // A stream on an idle channel never fails by itself.
+  const stall = () => {
+    cursor.distrust();
+    cursor.close(noAnswer(`No block arrived within ${stallTimeoutMs} ms.`));
+  };
+  signal.addEventListener('abort', abort);
+  try {
+    while (to === null || progress.next <= to) {
+      const timer = stallTimeoutMs === null ? null : clock.after(stallTimeoutMs, stall);
+      const arrival = await cursor.next(progress.next);
+      timer?.cancel();
+      signal.throwIfAborted();
+      if (arrival.kind === 'end') return arrival.why;
+      if (!progress.connected) onConnectionChange?.(true, null);
+      progress.connected = true;
+      if (arrival.kind === 'served') continue;
+      for (const bytes of arrival.blocks.slice(progress.next - arrival.number)) {
+        if (to !== null && progress.next > to) break;
+        signal.throwIfAborted();
+        let checked: T | null;
+        try {
+          checked = await check(bytes, progress.next, arrival.isShared);
+          if (checked === null) {
+            throw new CairnError(interrupted(`sent something other than block ${progress.next}`));
+          }
+        } catch (error) {
+          signal.throwIfAborted();
+          cursor.distrust();
+          // Verification may need a tile or a config block, and that request can fail in an outage.
+          if (isMismatch(error) || (error instanceof CairnError && error.retryable))
+            return error.refusal;
+          throw error;
+        }
+        yield checked;
+        progress.next++;
+        progress.failures = 0;
+        progress.atMs = clock.monotonicMs();
+      }
+    }
+    return null;
+  } finally {
+    signal.removeEventListener('abort', abort);
+    cursor.close();
+  }
+}

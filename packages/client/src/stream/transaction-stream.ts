@@ -1,0 +1,139 @@
+/**
+ * Turns the verified block stream into a stream of transactions.
+ *
+ * A position is always a block, so an atomic batch is never split, and resuming after a position
+ * skips and repeats nothing. The filter runs here, after verification, so an orderer cannot hide a
+ * matching transaction.
+ */
+import { KEY_PATTERN, parseVersionId } from '@cairn/ledger';
+import type { Clock } from '@cairn/platform/clock';
+import { type Checks, checkOptions, followChecks, must } from '../checks.ts';
+import type { FollowOptions, Place } from '../options.ts';
+import { type CommittedTransaction, committedAt, jsonOfCommitted } from '../read/lookup.ts';
+import type { ChannelReader } from '../read/reader.ts';
+import type { VerifiedBlock } from '../read/verified-block.ts';
+import { endingOnReturn, endingWith } from '../request/signals.ts';
+import { followBlocks } from './ranges.ts';
+
+export interface FollowTransactionsOptions extends Omit<FollowOptions, 'kind'> {
+  /**
+   * Returns only versions of the keys that start with this text. The empty string selects all keys.
+   * By default, transactions with a plain id are returned too.
+   */
+  readonly keyPrefix?: string | undefined;
+}
+
+export interface StreamedTransaction extends CommittedTransaction {
+  /** The key, if the id has the form `key@version`. */
+  readonly key?: string;
+  /** Present together with `key`. */
+  readonly version?: number;
+}
+
+export interface TransactionGroup {
+  /** The last block that has been read. Pass it as `from` to resume after this group. */
+  readonly position: Place;
+  /** The matching transactions of that block, in order. Empty if only the position is reported. */
+  readonly transactions: readonly StreamedTransaction[];
+}
+
+/** Returns the JSON form that the REST API and the CLI use, in which payloads are base64. */
+export const jsonOfGroup = ({ position, transactions }: TransactionGroup) => ({
+  position,
+  transactions: transactions.map((each) => ({
+    key: each.key,
+    version: each.version,
+    ...jsonOfCommitted(each),
+  })),
+});
+
+/** Without progress reports, a consumer with rare matches would read the same blocks after every restart. */
+const PROGRESS_INTERVAL_MS = 1_000;
+
+const { kind: _, ...startChecks } = followChecks;
+
+const checks: Checks<FollowTransactionsOptions> = {
+  ...startChecks,
+  keyPrefix: must(
+    (value) => typeof value === 'string' && (value === '' || KEY_PATTERN.test(value)),
+    'the beginning of a key, such as account-, without wildcards or a version',
+  ),
+};
+
+export function followTransactions(
+  reader: ChannelReader,
+  clock: Clock,
+  options: FollowTransactionsOptions,
+): AsyncGenerator<TransactionGroup, void, undefined> {
+  checkOptions('followTransactions', options, checks);
+  const { until } = options;
+  const open = (signal: AbortSignal) => readGroups(reader, clock, options, signal);
+  return endingOnReturn(options.signal, (signal) =>
+    until === undefined ? open(signal) : endingWith(until, signal, open),
+  );
+}
+
+async function* readGroups(
+  reader: ChannelReader,
+  clock: Clock,
+  { from, since, keyPrefix, onConnectionChange }: FollowTransactionsOptions,
+  signal: AbortSignal,
+): AsyncGenerator<TransactionGroup, void, undefined> {
+  let startAt: (position: Place) => void;
+  const start = new Promise<Place>((resolve) => {
+    startAt = resolve;
+  });
+  const range = { from, since, onConnectionChange, signal };
+  const blocks = followBlocks(reader, range, async (first) => {
+    // No position precedes the genesis block, which has no transactions of applications.
+    startAt(positionOf(await reader.knownBlock(Math.max(first - 1, 0), { signal })));
+  });
+  let coming: Promise<IteratorResult<VerifiedBlock>> | null = blocks.next();
+  let transactions: StreamedTransaction[] = [];
+  try {
+    // The first block can arrive only after the start, but an error can come first.
+    let position = await Promise.race([start, coming.then(() => start)]);
+    for (;;) {
+      yield { position, transactions };
+      const dueMs = clock.monotonicMs() + PROGRESS_INTERVAL_MS;
+      // Read until a block matches, or until a skipped block is due to be reported.
+      do {
+        const step: IteratorResult<VerifiedBlock> = await (coming ?? blocks.next());
+        if (step.done === true) return;
+        position = positionOf(step.value);
+        transactions = selectTransactions(reader, step.value, keyPrefix);
+        coming = transactions.length === 0 ? blocks.next() : null;
+      } while (coming !== null && (await settlesBefore(clock, dueMs, coming)));
+    }
+  } finally {
+    await blocks.return();
+  }
+}
+
+const positionOf = ({ number, hash, channelId }: VerifiedBlock): Place => ({
+  number,
+  hash,
+  channelId,
+});
+
+function selectTransactions(reader: ChannelReader, block: VerifiedBlock, keyPrefix?: string) {
+  if (block.kind !== 'data') return [];
+  return block.transactions.flatMap(({ id }, index): StreamedTransaction[] => {
+    // A prefix has no `@`, so an id starts with it only if the key does.
+    const keyed = id.startsWith(keyPrefix ?? '') ? parseVersionId(id) : null;
+    const isMatch = keyPrefix === undefined || keyed !== null;
+    return isMatch ? [Object.assign(committedAt(reader, block, index), keyed)] : [];
+  });
+}
+
+/** Also marks a rejection of `work` as handled, because the caller may await `work` much later. */
+function settlesBefore(clock: Clock, dueMs: number, work: Promise<unknown>): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => resolve(false));
+    const settled = () => {
+      timer.cancel();
+      resolve(clock.monotonicMs() < dueMs);
+    };
+    work.then(settled, settled);
+  });
+}

@@ -1,0 +1,374 @@
+/**
+ * Checks blocks and receipts against the Merkle tree that a majority of the voters has certified,
+ * and fetches proofs from that tree. `channel-verifier.ts` decides which blocks are checked.
+ *
+ * After `cairn recover`, the voters sign a new history, and no proof signed by the previous voters
+ * (a handover) links it to the old history. A reader that has verified the old history switches to
+ * the new one if the channel's administrators approved the recovery (see `findState`). Without
+ * approval, a single key could have forged the recovery. Newer blocks are then verified by their
+ * signatures alone, and a block that contradicts the old certified tree is rejected with
+ * `PIN_NEEDED`.
+ */
+import {
+  type Crypto,
+  checkProof,
+  equalBytes,
+  type Hash,
+  LedgerError,
+  type Root,
+  type Transaction,
+  toHex,
+  utf8Decode,
+} from '@cairn/ledger';
+import type { Clock } from '@cairn/platform/clock';
+import { type CairnError, cairnError } from '@cairn/transport';
+import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
+import type { ProveOptions, ReadOptions } from '../options.ts';
+import type { Question } from '../request/asking.ts';
+import { waitWithin } from '../request/deadline.ts';
+import { CertifiedHeight } from './certified-height.ts';
+import { type FoundState, findState, type StateSource } from './find-state.ts';
+import { hasCode, isHarmless, unverified } from './fork-error.ts';
+import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
+import { LightClient, type LightClientOptions } from './light-client.ts';
+import { proofSince } from './proof-endings.ts';
+import { nullIfMissing, TreeSource } from './tree-source.ts';
+import { type CertifiedRange, isInRange, VerifiedTiles } from './verified-tiles.ts';
+import { parseState, trustIn } from './verify-proof.ts';
+
+export interface TreeReadOptions
+  extends ReadOptions,
+    Pick<Question<unknown>, 'finalCode' | 'isKnown'> {
+  /** How long the orderer waits for the block and for its certification. */
+  readonly waitMs: number;
+}
+
+export interface CertifiedBlocksOptions {
+  readonly channel: string;
+  readonly crypto: Crypto;
+  readonly clock: Clock;
+  readonly genesis: () => Promise<Uint8Array>;
+  readonly state: string | null;
+  /** Called with the channel's new height when `cairn recover` has discarded blocks. */
+  readonly recovered: (height: number) => void;
+  /** The default timeout for requests. */
+  readonly timeoutMs?: number | undefined;
+  readonly read: (request: string, options: TreeReadOptions) => Promise<Uint8Array>;
+}
+
+export type LightOptions = Pick<LightClientOptions, 'state' | 'checkpoint' | 'signatures'>;
+
+export interface TransactionPlace {
+  readonly id: string;
+  readonly block: number;
+  readonly index: number;
+  readonly blockHash?: string;
+  readonly timestampMs?: number;
+}
+
+const NO_WAIT = { waitMs: 0, timeoutMs: 2_000, finalCode: 'NOT_CERTIFIED' } as const;
+
+const TREE_RETRIES: FromSeveralOptions = {
+  answersMax: 3,
+  isBadAnswer: (error) => hasCode(error, 'NOT_CERTIFIED', 'PIN_NEEDED', 'VERIFICATION_FAILED'),
+};
+
+export class CertifiedBlocks {
+  readonly height: CertifiedHeight;
+  readonly #options: CertifiedBlocksOptions;
+  readonly #tree: TreeSource;
+  /** Each light client follows one history, so it needs its own tile cache. */
+  readonly #tiles = new WeakMap<LightClient, VerifiedTiles>();
+  readonly #streamChecks = new Map<string, Promise<CertifiedRange | null>>();
+  #light: Promise<LightClient> | null = null;
+  #genesis: Promise<Uint8Array> | null = null;
+  #following: Promise<Recovery> | null = null;
+  #recoveries = 0;
+
+  constructor(options: CertifiedBlocksOptions) {
+    this.#options = options;
+    this.#tree = new TreeSource(options.crypto, (request) => this.#fetch(request));
+    this.height = new CertifiedHeight(options.clock, () => this.#refresh());
+  }
+
+  async #refresh(): Promise<void> {
+    try {
+      // Skip fetching the genesis block if the channel has no checkpoint.
+      if (this.#light === null) await this.#fetch('checkpoint');
+      await this.#update(await this.light());
+    } catch (error) {
+      // These are the errors that an update produces when it encounters a different history.
+      const mayBeRecovered = hasCode(error, 'PIN_NEEDED', 'STALE', 'NOT_CERTIFIED');
+      if (!mayBeRecovered || (await this.followRecovery()) !== 'followed') throw error;
+    }
+  }
+
+  async #update(light: LightClient): Promise<void> {
+    const { height, signedAtMs } = await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
+    this.height.head = { height, signedAtMs, configNumber: light.trust.number };
+  }
+
+  /**
+   * The number of `cairn recover` operations that this reader has accepted. A receipt from before a
+   * recovery may refer to a discarded block.
+   */
+  get recoveries(): number {
+    return this.#recoveries;
+  }
+
+  /**
+   * Detects whether a recovery replaced the trusted history, and switches to the new history if it
+   * was approved.
+   */
+  followRecovery(): Promise<Recovery> {
+    this.#following ??= this.#followRecovery().finally(() => {
+      this.#following = null;
+    });
+    return this.#following;
+  }
+
+  async #followRecovery(): Promise<Recovery> {
+    try {
+      const before = await this.light();
+      const source = await this.#source();
+      const { state, isProved } = await findState(source, before.state);
+      const light = new LightClient({ ...source, state });
+      if (light.trust.origin === before.trust.origin) return 'none';
+      this.#options.recovered(light.checkpoint!.size);
+      if (!isProved) return 'unproved';
+      await this.#update(light);
+      this.#light = Promise.resolve(light);
+      this.#recoveries++;
+      return 'followed';
+    } catch (error) {
+      if (!isHarmless(error)) throw error;
+      return 'none';
+    }
+  }
+
+  light(): Promise<LightClient> {
+    this.#light ??= this.openLight({}).catch((error) => {
+      this.#light = null;
+      throw error;
+    });
+    return this.#light;
+  }
+
+  /** Creates a separate light client for the application, over the same connection. */
+  async openLight(options: LightOptions): Promise<LightClient> {
+    const { state = this.#options.state } = options;
+    return new LightClient({ ...(await this.#source()), ...options, state });
+  }
+
+  /**
+   * Returns the state that `cairn channel info --state` prints. The new state must extend `before`,
+   * if given.
+   */
+  async findState(before: string | null): Promise<FoundState> {
+    return findState(await this.#source(), before);
+  }
+
+  async #source(): Promise<StateSource> {
+    const { crypto, clock } = this.#options;
+    const fetch = (request: string) => this.#fetch(request);
+    return { genesis: await this.#readGenesis(), crypto, now: () => clock.wallMs(), fetch };
+  }
+
+  #readGenesis(): Promise<Uint8Array> {
+    this.#genesis ??= this.#options.genesis().catch((error) => {
+      this.#genesis = null;
+      throw error;
+    });
+    return this.#genesis;
+  }
+
+  #fetch(request: string, options: ReadOptions = NO_WAIT): Promise<Uint8Array> {
+    // A majority has signed this tree, so an orderer that is missing one of the tree's tiles is
+    // lagging.
+    const isKnown = request.startsWith('tile');
+    return this.#options.read(request, { ...NO_WAIT, ...options, isKnown });
+  }
+
+  /**
+   * Starts fetching the tile of a certified block, as a first attempt for `requireHash`. Returns
+   * undefined if the block is not known to be certified.
+   */
+  prefetchRange(number: number, options: ReadOptions): Promise<CertifiedRange | null> | undefined {
+    if (!this.height.covers(number)) return undefined;
+    const timeoutMs = Math.min(NO_WAIT.timeoutMs, options.timeoutMs ?? NO_WAIT.timeoutMs);
+    const range = this.#fetchRange(number, () => ({ timeoutMs, signal: options.signal }));
+    // If the block itself cannot be fetched, nobody awaits the range.
+    range.catch(() => {});
+    return range;
+  }
+
+  async #fetchRange(number: number, options: () => ReadOptions): Promise<CertifiedRange | null> {
+    const light = await this.light();
+    const tiles = this.#tiles.get(light) ?? new VerifiedTiles(this.#options.crypto);
+    this.#tiles.set(light, tiles);
+    return tiles.rangeOf(light.checkpoint!, number, (request) => this.#fetch(request, options()));
+  }
+
+  /**
+   * Rejects with `VERIFICATION_FAILED` unless the certified block with this number has this hash.
+   * Returns the range that contains the block, or null if a proof was used instead of tiles.
+   */
+  async requireHash(
+    number: number,
+    hash: Hash,
+    options: ReadOptions = {},
+    prefetched?: Promise<CertifiedRange | null>,
+  ): Promise<CertifiedRange | null> {
+    const { channel, clock, crypto, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#options;
+    const light = await this.light();
+    const recoveries = this.#recoveries;
+    const isCovered = this.height.covers(number);
+    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? defaultMs);
+    const within = (longestMs: number) => (): ReadOptions => {
+      const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
+      return { ...options, timeoutMs: Math.min(longestMs, leftMs) };
+    };
+    const matches = (range: CertifiedRange | null): boolean =>
+      range !== null && isInRange(crypto, range, number, hash);
+    if (isCovered) {
+      // Keep the first attempt short: if a recovery replaced the tree, no orderer has its tiles.
+      const attempt = prefetched ?? this.#fetchRange(number, within(NO_WAIT.timeoutMs));
+      const range = await attempt.catch(nullIfUnanswered);
+      if (matches(range)) return range;
+      const recovery = await this.followRecovery();
+      if (recoveries !== this.#recoveries) return this.requireHash(number, hash, options);
+      if (recovery === 'unproved') throw unapprovedRecoveryError(channel, number);
+    }
+    const untilDeadline = within(Number.POSITIVE_INFINITY);
+    return await fromSeveral(async () => {
+      if (isCovered) {
+        const range = await this.#fetchRange(number, untilDeadline);
+        if (matches(range)) return range;
+      } else {
+        const text = await this.#proofOf(String(number), untilDeadline());
+        if (equalBytes((await light.verifyBlock(number, text)).hash, hash)) return null;
+      }
+      const message =
+        `Block ${number} of ${channel} differs from the block that a majority of the voters certified: ` +
+        `it has the hash ${toHex(hash)}. Do not use it; compare the members with \`cairn verify\`.`;
+      throw cairnError('VERIFICATION_FAILED', { channel, message });
+    }, TREE_RETRIES);
+  }
+
+  /** Like `requireHash`, but streams that check the same hash concurrently share the requests. */
+  requireStreamedHash(number: number, hash: Hash): Promise<CertifiedRange | null> {
+    const key = `${number} ${toHex(hash)}`;
+    const checks = this.#streamChecks;
+    const check =
+      checks.get(key) ?? this.requireHash(number, hash).finally(() => checks.delete(key));
+    checks.set(key, check);
+    return check;
+  }
+
+  /**
+   * Fetches and verifies the proof of a transaction. `place` is the position that an orderer
+   * reported, and `transaction` is the content, if the caller has it. Rejects with `FALSE_RECEIPT`
+   * if the transaction is not at that position.
+   */
+  async prove(
+    place: TransactionPlace,
+    transaction: Transaction | undefined,
+    options: ProveOptions,
+  ): Promise<string> {
+    // After a recovery, use a new light client. The proof's recipient starts from the genesis block
+    // or the given trusted state, and does not know about later recoveries.
+    const light = this.#recoveries === 0 ? this.light() : this.openLight({});
+    const proof = light.then((opened) => this.#prove(opened, place, transaction, options));
+    return waitWithin(this.#options.clock, options, proof);
+  }
+
+  /**
+   * Rejects with `FALSE_RECEIPT` if a majority of the voters certified something else at that
+   * position.
+   */
+  async confirm(receipt: TransactionPlace): Promise<void> {
+    await this.#prove(await this.light(), receipt, undefined, {});
+  }
+
+  async #prove(
+    light: LightClient,
+    place: TransactionPlace,
+    transaction: Transaction | undefined,
+    { state, ...options }: ProveOptions,
+  ): Promise<string> {
+    const { channel, crypto } = this.#options;
+    const given = await this.#proofOf(`${place.block} ${place.index}`, options);
+    const genesis = await this.#readGenesis();
+    const [text, root] = await (state === undefined
+      ? proofFrom(light, place.block, given)
+      : this.#proofSince(state, genesis, given));
+    const wanted = { crypto, genesis, state: root };
+    const verdict = checkProof(text, { ...wanted, transaction });
+    const { id, block, index } = place;
+    const falseReceipt = (certified: string): CairnError => {
+      const message =
+        `An orderer reported that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
+        `The voters have certified ${certified}.`;
+      return cairnError('FALSE_RECEIPT', { channel, id, message });
+    };
+    if (verdict instanceof LedgerError) {
+      // If the proof is valid without the expected content, the voters certified a transaction with
+      // different content.
+      const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
+      if (isOther) throw falseReceipt(`different content at that position: ${verdict.message}`);
+      const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
+      throw cairnError('VERIFICATION_FAILED', { channel, id, message });
+    }
+    const { blockHash, timestampMs } = verdict;
+    const isThere = verdict.id === id && verdict.index === index;
+    if (!isThere || (place.blockHash ?? blockHash) !== blockHash) {
+      throw falseReceipt(`${verdict.id} at that position, in block ${blockHash}`);
+    }
+    if ((place.timestampMs ?? timestampMs) === timestampMs) return text;
+    throw falseReceipt(`a different timestamp for this block: ${timestampMs}`);
+  }
+
+  /** Adapts a proof for a recipient whose newest trusted state is `state`. */
+  async #proofSince(state: string, genesis: Uint8Array, text: string): Promise<[string, Root]> {
+    const { channel, crypto } = this.#options;
+    try {
+      const root = parseState(crypto, trustIn(crypto, genesis), state);
+      return [await proofSince(root, text, this.#tree), root];
+    } catch (error) {
+      throw unverified(`Cannot build a proof in ${channel} from the given state`, error, channel);
+    }
+  }
+
+  /**
+   * Fetches the proof for a block that is known to exist, because of a receipt, an earlier read or
+   * the certified height.
+   */
+  async #proofOf(place: string, options: ReadOptions): Promise<string> {
+    const { channel, read } = this.#options;
+    const readOptions = { ...options, waitMs: 1_000, isKnown: true };
+    const text = await read(`proof ${place}`, readOptions).catch(nullIfMissing);
+    if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
+    return utf8Decode(text) ?? '';
+  }
+}
+
+async function proofFrom(light: LightClient, block: number, text: string): Promise<[string, Root]> {
+  const { trust, proof } = await light.verifyBlock(block, text);
+  return [text, { trust, checkpoint: proof.checkpoint }];
+}
+
+/** `unproved` means that the new history is valid, but no administrator approved the recovery. */
+type Recovery = 'none' | 'followed' | 'unproved';
+
+function unapprovedRecoveryError(channel: string, number: number): CairnError {
+  const message =
+    `\`cairn recover\` restarted ${channel} with a new history that no administrator of the channel approved: ` +
+    `block ${number} differs from the previously certified block, or cannot be compared with it. Compare the keys that ` +
+    `\`cairn channel info -c ${channel} --state\` prints, and open the channel with this \`state\`.`;
+  return cairnError('PIN_NEEDED', { channel, message });
+}
+
+function nullIfUnanswered(error: unknown): null {
+  if (!isHarmless(error)) throw error;
+  return null;
+}

@@ -1,0 +1,261 @@
+/**
+ * The entry point for verifying the blocks of a channel. Every block that the library returns to an
+ * application passes through `ChannelVerifier`.
+ *
+ * Two mechanisms are needed, because the newest blocks are not certified yet. `BlockVerifier`
+ * checks the proposer's signature against the configurations that descend from the genesis block.
+ * `CertifiedBlocks` checks the block's hash against the tree that a majority of the voters signed.
+ *
+ *   block                               requirement                             `certified`
+ *   ----------------------------------  --------------------------------------  -----------
+ *   below the certified height          signed by a voter, and in the tree      true
+ *   newer, or no height is known        signed by a voter                       false
+ *   requested with `certified: true`    signed, and in the tree (waits for it)  true
+ *   read with `verify: false`           transactions match the header           false
+ *
+ * In a stream or a fetch by number, the proposer's signature on a certified data block is checked
+ * lazily. The tree authenticates everything in the block except those 64 bytes, so the check runs
+ * when the application first reads a field that contains them (see `verified-block.ts`). An excerpt
+ * never exposes the signature, so it is checked only if the block is not certified.
+ */
+import {
+  type Block,
+  type BlockHead,
+  type BlockNumber,
+  type ChainState,
+  type Crypto,
+  equalBytes,
+  type Hash,
+  sameConfig,
+  TILE_WIDTH,
+} from '@cairn/ledger';
+import type { BlockOptions, ReadOptions } from '../options.ts';
+import type { BlockExcerpt } from '../read/key-replies.ts';
+import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
+import { type CertifiedRange, isInRange } from './verified-tiles.ts';
+import { BlockVerifier, type VerifierOptions } from './verifier.ts';
+
+export interface ChannelVerifierOptions
+  extends Omit<VerifierOptions, 'fetch'>,
+    Omit<CertifiedBlocksOptions, 'genesis' | 'recovered'> {
+  /** If false, blocks are decoded but not verified. */
+  readonly verify: boolean;
+  /** Fetches a block that is known to exist. The result is untrusted. */
+  readonly fetch: (number: number) => Promise<Block>;
+}
+
+export interface Verification {
+  /** The chain state after the block, or null with `verify: false`. */
+  readonly after: ChainState | null;
+  readonly certified: boolean;
+  /** Set if the proposer's signature has not been checked yet. Throws if it is invalid. */
+  readonly checkSignature?: (() => void) | undefined;
+}
+
+export interface VerifiedExcerpt extends BlockExcerpt {
+  readonly certified: boolean;
+}
+
+export class ChannelVerifier {
+  readonly certified: CertifiedBlocks;
+  readonly signatures: BlockVerifier;
+  readonly #options: ChannelVerifierOptions;
+  /** How the blocks that several streams share were last verified. */
+  readonly #steps = new WeakMap<
+    Block,
+    { before: ChainState; after: ChainState; isLazy: boolean }
+  >();
+
+  constructor(options: ChannelVerifierOptions) {
+    this.#options = options;
+    this.certified = new CertifiedBlocks({
+      ...options,
+      genesis: async () => options.genesis ?? (await options.fetch(0)).bytes,
+      recovered: (height) => options.pin.recovered(height),
+    });
+    // Config blocks define the voters, so each config block that is fetched to verify a signature
+    // is also checked against the certified tree.
+    const fetch = async (number: BlockNumber): Promise<Uint8Array> => {
+      const block = await options.fetch(number);
+      await this.#isCertified(block, {});
+      return block.bytes;
+    };
+    this.signatures = new BlockVerifier({ ...options, fetch });
+  }
+
+  /**
+   * Waits for a block and verifies it. If the block's number is known in advance, its tile is
+   * fetched in the meantime. Rejects with `VERIFICATION_FAILED` if the block is invalid. The
+   * signature is never checked lazily with `certified: true`, or if the block is the copy of a named
+   * orderer, because audits use these.
+   */
+  async verify(
+    fetching: Promise<Block>,
+    number: number | null,
+    options: BlockOptions,
+    isNamed = false,
+  ): Promise<[Block, Verification]> {
+    if (!this.#options.verify) {
+      const block = await fetching;
+      this.signatures.checkRoot(block);
+      return [block, { after: null, certified: false }];
+    }
+    const range = number === null ? undefined : this.certified.prefetchRange(number, options);
+    const block = await fetching;
+    const { header, hash } = block;
+    const mayBeLazy = header.kind === 'data' && !isNamed && options.certified !== true;
+    const known = mayBeLazy ? await range?.catch(() => null) : null;
+    const isLazy = known != null && isInRange(this.#options.crypto, known, header.number, hash);
+    const after = await this.signatures.verify(block, isLazy);
+    const certified = await this.#isCertified(block, options, range);
+    const checkSignature = isLazy ? () => this.signatures.checkSignature(after, block) : undefined;
+    return [block, { after, certified, checkSignature }];
+  }
+
+  /**
+   * Verifies single transactions without the rest of their blocks. Rejects with
+   * `VERIFICATION_FAILED` if an excerpt is invalid.
+   */
+  async verifyExcerpts<T extends BlockExcerpt>(excerpts: readonly T[], options: ReadOptions) {
+    const { signatures } = this;
+    for (const excerpt of excerpts) signatures.checkInclusion(excerpt);
+    if (!this.#options.verify) return excerpts.map((each) => ({ ...each, certified: false }));
+    const isSameBlock = ({ head }: T, at: number): boolean =>
+      at > 0 && equalBytes(excerpts[at - 1]!.head.hash, head.hash);
+    // Blocks in different tiles are checked concurrently, because each tile takes a round trip. A
+    // check waits for the one before it in its tile, or for the first, so that it can reuse tiles.
+    const checks: Promise<boolean>[] = [];
+    const latestByTile = new Map<number, Promise<boolean>>();
+    for (const [at, excerpt] of excerpts.entries()) {
+      const tile = Math.floor(excerpt.head.header.number / TILE_WIDTH);
+      const check = () => this.#isCertified(excerpt.head, options);
+      if (isSameBlock(excerpt, at)) checks.push(checks[at - 1]!);
+      else checks.push((latestByTile.get(tile) ?? checks[0])?.then(check) ?? check());
+      latestByTile.set(tile, checks[at]!);
+    }
+    const certified = await Promise.all(checks);
+    for (const [at, excerpt] of excerpts.entries()) {
+      await signatures.verifyExcerpt(excerpt, certified[at]! || isSameBlock(excerpt, at));
+    }
+    return excerpts.map((excerpt, at) => ({ ...excerpt, certified: certified[at]! }));
+  }
+
+  /**
+   * Returns a function that verifies consecutive blocks: the first on its own, and each later one
+   * against its predecessor. If the hash chain is broken, `onUnlinked` runs before the block is
+   * rejected, and may reject with a more specific error.
+   */
+  createStreamVerifier(
+    onUnlinked: (before: ChainState) => Promise<void>,
+  ): (block: Block, isShared: boolean) => Promise<Verification> {
+    const { signatures } = this;
+    const tree = createTreeCheck(this.#options.crypto, this.certified);
+    let state: ChainState | null = null;
+    return async (block, isShared) => {
+      if (!this.#options.verify) {
+        signatures.checkRoot(block);
+        return { after: null, certified: false };
+      }
+      const before = state;
+      if (before !== null && !equalBytes(before.hash, block.header.previousHash)) {
+        await onUnlinked(before);
+      }
+      if (before !== null && block.header.kind === 'data' && tree.isInCurrentRange(block)) {
+        state = this.#advance(before, block, true, isShared);
+        const checkSignature = () => signatures.checkSignature(before, block);
+        return { after: state, certified: true, checkSignature };
+      }
+      const after =
+        before === null
+          ? await signatures.verify(block)
+          : this.#advance(before, block, false, isShared);
+      const certified = await tree.check(block);
+      // Advance only now, because the block is verified again if a request for a tile has failed.
+      state = after;
+      return { after, certified };
+    };
+  }
+
+  /** Reuses another stream's result only if that stream checked as much, from an equal state. */
+  #advance(before: ChainState, block: Block, isLazy: boolean, isShared: boolean): ChainState {
+    const known = this.#steps.get(block);
+    if (known && (isLazy || !known.isLazy) && isSameState(known.before, before)) return known.after;
+    const after = this.signatures[isLazy ? 'advanceCertified' : 'advance'](before, block);
+    if (isShared) this.#steps.set(block, { before, after, isLazy });
+    return after;
+  }
+
+  async #isCertified(
+    { header: { number }, hash }: BlockHead,
+    { certified: isRequired = false, timeoutMs, signal }: BlockOptions,
+    prefetched?: Promise<CertifiedRange | null>,
+  ): Promise<boolean> {
+    const height = await this.certified.height.heightFor(number);
+    if (!isRequired && (height === null || number >= height)) return false;
+    await this.certified.requireHash(number, hash, { timeoutMs, signal }, prefetched);
+    return true;
+  }
+}
+
+/** The hash determines everything but the configuration, which a stream's first block only claims. */
+const isSameState = (one: ChainState, other: ChainState): boolean =>
+  one === other ||
+  (equalBytes(one.hash, other.hash) &&
+    equalBytes(one.config.settledBy, other.config.settledBy) &&
+    one.config.number === other.config.number &&
+    sameConfig(one.config.config, other.config.config));
+
+/**
+ * The maximum number of block hashes that are kept until a checkpoint covers them. This is enough
+ * for several minutes of blocks.
+ */
+const PENDING_HASHES_MAX = 10_000;
+
+/**
+ * Checks the blocks of one stream against the certified tree. Certified blocks are checked before
+ * they are delivered, with one request per tile. Blocks that are not yet certified are delivered
+ * immediately, and are checked within about a second after the next block arrives.
+ */
+function createTreeCheck(crypto: Crypto, blocks: CertifiedBlocks) {
+  let range: CertifiedRange | null = null;
+  /** The latest certified height that the pending blocks were checked against. */
+  let checkedHeight = 0;
+  /** The hashes of consecutive blocks that were delivered before they were certified. */
+  let pending = { first: 0, hashes: [] as Hash[] };
+
+  const isInCurrentRange = ({ header, hash }: Block): boolean =>
+    range !== null && isInRange(crypto, range, header.number, hash);
+
+  /** Checks the newest pending block that the certified height now covers. */
+  async function checkPending(height: number): Promise<void> {
+    const { first, hashes } = pending;
+    const newest = height - 1;
+    const known = hashes[newest - first];
+    if (height === checkedHeight || newest < first || known === undefined) return;
+    await blocks.height.waitBriefly(blocks.requireStreamedHash(newest, known));
+    checkedHeight = height;
+    pending = { first: height, hashes: hashes.slice(height - first) };
+  }
+
+  /** Returns whether the block is certified. The caller must have verified the hash chain. */
+  async function check(block: Block): Promise<boolean> {
+    const { number } = block.header;
+    const height = await blocks.height.heightFor(number);
+    if (height === null) return false;
+    if (number >= height) {
+      await checkPending(height);
+      const { first, hashes } = pending;
+      const isNext = number === first + hashes.length && hashes.length < PENDING_HASHES_MAX;
+      if (isNext) hashes.push(block.hash);
+      else pending = { first: number, hashes: [block.hash] };
+      return false;
+    }
+    if (!isInCurrentRange(block)) range = await blocks.requireStreamedHash(number, block.hash);
+    // This certified block is hash-linked to all earlier blocks, so the pending blocks need no
+    // separate check.
+    pending = { first: number + 1, hashes: [] };
+    return true;
+  }
+
+  return { isInCurrentRange, check };
+}

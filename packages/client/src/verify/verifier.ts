@@ -1,0 +1,302 @@
+/**
+ * Verifies blocks from the channel id alone, without trusting the orderer or broker that delivered
+ * them.
+ *
+ * The channel id is the hash of the genesis block, which holds the first configuration. From there,
+ * `walkConfigs` finds the configuration in force for any block.
+ *
+ * `cairn recover` can discard blocks that were already verified. If a block does not follow from
+ * the cached configurations, the verifier walks back to the genesis block again. A recovery on that
+ * path, with the approvals that the channel requires, replaces the cached configurations from its
+ * number on. Nothing else can replace them.
+ *
+ * Invariant: an invalid block is never returned. It causes a `VERIFICATION_FAILED` error.
+ */
+import {
+  advanceChain,
+  authorsOf,
+  type Block,
+  type BlockHead,
+  type BlockNumber,
+  brokenWriteRule,
+  type ChainState,
+  type Crypto,
+  decodeBlock,
+  equalBytes,
+  expectationsOf,
+  type Hash,
+  isRecovery,
+  LedgerError,
+  leafHash,
+  parseBlockNumber,
+  rootOf,
+  shareClass,
+  startChain,
+  stepOver,
+  toHex,
+  verifyBlockRules,
+  verifyInclusion,
+  verifyProposer,
+  walkConfigs,
+} from '@cairn/ledger';
+import { CairnError, cairnError } from '@cairn/transport/errors';
+import type { ChannelPin } from '../pin.ts';
+import type { BlockExcerpt } from '../read/key-replies.ts';
+
+export interface VerifierOptions {
+  readonly channel: string;
+  readonly crypto: Crypto;
+  readonly pin: ChannelPin;
+  /** The genesis block, if the application has it. */
+  readonly genesis: Uint8Array | null;
+  /** Fetches the canonical bytes of a block, which are untrusted. */
+  readonly fetch: (number: BlockNumber) => Promise<Uint8Array>;
+}
+
+const SIGNED_HEADS_MAX = 1_000;
+
+export class BlockVerifier {
+  readonly #options: VerifierOptions;
+  /** The chain state after each verified config block, by block number. */
+  readonly #states = new Map<number, ChainState>();
+  readonly #walks = new Map<number, Promise<ChainState>>();
+  /** The hashes of the known recovery blocks, by block number. */
+  readonly #recoveries = new Map<number, Hash>();
+  /** Recent heads of excerpts, by hash and signature, and the state under which each was verified. */
+  readonly #signedHeads = new Map<string, ChainState>();
+
+  constructor(options: VerifierOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Decodes a block and checks its number and channel id, but not its transactions or signatures.
+   */
+  read(bytes: Uint8Array, number: number | null): Block {
+    const { crypto, pin } = this.#options;
+    const block = decodeBlock(crypto, bytes);
+    if (block instanceof LedgerError) throw this.#failed(number, block.message);
+    const { header } = block;
+    if (number !== null && header.number !== number) {
+      throw this.#failed(number, `the block has the number ${header.number}`);
+    }
+    const channelId = toHex(header.number === 0 ? block.hash : header.channelId);
+    if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
+    return block;
+  }
+
+  /** Checks that the transactions match the header. Does not check signatures. */
+  checkRoot(block: Block): void {
+    const { number, transactionsRoot } = block.header;
+    if (equalBytes(transactionsRoot, rootOf(this.#options.crypto, block))) return;
+    throw this.#failed(number, 'the transactions do not hash to transactionsRoot', 'ROOT');
+  }
+
+  /**
+   * Returns the number of the latest known recovery that may have discarded this block, or null.
+   */
+  recoveryUpTo(number: number): number | null {
+    const found = [...this.#recoveries.keys()].filter((each) => each <= number);
+    return found.length === 0 ? null : Math.max(...found);
+  }
+
+  /**
+   * Verifies a block on its own, and returns the chain state after it. With `isCertified`, a data
+   * block is verified as in `advanceCertified`.
+   */
+  verify(block: Block, isCertified = false): Promise<ChainState> {
+    return this.#retryAfterRecovery(block, () => this.#verify(block, isCertified));
+  }
+
+  /** Checks that the Merkle path leads from the transaction to the header. */
+  checkInclusion({ head: { header }, index, transaction, bytes, path }: BlockExcerpt): void {
+    const { crypto } = this.#options;
+    const tree = { treeSize: header.transactionCount, root: header.transactionsRoot };
+    const claim = { ...tree, leaf: leafHash(crypto, bytes), index, proof: path };
+    if (header.kind === 'data' && verifyInclusion(crypto, claim)) return;
+    throw this.#failed(header.number, `it does not contain ${transaction.id} at ${index}`, 'ROOT');
+  }
+
+  /** Checks a transaction's write rules and, unless `isHashVerified`, the proposer's signature. */
+  verifyExcerpt(
+    { head, transaction, bytes }: BlockExcerpt,
+    isHashVerified: boolean,
+  ): Promise<void> {
+    return this.#retryAfterRecovery(head, async () => {
+      const state = await this.#inForceAt(head);
+      if (!isHashVerified) this.#checkSignatureOnce(state, head);
+      const isSigned = () => authorsOf(this.#options.crypto).isSigned(transaction, state.channelId);
+      const broken = brokenWriteRule(state.config.config, bytes, 0, bytes.length, isSigned);
+      if (broken !== null) throw this.#failed(head.header.number, broken.message, broken.fault);
+    });
+  }
+
+  /** Keys that change together have their newest versions in the same few blocks. */
+  #checkSignatureOnce(state: ChainState, head: BlockHead): void {
+    const name = toHex(head.hash) + toHex(head.signature);
+    if (this.#signedHeads.get(name) === state) return;
+    this.checkSignature(state, head);
+    if (this.#signedHeads.size >= SIGNED_HEADS_MAX) this.#signedHeads.clear();
+    this.#signedHeads.set(name, state);
+  }
+
+  async #retryAfterRecovery<T>(block: Block | BlockHead, verify: () => Promise<T>): Promise<T> {
+    try {
+      return await verify();
+    } catch (error) {
+      const isUnverified = error instanceof CairnError && error.code === 'VERIFICATION_FAILED';
+      if (!isUnverified || !(await this.#applyNewRecovery(block))) throw error;
+      return await verify();
+    }
+  }
+
+  /** Returns the chain state after the config block that governs a data block. */
+  #inForceAt({ header: { number, configNumber } }: BlockHead): Promise<ChainState> {
+    if (configNumber < number) return this.#configuration(configNumber);
+    throw this.#failed(number, `its configuration, ${configNumber}, is not before it`);
+  }
+
+  async #verify(block: Block, isCertified: boolean): Promise<ChainState> {
+    const { header } = block;
+    if (header.number === 0) return this.#begin(block);
+    if (header.kind === 'config') return this.#configuration(header.number, block);
+    const inForce = await this.#inForceAt(block);
+    // The previous block is not available, so take its hash from this block's header.
+    const { number, previousHash: hash } = header;
+    const before = { ...inForce, number: parseBlockNumber(number - 1), hash };
+    return isCertified ? this.advanceCertified(before, block) : this.advance(before, block);
+  }
+
+  /** Verifies the block that follows `state`, hash chain included. */
+  advance(state: ChainState, block: Block): ChainState {
+    const verdict = advanceChain(this.#options.crypto, state, block);
+    if (!verdict.ok) throw this.#failed(verdict.number, verdict.message, verdict.reason);
+    const next = verdict.state;
+    if (block.header.kind === 'config') {
+      const recoveries = isRecovery(block) ? [[next.number, next.hash] as const] : [];
+      this.#cache([next], new Map(recoveries));
+    }
+    return next;
+  }
+
+  /**
+   * Like `advance`, for a data block whose hash is certified: checks every rule except the
+   * proposer's signature. Call `checkSignature` before using the signature bytes.
+   */
+  advanceCertified(state: ChainState, block: Block): ChainState {
+    const expectations = expectationsOf(this.#options.crypto, state);
+    const { proposer, kind } = block.header;
+    const mayPropose = kind === 'data' && expectations.verifierOf(proposer, kind) !== undefined;
+    const isValid = mayPropose && verifyBlockRules(block, expectations).ok;
+    return isValid ? stepOver(state, block) : this.advance(state, block);
+  }
+
+  /** Checks the proposer's signature on the block that follows `state`. */
+  checkSignature(state: ChainState, block: BlockHead): void {
+    const verdict = verifyProposer(block, expectationsOf(this.#options.crypto, state).verifierOf);
+    if (!verdict.ok) throw this.#failed(block.header.number, verdict.message, verdict.reason);
+  }
+
+  #begin(block: Block): ChainState {
+    const { channel, crypto, pin } = this.#options;
+    const state = startChain(crypto, block);
+    if (state instanceof LedgerError) throw this.#failed(0, state.message);
+    if (toHex(state.channelId) !== pin.channelId) throw pin.mismatch(toHex(state.channelId));
+    const { channel: name } = state.config.config;
+    if (name === channel) return state;
+    throw this.#failed(0, `it is the genesis block of a channel named ${name}`);
+  }
+
+  /** Returns the chain state after a config block. `known` is that block, if the caller has it. */
+  async #configuration(number: BlockNumber, known?: Block): Promise<ChainState> {
+    const state = this.#states.get(number) ?? (await this.#walkTo(number, known));
+    if (known === undefined || equalBytes(known.hash, state.hash)) return state;
+    const hashes = `${toHex(known.hash)} and ${toHex(state.hash)}`;
+    throw this.#failed(number, `two different config blocks have this number: ${hashes}`);
+  }
+
+  /** Shares one walk among concurrent callers, which usually need the same configuration. */
+  #walkTo(number: BlockNumber, known?: Block): Promise<ChainState> {
+    const running = this.#walks.get(number);
+    if (running !== undefined) return running;
+    const walk = this.#walk(number, known).finally(() => this.#walks.delete(number));
+    this.#walks.set(number, walk);
+    return walk;
+  }
+
+  async #walk(number: BlockNumber, known?: Block): Promise<ChainState> {
+    const { states, recoveries } = await this.#walkFrom(number, known, this.#states);
+    this.#cache(states, recoveries);
+    return states.at(-1)!;
+  }
+
+  #cache(states: readonly ChainState[], recoveries: ReadonlyMap<number, Hash>): void {
+    for (const state of states) this.#states.set(state.number, state);
+    for (const [number, hash] of recoveries) this.#recoveries.set(number, hash);
+  }
+
+  /** Walks back until it reaches the genesis block or one of the trusted chain states in `from`. */
+  async #walkFrom(
+    number: BlockNumber,
+    given: Block | undefined,
+    from: ReadonlyMap<number, ChainState>,
+  ) {
+    const { crypto } = this.#options;
+    const begin = (genesis: Block) => this.#begin(genesis);
+    const recoveries = new Map<number, Hash>();
+    const note = (block: Block): Block => {
+      const { header, hash } = block;
+      if (header.kind === 'config' && isRecovery(block)) recoveries.set(header.number, hash);
+      return block;
+    };
+    const walker = { crypto, begin, known: (each: number) => from.get(each) };
+    const walk = walkConfigs(walker, number, given && note(given));
+    let step = walk.next();
+    while (step.done !== true) step = walk.next(note(await this.#fetch(step.value)));
+    const found = step.value;
+    if (!found.ok) throw this.#failed(found.number, found.message, found.reason);
+    return { states: found.states, recoveries };
+  }
+
+  /**
+   * Looks for a `cairn recover` that is not known yet, and drops the cached chain states that it
+   * invalidated. Returns true if a recovery was found.
+   */
+  async #applyNewRecovery(block: Block | BlockHead): Promise<boolean> {
+    const { number, kind, configNumber } = block.header;
+    if (this.#states.size === 0) return false;
+    const given = kind === 'config' && 'body' in block ? block : undefined;
+    const start = given ? number : configNumber;
+    const way = await this.#walkFrom(start, given, new Map()).catch(() => null);
+    if (way === null) return false;
+    const isNew = ([each, hash]: readonly [number, Hash]): boolean => {
+      const known = this.#recoveries.get(each);
+      return known === undefined || !equalBytes(known, hash);
+    };
+    const first = [...way.recoveries].filter(isNew).map(([each]) => each);
+    if (first.length === 0) return false;
+    const since = Math.min(...first);
+    for (const known of [this.#states, this.#recoveries]) {
+      for (const each of [...known.keys()]) if (each >= since) known.delete(each);
+    }
+    this.#cache(way.states, way.recoveries);
+    return true;
+  }
+
+  async #fetch(number: BlockNumber): Promise<Block> {
+    const { genesis, fetch } = this.#options;
+    const bytes = number === 0 && genesis !== null ? genesis : await fetch(number);
+    return this.read(bytes, number);
+  }
+
+  #failed(number: number | null, why: string, reason?: string): CairnError {
+    const { channel } = this.#options;
+    const which = number === null ? 'A block' : `Block ${number}`;
+    const message =
+      `${which} of ${channel} does not verify${reason ? ` (${reason})` : ''}: ${why}. ` +
+      'Do not use it; compare the members with `cairn verify`.';
+    return cairnError('VERIFICATION_FAILED', { channel, message });
+  }
+}
+
+shareClass(BlockVerifier, 'BlockVerifier');
