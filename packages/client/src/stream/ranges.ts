@@ -5,6 +5,7 @@ import {
   checkOptions,
   checkRange,
   followChecks,
+  isSignal,
   malformed,
   searchChecks,
   time,
