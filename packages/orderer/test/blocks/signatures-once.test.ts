@@ -1,0 +1,36 @@
+import type { SignedMessage } from '@cairn/ledger';
+import { expect, test } from 'vitest';
+import { SignaturesOnce } from '../../src/blocks/signatures-once.ts';
+
+const signed = (text: string): SignedMessage => ({
+  author: new Uint8Array(32).fill(1),
+  message: Buffer.from(text),
+  signature: new Uint8Array(64).fill(2),
+});
+
+test('a duplicate signature is not verified again, even while its first check is running', () => {
+  const asked: string[][] = [];
+  const answers: (() => void)[] = [];
+  const once = new SignaturesOnce({
+    verify(messages, done) {
+      const texts = messages.map(({ message }) => Buffer.from(message).toString());
+      asked.push(texts);
+      answers.push(() => done(texts.map((text) => text !== 'forged')));
+    },
+  });
+  const found: (readonly boolean[])[] = [];
+  const verify = (...texts: string[]) => {
+    once.verify(texts.map(signed), (isValid) => found.push(isValid));
+  };
+  verify('a', 'forged', 'a');
+  verify('forged', 'b', 'a');
+  for (const answer of answers) answer();
+  verify('b', 'forged');
+  answers.at(-1)!();
+  expect(asked).toEqual([['a', 'forged'], ['b'], []]);
+  expect(found).toEqual([
+    [true, false, true],
+    [false, true, true],
+    [true, false],
+  ]);
+});

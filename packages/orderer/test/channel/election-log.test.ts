@@ -1,0 +1,101 @@
+import { describe, expect, test } from 'vitest';
+import type { Logger } from '../../src/telemetry.ts';
+import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
+
+interface Line {
+  readonly node: string;
+  readonly level: string;
+  readonly term: unknown;
+  readonly text: string;
+}
+
+function recordingCluster() {
+  const cluster = new MemoryCluster({ seed: 11, orderers: 3 });
+  const lines: Line[] = [];
+  const logOf = (node: string): Logger => {
+    const record = (level: string) => (fields: Readonly<Record<string, unknown>>, text: string) => {
+      lines.push({ node, level, term: fields.term, text });
+    };
+    return {
+      debug: record('debug'),
+      info: record('info'),
+      warn: record('warn'),
+      error: record('error'),
+    };
+  };
+  cluster.observe = (name) => ({ logOf: () => logOf(name) });
+  const said = (node: string, text: RegExp) =>
+    lines.filter((line) => line.node === node && text.test(line.text));
+  return { cluster, lines, said };
+}
+
+describe('the election log', () => {
+  test("uses the wording of etcd's Raft, at level info and with the term", () => {
+    const { cluster, said } = recordingCluster();
+    cluster.start();
+    const leader = cluster.awaitLeader();
+    expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
+    const id = Number(leader.slice(-1));
+    // Another node may campaign at the same time, so the log can contain rejections.
+    const expected = [
+      new RegExp(`^${id} is starting a new election at term 1$`),
+      new RegExp(`^${id} became pre-candidate at term 1$`),
+      new RegExp(
+        `^${id} \\[quorum:2\\] has received 2 MsgPreVoteResp votes and \\d vote rejections$`,
+      ),
+      new RegExp(`^${id} became candidate at term \\d+$`),
+      new RegExp(`^${id} \\[quorum:2\\] has received 2 MsgVoteResp votes and \\d vote rejections$`),
+      new RegExp(`^${id} became leader at term \\d+$`),
+      new RegExp(`^raft\\.node: ${id} elected leader ${id} at term \\d+$`),
+      new RegExp(`^Raft leader changed: 0 -> ${id}$`),
+      /^Start accepting requests as Raft leader at block \[0\]$/,
+      /^Created block \[1\], there are 0 blocks in flight$/,
+      /^Writing block \[1\] \(Raft index: \d+\) to ledger$/,
+    ];
+    for (const text of expected) {
+      const [line] = said(leader, text);
+      expect(line, String(text)).toMatchObject({ level: 'info', term: expect.any(Number) });
+    }
+    for (const { name } of cluster.nodes) {
+      expect(said(name, /^Raft leader changed: 0 -> \d$/)).not.toEqual([]);
+    }
+  });
+
+  test("shows that a returning follower's pre-vote is ignored because of the lease", () => {
+    const { cluster, said } = recordingCluster();
+    cluster.start();
+    const leader = cluster.awaitLeader();
+    const { term } = cluster.channelOf(leader);
+    const follower = cluster.nodes.find(({ name }) => name !== leader)!.name;
+    cluster.kill(follower);
+    cluster.world.runFor(2_000);
+    cluster.start(follower);
+    cluster.world.runFor(3_000);
+    const [id, leaderId] = [follower, leader].map((name) => Number(name.slice(-1)));
+    const ignored = new RegExp(
+      `ignored MsgPreVote from ${id} .*: lease is not expired \\(remaining ticks: \\d+\\)$`,
+    );
+    expect(said(leader, ignored)).toHaveLength(1);
+    expect(said(follower, new RegExp(`^Raft leader changed: 0 -> ${leaderId}$`))).not.toEqual([]);
+    expect(cluster.channelOf(leader).term).toBe(term);
+  });
+
+  test("shows that a returning leader's pre-vote is refused without a term change", () => {
+    const { cluster, lines, said } = recordingCluster();
+    cluster.start();
+    const first = cluster.awaitLeader();
+    cluster.kill(first);
+    const second = cluster.awaitLeader();
+    const { term } = cluster.channelOf(second);
+    lines.length = 0;
+    cluster.start(first);
+    cluster.world.runFor(3_000);
+    const [id, leaderId] = [first, second].map((name) => Number(name.slice(-1)));
+    expect(said(first, new RegExp(`^${id} became pre-candidate at term`))).toHaveLength(1);
+    const refused = new RegExp(`(rejected|ignored) MsgPreVote from ${id} `);
+    expect(said(second, refused)).toHaveLength(1);
+    expect(said(first, new RegExp(`^${id} became follower at term ${term}$`))).not.toEqual([]);
+    expect(said(first, new RegExp(`^Raft leader changed: 0 -> ${leaderId}$`))).toHaveLength(1);
+    expect(cluster.channelOf(second).term).toBe(term);
+  });
+});

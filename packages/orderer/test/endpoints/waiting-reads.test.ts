@@ -1,0 +1,75 @@
+import { contentTypes, type ServiceRequest, subjectsOf } from '@cairn/transport';
+import { beforeEach, expect, test } from 'vitest';
+import { WAITING_READS_MAX } from '../../src/blocks/visible.ts';
+import type { EndpointContext } from '../../src/endpoints/context.ts';
+import { handleFetch } from '../../src/endpoints/fetch.ts';
+import { RequestSlices } from '../../src/endpoints/request-slices.ts';
+import { type Answer, MemoryCluster, subjects } from '../support/memory-cluster.ts';
+
+let cluster: MemoryCluster;
+
+beforeEach(() => {
+  cluster = new MemoryCluster({ seed: 11, orderers: 1 });
+  cluster.start();
+  cluster.awaitLeader();
+});
+
+function fetchNext(subject: string, headers: Record<string, string> = {}): Answer {
+  const number = cluster.channelOf('orderer1').visible.height;
+  return cluster.request(subject, String(number), { 'Cairn-Wait-Ms': '10000', ...headers });
+}
+
+test('a request that waits for a block does not retain its message, and is answered in the requested format', () => {
+  const channel = cluster.channelOf('orderer1');
+  const bus = cluster.broker.connect({ name: 'reads' });
+  const slices = new RequestSlices(cluster.world.clockOf(() => true));
+  const context = { channel, bus, subjects, ordererName: 'orderer1', slices };
+  const taken: ServiceRequest[] = [];
+  const handle = (request: ServiceRequest) => {
+    handleFetch(context as unknown as EndpointContext, request, () => null);
+    taken.push(request);
+  };
+  const endpoints = [{ name: 'fetch', subject: 'reads', handle }];
+  bus.serve({ version: '1.0.0', description: '', metadata: {}, endpoints });
+  const [asJson, asBytes] = [
+    fetchNext('reads'),
+    fetchNext('reads', { Accept: contentTypes.bytes }),
+  ];
+  cluster.world.runFor(100);
+  expect(taken).toHaveLength(2);
+  for (const request of taken) {
+    expect(() => request.payload).toThrow('cannot be read after it is released');
+    expect(() => request.header('Accept')).toThrow('cannot be read after it is released');
+  }
+  cluster.ask(subjects.submit('mychannel'), 'a transaction');
+  cluster.world.runUntil(() => asJson.done && asBytes.done, 5_000);
+  expect(asJson.json.block.number).toBe(1);
+  expect(asBytes.message!.header('Content-Type')).toBe(contentTypes.bytes);
+});
+
+test('a user that waits for thousands of blocks does not prevent others from waiting', () => {
+  const ofAlice = subjectsOf('cairn', 'alice').fetch('mychannel');
+  const ofBob = subjectsOf('cairn', 'bob').fetch('mychannel');
+  for (let at = 0; at < WAITING_READS_MAX; at++) fetchNext(ofAlice);
+  cluster.world.runFor(100);
+  const [more, other] = [fetchNext(ofAlice), fetchNext(ofBob)];
+  cluster.world.runFor(100);
+  expect([more.done, other.done]).toEqual([true, false]);
+  const again = fetchNext(ofAlice);
+  cluster.world.runFor(100);
+  expect(again.json).toMatchObject({ status: 429, error: { code: 'THROTTLED' } });
+});
+
+test('the number of waiting reads is limited, and reads within the limit are answered', () => {
+  const subject = subjects.fetch('mychannel');
+  const waiting = Array.from({ length: WAITING_READS_MAX }, () => fetchNext(subject));
+  cluster.world.runFor(100);
+  const refused = fetchNext(subject);
+  cluster.world.runFor(100);
+  expect(refused.json).toMatchObject({ status: 503, error: { code: 'OVERLOADED' } });
+  expect(cluster.ask(subject, 'newest').json).toMatchObject({ status: 200 });
+  expect(waiting.filter(({ done }) => done)).toEqual([]);
+  cluster.ask(subjects.submit('mychannel'), 'a transaction');
+  cluster.world.runUntil(() => waiting.every(({ done }) => done), 5_000);
+  expect(new Set(waiting.map(({ json }) => json.block.number))).toEqual(new Set([1]));
+});

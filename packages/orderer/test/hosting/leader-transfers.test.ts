@@ -1,0 +1,39 @@
+import { expect, test, vi } from 'vitest';
+import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
+
+test('a transfer that makes the channel fail is not acknowledged', () => {
+  const cluster = new MemoryCluster({ seed: 3, orderers: 3 });
+  cluster.start();
+  const leader = cluster.awaitLeader();
+  vi.spyOn(cluster.channelOf(leader).leadership, 'transfer').mockImplementation(() => {
+    throw new Error('an assertion has failed');
+  });
+  const request = JSON.stringify({ channel: 'mychannel', to: null });
+  const { json } = cluster.ask(subjects.admin(leader, 'transfer'), request);
+  expect(json).toMatchObject({ error: { code: 'NOT_LEADER' } });
+});
+
+test.each([false, true])(
+  'a leader without its client connection transfers leadership, and its drain flag stays %s',
+  (isDrained) => {
+    const cluster = new MemoryCluster({ seed: 3, orderers: 3 });
+    cluster.hasMemberBus = true;
+    cluster.start();
+    const leader = cluster.awaitLeader();
+    const { bus, orderer } = cluster.node(leader);
+    bus!.disconnect();
+    cluster.world.runFor(800);
+    expect(cluster.leader()?.name).toBe(leader);
+    cluster.world.runFor(1_000);
+    expect(cluster.awaitLeader()).not.toBe(leader);
+    expect(cluster.channelOf(leader).isDrained).toBe(false);
+
+    orderer!.drain(isDrained);
+    bus!.reconnect();
+    cluster.world.runFor(2_000);
+    const request = JSON.stringify({ channel: 'mychannel', to: leader });
+    cluster.ask(subjects.admin(cluster.awaitLeader(), 'transfer'), request);
+    cluster.world.runFor(10_000);
+    expect(cluster.awaitLeader() === leader).toBe(!isDrained);
+  },
+);
