@@ -26,6 +26,7 @@ import type { Author, ChannelChoice, ConnectOptions, ReadOptions } from './optio
 import { ChannelPin } from './pin.ts';
 import { ChannelReader } from './read/reader.ts';
 import type { AskingPorts } from './request/asking.ts';
+import { RetryBudget } from './request/budget.ts';
 import { ServerSearch } from './request/server-search.ts';
 import { withManyListeners } from './request/signals.ts';
 import { signerOf } from './submit/signing.ts';
@@ -98,7 +99,8 @@ export class Client {
     const closed = withManyListeners(this.#closed.signal);
     const search = pool && new ServerSearch({ ...ports, bus, pool, subjects, closed });
     const connection = new Connection(bus, search);
-    this.#channelPorts = { bus, connection, clock, random, timeoutMs, closed };
+    const budget = new RetryBudget(clock);
+    this.#channelPorts = { bus, connection, budget, clock, random, timeoutMs, closed };
     this.#ids = new TransactionIds(clock, random);
   }
 

@@ -50,7 +50,7 @@ import {
 import type { BlockOptions, Place, ProveOptions, ReadOptions, TreeOptions } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { type AskingPorts, ask, type Question, signalsOf } from '../request/asking.ts';
-import { countDown, waitWithin } from '../request/deadline.ts';
+import { countDown, Deadline, waitWithin } from '../request/deadline.ts';
 import { notServed } from '../request/presence.ts';
 import {
   badReply,
@@ -188,7 +188,7 @@ export class ChannelReader {
   }
 
   async info(options: ReadOptions, orderer?: string): Promise<InfoReply> {
-    checkOptions('info', options, readChecks);
+    if (!(options instanceof Deadline)) checkOptions('info', options, readChecks);
     const { pin } = this.#options;
     const { receiptHeight } = pin;
     const leaderless: InfoReply[] = [];
@@ -232,7 +232,7 @@ export class ChannelReader {
 
   async transaction(id: string, options: ReadOptions): Promise<TransactionReply> {
     const { channel, subjects, pin } = this.#options;
-    checkOptions('transaction', options, readChecks);
+    if (!(options instanceof Deadline)) checkOptions('transaction', options, readChecks);
     if (typeof id !== 'string') {
       const message = `An id must be a string, not ${kindOf(id)}.`;
       throw cairnError('BAD_ID', { channel, message });

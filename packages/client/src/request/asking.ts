@@ -27,6 +27,7 @@ import {
 } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { backoffMs } from './backoff.ts';
+import type { RetryBudget } from './budget.ts';
 import { explainAbsence, noAnswer } from './presence.ts';
 import { throwIfAborted, untilDoneOrAborted } from './signals.ts';
 
@@ -62,6 +63,7 @@ export interface Question<T> {
 export interface AskingPorts {
   readonly bus: Bus;
   readonly connection: Connection;
+  readonly budget: RetryBudget;
   readonly clock: Clock;
   readonly random: Random;
   /** Aborted when the client is closed, which cancels all requests. */

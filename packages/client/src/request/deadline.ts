@@ -1,11 +1,81 @@
 /** Applies the caller's `timeoutMs` and `signal` to calls that take more than one request. */
 import type { Clock } from '@cairn/platform/clock';
 import { cairnError } from '@cairn/transport';
+import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { ReadOptions } from '../options.ts';
 import { reasonOf, withManyListeners } from './signals.ts';
 
 /** Lets a request that has the same deadline fail first, because its error is more specific. */
 const GRACE_MS = 100;
+
+export interface DeadlinePorts {
+  readonly clock: Clock;
+  /** The timeout of a call that does not specify one. */
+  readonly timeoutMs?: number | undefined;
+}
+
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** When a call gives up. The public method creates it, and passes it to every step of the call. */
+export class Deadline {
+  /** The end of the call on the monotonic clock. Infinite if only its steps are limited. */
+  readonly atMs: number;
+  readonly signal: AbortSignal | undefined;
+  readonly #clock: Clock;
+  readonly #stepMs: number;
+
+  private constructor(clock: Clock, atMs: number, stepMs: number, signal?: AbortSignal) {
+    this.#clock = clock;
+    this.atMs = atMs;
+    this.#stepMs = stepMs;
+    this.signal = signal;
+  }
+
+  /** The timeout applies to the entire call. It may be infinite. */
+  static perCall(ports: DeadlinePorts, { timeoutMs, signal }: ReadOptions = {}): Deadline {
+    const atMs = ports.clock.monotonicMs() + (timeoutMs ?? ports.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    return new Deadline(ports.clock, atMs, NEVER, signal);
+  }
+
+  /** The timeout starts again for each step, such as a page of a history. */
+  static perStep(ports: DeadlinePorts, { timeoutMs, signal }: ReadOptions = {}): Deadline {
+    const stepMs = timeoutMs ?? ports.timeoutMs ?? TIMEOUT_MS_DEFAULT;
+    return new Deadline(ports.clock, NEVER, stepMs, signal);
+  }
+
+  /** The rule of `ReadOptions`: the caller's timeout is per call, and the default is per step. */
+  static forRead(ports: DeadlinePorts, options: ReadOptions): Deadline {
+    return options.timeoutMs === undefined
+      ? Deadline.perStep(ports, options)
+      : Deadline.perCall(ports, options);
+  }
+
+  /** The time left for a step that starts now. At least 1, so that it is a valid timeout. */
+  remainingMs(): number {
+    return Math.max(1, Math.min(this.#stepMs, this.atMs - this.#clock.monotonicMs()));
+  }
+
+  hasExpired(): boolean {
+    return this.#clock.monotonicMs() >= this.atMs;
+  }
+
+  /** Returns the fixed deadline of a step that starts now, and takes at most `longestMs`. */
+  step(longestMs = NEVER): Deadline {
+    const atMs = this.#clock.monotonicMs() + Math.min(this.#stepMs, longestMs);
+    return new Deadline(this.#clock, Math.min(this.atMs, atMs), NEVER, this.signal);
+  }
+
+  /** See `waitWithin`. */
+  wait<T>(work: Promise<T>): Promise<T> {
+    const timeoutMs = this.atMs === NEVER ? undefined : this.remainingMs();
+    return waitWithin(this.#clock, { timeoutMs, signal: this.signal }, work);
+  }
+
+  /** Lets code that still takes `ReadOptions` accept a deadline. */
+  get timeoutMs(): number {
+    return this.remainingMs();
+  }
+}
 
 /** Returns options whose `timeoutMs` counts down, so that successive requests share a deadline. */
 export function countDown(clock: Clock, { timeoutMs, signal }: ReadOptions): ReadOptions {

@@ -278,7 +278,9 @@ export class CertifiedBlocks {
     // After a recovery, use a new light client. The proof's recipient starts from the genesis block
     // or the given trusted state, and does not know about later recoveries.
     const light = this.#recoveries === 0 ? this.light() : this.openLight({});
-    const proof = light.then((opened) => this.#prove(opened, place, transaction, options));
+    const { state, timeoutMs, signal } = options;
+    const limits = { state, timeoutMs, signal };
+    const proof = light.then((opened) => this.#prove(opened, place, transaction, limits));
     return waitWithin(this.#options.clock, options, proof);
   }
 
