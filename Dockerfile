@@ -44,10 +44,11 @@ RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund --workspace @cairn/c
 
 FROM manifests AS build
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspace @cairn/cli --workspace @cairn/console --include-workspace-root
+COPY deploy/local/compile.js deploy/local/
 COPY packages packages
 RUN node_modules/.bin/turbo run build --filter=@cairn/cli \
     && rm -r packages/*/src packages/integrations/*/src \
-    && find packages \( -name '*.map' -o -name '*.tsbuildinfo' \) -exec rm {} + \
+    && find packages -name '*.map' -exec rm {} + \
     && mkdir empty bin && ln -s ../packages/cli/bin/cairn.js bin/cairn
 
 FROM ${NODE_IMAGE}

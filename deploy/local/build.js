@@ -1,6 +1,6 @@
 /**
- * Builds the packages. Other scripts that need a build call this one first, so it is plain
- * JavaScript.
+ * Builds the packages, without checking their types. Other scripts that need a build call this one
+ * first, so it is plain JavaScript.
  *
  *   npm run build                    build everything that changed
  *   npm run build -- packages/cli    build one package and its dependencies
@@ -72,11 +72,23 @@ export function build(...packages) {
   const shown = ['--output-logs=errors-only', '--log-order=grouped', '--env-mode=loose'];
   const parameters = [turbo, 'run', 'build', ...shown, ...filters];
   const env = { ...process.env, TURBO_TELEMETRY_DISABLED: '1', npm_config_loglevel: 'silent' };
+  // The build needs no network, and each of its processes would parse these certificates at startup.
+  delete env.NODE_EXTRA_CA_CERTS;
   const options = { cwd: checkout, env, encoding: 'utf8' };
   const { status, stdout, stderr } = spawnSync(process.execPath, parameters, options);
   if (status === 0) return;
   process.stderr.write(`${stdout}${stderr}`);
   process.exit(status ?? 1);
+}
+
+/**
+ * Checks the types of the given packages and their dependencies, or of all packages by default, and
+ * writes their declaration files. Exits if there is a type error.
+ */
+export function checkTypes(...packages) {
+  const parameters = [requireTool('typescript', 'bin', 'tsc'), '--build', ...packages];
+  const { status } = spawnSync(process.execPath, parameters, { cwd: checkout, stdio: 'inherit' });
+  if (status !== 0) process.exit(status ?? 1);
 }
 
 if (isMain(import.meta.url)) {

@@ -5,7 +5,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
-import { build, checkout, requireTool } from './build.js';
+import { build, checkout, checkTypes, requireTool } from './build.js';
 import { exitOnUsageError, printHelp } from './help.js';
 
 function run(...parameters) {
@@ -20,6 +20,7 @@ try {
   exitOnUsageError(error);
 }
 run(requireTool('@biomejs', 'biome', 'bin', 'biome'), 'check', '.');
+checkTypes();
 build();
 const { preparePreview } = await import('@cairn/grafana');
 await preparePreview();

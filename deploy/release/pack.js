@@ -26,7 +26,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, isMain, npmCommand, packageFolders } from '../local/build.js';
+import { build, checkout, checkTypes, isMain, npmCommand, packageFolders } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
 import { packedPages } from './manual.js';
 
@@ -93,7 +93,7 @@ function bundledFiles(path = 'packages/cli/dist/bundle/main.js', known = new Set
  * values.
  */
 function commonJsTypes(name) {
-  const text = read(`packages/client/dist/${name}.d.ts`);
+  const text = read(`packages/client/src/${name}.ts`);
   const whole = [...text.matchAll(/^export \* from '(.+)\.ts';/gm)];
   const lists = text.matchAll(/^export (type )?{([^}]*)}/gm);
   const lines = [...lists].flatMap(([, areTypes, names]) =>
@@ -307,6 +307,7 @@ if (isMain(import.meta.url)) {
     const options = { to: { type: 'string', default: 'release' }, built: { type: 'boolean' } };
     const { values } = parseArgs({ options });
     if (!values.built) build();
+    checkTypes('packages/client', 'packages/testing');
     for (const path of packAll(values.to)) process.stdout.write(`${path}\n`);
   } catch (error) {
     exitOnUsageError(error);

@@ -10,7 +10,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { isAbsolute, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout, npmCommand } from '../local/build.js';
+import { build, checkout, checkTypes, npmCommand } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
 import { libraryExports, libraryFiles, withRelativeImports, workspacesOf } from './pack.js';
 
@@ -57,5 +57,6 @@ try {
 if (isInstalledElsewhere()) {
   installDependencies();
   build('packages/cli');
+  checkTypes('packages/client');
   placeLibrary();
 }

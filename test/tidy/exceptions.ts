@@ -53,6 +53,7 @@ export const startedByName: Exceptions = {
   'deploy/release/prepare.js': 'npm, while it installs this repository into another project',
   'deploy/local/start.js': 'npm start',
   'deploy/local/watch.js': 'npm run watch',
+  'deploy/local/compile.js': 'the build script of each package',
   'deploy/release/pack.js': 'npm run pack',
   'deploy/release/release.js': 'npm run release',
   'test/run.js': 'npm test',

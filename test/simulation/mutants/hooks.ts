@@ -22,7 +22,7 @@ const importers = new Map<string, string[]>();
 const read = new Set<string>();
 
 /** Matches imports in the form that the compiler emits. */
-const importPattern = /^(?:import|export|\}) ?(?:.* from )?'([^']+)';$/gm;
+const importPattern = /^(?:import|export|\}) ?(?:.* from )?"([^"]+)";$/gm;
 
 type Find = (specifier: string, parentURL: string) => Promise<string>;
 

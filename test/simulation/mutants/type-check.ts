@@ -78,7 +78,7 @@ function writeSources(copy: string, patches: readonly Patch[]): void {
     composite: false,
     declaration: false,
     declarationMap: false,
-    sourceMap: false,
+    emitDeclarationOnly: false,
     noEmit: true,
     types: ['node'],
     paths: Object.fromEntries(paths),
