@@ -272,7 +272,6 @@ test.each([
   [['--https-cert-file', old.certFile, '--https-key-file', renewed.keyFile], /does not belong/],
   [['--access-log-reads'], /requires --access-log/],
   [['--access-log', folder], /Cannot open the access log/],
-  [['--access-log', '-'], /Use a path/],
 ])('the gateway does not start with unusable options (%#)', async (words, message) => {
   const result = await cairn(['gateway', '--dir', cluster.directory, '--port', '0', ...words]);
   expect(result).toMatchObject({ exitCode: 2, stderr: expect.stringMatching(message) });

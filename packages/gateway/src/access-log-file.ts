@@ -2,13 +2,14 @@
  * The file of the access log. It never makes a request or an orderer wait: at most one write is in
  * progress, and lines that the file does not accept are dropped and counted.
  */
-import { close, write } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { close, fstat, write } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { makeDirectory, openFile } from '@cairn/platform/files';
 import { SettingsError } from '@cairn/settings';
 import type { Log } from './route.ts';
+import { standardStreamOf } from './settings.ts';
 
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 const BATCH_DELAY_MS = 50;
@@ -16,6 +17,11 @@ const PIPE_RETRY_MS = 5;
 const CLOSE_TIMEOUT_MS = 2_000;
 
 const writeBytes = promisify(write);
+
+const isDeleted = (descriptor: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    fstat(descriptor, (error, stats) => resolve(!error && stats.isFile() && stats.nlink === 0));
+  });
 
 export class AccessLogFile {
   droppedLines = 0;
@@ -50,9 +56,7 @@ export class AccessLogFile {
   reopen(): void {
     if (this.#isClosed) return;
     try {
-      const old = this.#descriptor;
-      this.#descriptor = this.#open();
-      this.#closeWhenIdle(old);
+      this.#switchFile();
     } catch (error) {
       this.#log.error({ code: 'CONFIG_INVALID' }, (error as Error).message);
     }
@@ -68,9 +72,17 @@ export class AccessLogFile {
     this.#closeWhenIdle(this.#descriptor);
   }
 
+  #switchFile(): void {
+    const old = this.#descriptor;
+    this.#descriptor = this.#open();
+    this.#closeWhenIdle(old);
+  }
+
   #open(): number {
+    // Under systemd, the standard streams are sockets, which cannot be opened by name.
+    const stream = standardStreamOf(this.#path);
+    if (stream !== null) return process[stream].fd;
     try {
-      if (basename(this.#path) === '-') throw new Error('Use a path instead of "-".');
       makeDirectory(dirname(this.#path));
       return openFile(this.#path, 'a-nonblocking', 0o640);
     } catch (error) {
@@ -80,11 +92,13 @@ export class AccessLogFile {
   }
 
   #closeWhenIdle(descriptor: number): void {
+    if (standardStreamOf(this.#path) !== null) return;
     void Promise.resolve(this.#writing).then(() => close(descriptor, () => {}));
   }
 
   async #writeAll(): Promise<void> {
     await sleep(BATCH_DELAY_MS);
+    if ((await isDeleted(this.#descriptor)) && !this.#isClosed) this.#recreate();
     const descriptor = this.#descriptor;
     const separator = this.#isMidLine ? '\n' : '';
     const bytes = Buffer.from(separator + this.#waiting, 'latin1');
@@ -105,8 +119,19 @@ export class AccessLogFile {
         }
       }
     }
-    if (at === bytes.length && this.#waiting.length <= WAITING_BYTES_MAX) this.#isDropping = false;
+    const isWritten = at > separator.length && at === bytes.length;
+    if (isWritten && this.#waiting.length <= WAITING_BYTES_MAX) this.#isDropping = false;
     this.#writing = this.#waiting === '' || this.#isClosed ? null : this.#writeAll();
+  }
+
+  /** A deleted file still accepts writes, but nobody could read them. */
+  #recreate(): void {
+    try {
+      this.#switchFile();
+    } catch (error) {
+      this.#drop(this.#waiting.split('\n').length - 1, (error as Error).message);
+      this.#waiting = '';
+    }
   }
 
   #drop(count: number, reason: string): void {

@@ -86,3 +86,9 @@ export type HttpToken = HttpAccessFile['users'][number];
 
 export const accessFileBeside = (usersFile: string): string =>
   join(dirname(usersFile), 'http-access.json');
+
+/** Returns the standard stream that an access log setting selects, or null for any other path. */
+export function standardStreamOf(path: string): 'stdout' | 'stderr' | null {
+  if (['-', '/dev/stdout', '/dev/fd/1', '/proc/self/fd/1'].includes(path)) return 'stdout';
+  return ['/dev/stderr', '/dev/fd/2', '/proc/self/fd/2'].includes(path) ? 'stderr' : null;
+}

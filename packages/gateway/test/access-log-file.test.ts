@@ -7,8 +7,10 @@ import {
   readFileSync,
   readSync,
   renameSync,
+  rmSync,
+  writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { until } from '@cairn/test/support/until';
 import { expect, test, vi } from 'vitest';
@@ -65,4 +67,34 @@ test('a pipe without a reader, or with a stalled one, blocks nothing', async () 
   closeSync(reader);
   await until('the rest is dropped', () => file.droppedLines > 8_000);
   await file.close();
+});
+
+test('a deleted log is created again, and lines count as dropped while that fails', async () => {
+  const path = join(temporaryFolder(), 'logs', 'access.log');
+  const file = new AccessLogFile(path, makeLog());
+  rmSync(dirname(path), { recursive: true });
+  writeFileSync(dirname(path), '');
+  file.append('one');
+  await until('the line is dropped', () => file.droppedLines === 1);
+  rmSync(dirname(path));
+  file.append('two');
+  await file.close();
+  expect(readFileSync(path, 'utf8')).toBe('two\n');
+});
+
+test.each([
+  ['-', 'stdout'],
+  ['/dev/stdout', 'stdout'],
+  ['/dev/stderr', 'stderr'],
+] as const)('%s uses the inherited descriptor of %s, and leaves it open', async (name, stream) => {
+  const path = join(temporaryFolder(), 'inherited');
+  const fd = openSync(path, 'w');
+  const inherited = vi.spyOn(process, stream, 'get').mockReturnValue({ fd } as never);
+  const file = new AccessLogFile(name, makeLog());
+  file.reopen();
+  inherited.mockRestore();
+  file.append('one');
+  await file.close();
+  closeSync(fd);
+  expect(readFileSync(path, 'utf8')).toBe('one\n');
 });
