@@ -46,8 +46,9 @@ function setVersion(version) {
 }
 
 /**
- * Adds this release to test/releases: its data, and a copy of the previous release's test programs.
- * The tests build its library from the commit that adds the data, so that must be the release commit.
+ * Adds this release to test/releases: its data, its public names, and a copy of the previous
+ * release's test programs. The tests build its library from the commit that adds the data, so that
+ * must be the release commit.
  */
 function keepRelease(version) {
   build();
@@ -59,6 +60,7 @@ function keepRelease(version) {
   cpSync(before, programs, { recursive: true });
   const data = join(releases, version, 'data');
   run('node', join(releases, 'write-data.js'), '--from', checkout, '--to', data);
+  run('node', 'test/dist/releases/record-api.js', version);
   run('git', 'add', join(releases, version));
 }
 

@@ -61,6 +61,7 @@ export const startedByName: Exceptions = {
   'test/chaos/update-client.ts': 'started by test/chaos/transfers.ts',
   'test/runner/setup.ts': 'named in vitest.config.ts',
   'test/runner/stuck.js': 'named on the command line of vitest',
+  'test/releases/record-api.ts': 'npm run release',
   'test/releases/write-data.js': 'writes what a release stores, for test/releases',
   'test/releases/propose-config.js': 'loaded by write-data.js into orderers of the first release',
   'test/vitest.config.ts': 'named on the command line of vitest',

@@ -84,6 +84,16 @@ export class ChannelPin {
     if (block >= this.#receiptHeight) this.#receiptHeight = block + 1;
   }
 
+  /** @deprecated Use `noteBlock`. */
+  hasBlock(number: number): void {
+    this.noteBlock(number);
+  }
+
+  /** @deprecated Use `noteReceipt`. */
+  hasReceipt(block: number): void {
+    this.noteReceipt(block);
+  }
+
   /** Lowers the known heights after `cairn recover` has discarded blocks. */
   recovered(height: number): void {
     this.#height = height;

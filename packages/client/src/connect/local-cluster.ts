@@ -18,6 +18,8 @@ const CLUSTER_FILE = 'cluster.json';
 
 export interface LocalCluster {
   readonly folder: string;
+  /** @deprecated Use `folder`. */
+  readonly directory?: string;
   readonly nats: string;
   readonly seedFile: string;
 }
@@ -74,7 +76,7 @@ export function readLocalCluster(path: string): LocalCluster | null {
   try {
     const { nats, creds } = parseEditedJson(readTextFile(file)) as Record<string, unknown>;
     if (typeof nats === 'string' && typeof creds === 'string') {
-      return { folder, nats, seedFile: creds };
+      return { folder, directory: folder, nats, seedFile: creds };
     }
   } catch (error) {
     fault = error instanceof SyntaxError ? error.message : 'cannot be read';
