@@ -27,14 +27,13 @@ import type {
   SubmitManyOptions,
   SubmitOptions,
   Time,
-  TreeOptions,
 } from './options.ts';
 import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import type { AskingPorts } from './request/asking.ts';
-import { countDown } from './request/deadline.ts';
+import { Deadline } from './request/deadline.ts';
 import {
   type BlockRange,
   firstBlockSince,
@@ -90,9 +89,7 @@ export class ChannelClient {
     const reader = new ChannelReader(options, this.#ports);
     const audit = new ReceiptAudit(this.#ports.clock, reader.certified);
     const writer = new ChannelWriter(options, this.#ports, reader, audit);
-    const readNewest = (key: string, limits: ReadOptions) =>
-      new ChannelKey(this.name, key, this.#ports, () => ({ reader, writer })).newest(limits);
-    const updates = new Updates({ ports: this.#ports, pin, reader, writer, readNewest });
+    const updates = new Updates({ ports: this.#ports, pin, reader, writer });
     return { pin, reader, writer, audit, updates };
   }
 
@@ -264,7 +261,7 @@ export class ChannelClient {
    * Example requests are `checkpoint`, `update 17`, `proof 17 0` and `tile/0/000`. The result is
    * not verified, so pass it to a `LightClient` or to `verifyProof`.
    */
-  readTree(request: string, options: TreeOptions = {}): Promise<Uint8Array> {
+  readTree(request: string, options: BlockOptions = {}): Promise<Uint8Array> {
     return this.#reader.tree(request, options);
   }
 
@@ -393,7 +390,7 @@ export class ChannelClient {
     checkOptions('lookup', options, readChecks);
     const { audit, reader } = this.#current;
     audit.report();
-    return createLookup(reader, countDown(this.#ports.clock, options))(id);
+    return createLookup(reader, Deadline.forRead(this.#ports, options))(id);
   }
 
   /**

@@ -4,12 +4,12 @@
  * An orderer of release 0.6 or earlier rejects key requests. The rest of the call then looks up one
  * version at a time, and verifies its whole block.
  */
-import { findFirstVersion, toHex, type VersionProbe, versionId } from '@cairn/ledger';
+import { findFirstVersion, toHex, VERSION_MAX, type VersionProbe, versionId } from '@cairn/ledger';
 import type { KeyQuery } from '@cairn/transport';
-import type { ReadOptions } from '../options.ts';
 import type { KeyPage } from '../read/key-replies.ts';
 import { type CommittedTransaction, createLookup, detach, type Lookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
+import type { Deadline } from '../request/deadline.ts';
 import { throwIfAborted } from '../request/signals.ts';
 import type { VerifiedExcerpt } from '../verify/channel-verifier.ts';
 import { hasCode } from '../verify/fork-error.ts';
@@ -28,7 +28,7 @@ const LOOKUPS = { entriesMax: 1, aheadMax: 16 };
 
 export class KeyHistory {
   readonly #reader: ChannelReader;
-  readonly #options: ReadOptions;
+  readonly #deadline: Deadline;
   readonly #lookup: Lookup;
   #mode = PAGES;
   /** Shrinks to what the orderers return, because the rest of a short page is read serially. */
@@ -36,10 +36,10 @@ export class KeyHistory {
   /** The requests for the pages that follow the last page received, in order. */
   #ahead: { readonly limit: number; readonly page: Promise<Page> }[] = [];
 
-  constructor(reader: ChannelReader, options: ReadOptions) {
+  constructor(reader: ChannelReader, deadline: Deadline) {
     this.#reader = reader;
-    this.#options = options;
-    this.#lookup = createLookup(reader, options);
+    this.#deadline = deadline;
+    this.#lookup = createLookup(reader, deadline);
   }
 
   /** Yields up to `query.limit` versions, which may be infinite. Call this only once. */
@@ -54,7 +54,7 @@ export class KeyHistory {
       if (truncated) this.#readAhead(rest, Math.min(2 * pages, this.#mode.aheadMax));
       for (const entry of entries) {
         // An entry that was read ahead has not seen the signal.
-        throwIfAborted(this.#options.signal);
+        throwIfAborted(this.#deadline.signal);
         if (reverse ? entry.timestampMs < since : entry.timestampMs >= until) return;
         if (entry.timestampMs >= since && entry.timestampMs < until) yield entry;
       }
@@ -101,7 +101,7 @@ export class KeyHistory {
   async #fetchPage(query: KeyQuery): Promise<Page> {
     try {
       if (this.#mode === PAGES) {
-        const { entries, truncated } = await this.#reader.keyPage(query, this.#options);
+        const { entries, truncated } = await this.#reader.keyPage(query, this.#deadline);
         return { entries: entries.map((each) => toEntry(this.#reader, each)), truncated };
       }
     } catch (error) {
@@ -121,11 +121,22 @@ export class KeyHistory {
 
   async #answer(key: string, { version, olderThanMs }: VersionProbe): Promise<boolean> {
     const id = versionId(key, version);
-    const { state, timestampMs } = await this.#reader.transaction(id, this.#options);
+    const { state, timestampMs } = await this.#reader.transaction(id, this.#deadline);
     if (state !== 'committed' || olderThanMs === undefined) return state === 'committed';
     // The reply has no timestamp if the block is pruned.
     return (timestampMs ?? (await this.#lookup(id))?.timestampMs ?? olderThanMs) < olderThanMs;
   }
+}
+
+/** Returns the version that was the newest at some moment during the call, or null. */
+export async function readNewest(
+  reader: ChannelReader,
+  key: string,
+  deadline: Deadline,
+): Promise<KeyEntry | null> {
+  const query = { key, after: 0, before: VERSION_MAX + 1, reverse: true, limit: 1 };
+  for await (const entry of new KeyHistory(reader, deadline).read(query)) return entry;
+  return null;
 }
 
 const END: Page = { entries: [], truncated: false };

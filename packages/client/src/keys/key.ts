@@ -19,15 +19,14 @@ import {
   time,
   writeChecks,
 } from '../checks.ts';
-import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { ReadOptions, SubmitOptions, Time } from '../options.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import type { AskingPorts } from '../request/asking.ts';
-import { countDown } from '../request/deadline.ts';
+import { Deadline } from '../request/deadline.ts';
 import { endingOnReturn } from '../request/signals.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
-import { type KeyEntry, KeyHistory } from './key-history.ts';
+import { type KeyEntry, KeyHistory, readNewest } from './key-history.ts';
 import { checkKeyName, eventIdIn, isOutage, requireEventId, versionCheck } from './versions.ts';
 
 export type { KeyEntry };
@@ -113,22 +112,25 @@ export class ChannelKey {
     checkOptions('append', options ?? {}, isOwnKey ? appendWithKeyChecks : appendChecks);
     if (options?.after === undefined) throw malformed(AFTER_MISSING);
     const eventId = requireEventId(payload);
-    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
-    const { after, timeoutMs = defaultMs, signal } = options;
-    const limits = countDown(clock, { timeoutMs, signal });
+    const { after, signal } = options;
+    const deadline = Deadline.perCall(this.#ports, options);
     const { reader, writer } = this.#openLedger();
-    if (after > 0) await this.#requireVersion(reader, after, limits);
+    if (after > 0) await this.#requireVersion(reader, after, deadline);
     const version = after + 1;
     const id = this.#idOf(version);
     try {
       const { author, authorship, certified, trace } = options;
       const details = { id, author, authorship, certified, trace };
-      const receipt = await writer.submit(payload, { ...details, ...limits });
+      const receipt = await writer.submit(payload, {
+        ...details,
+        signal,
+        timeoutMs: deadline.remainingMs(),
+      });
       // A copy of the receipt would lose its non-enumerable timestamp.
       return Object.assign(receipt, { version });
     } catch (error) {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
-      const lookup = createLookup(reader, limits);
+      const lookup = createLookup(reader, deadline);
       // The conflict is certain, so it is reported even if the existing version cannot be read.
       const existing = await lookup(id).catch(() => null);
       throw this.#versionTaken(after, eventId, existing);
@@ -148,9 +150,14 @@ export class ChannelKey {
   history(options: HistoryOptions = {}): AsyncIterableIterator<KeyEntry> {
     checkOptions('history', options, historyChecks);
     checkRange(options);
-    const { timeoutMs } = options;
-    const read = this.#prepareRead(options);
-    return endingOnReturn(options.signal, (signal) => read({ timeoutMs, signal }));
+    const { after = 0, reverse = false, limit = Number.POSITIVE_INFINITY, timeoutMs } = options;
+    const before = Math.min(options.before ?? Number.POSITIVE_INFINITY, VERSION_MAX + 1);
+    const [since, until] = [blockTimeOf(options.since), blockTimeOf(options.until)];
+    const query = { key: this.name, after, before, since, until, reverse, limit };
+    const { reader } = this.#openLedger();
+    return endingOnReturn(options.signal, (signal) =>
+      new KeyHistory(reader, Deadline.perStep(this.#ports, { timeoutMs, signal })).read(query),
+    );
   }
 
   /**
@@ -162,22 +169,11 @@ export class ChannelKey {
    */
   async newest(options: ReadOptions = {}): Promise<KeyEntry | null> {
     checkOptions('newest', options, readChecks);
-    const limits = countDown(this.#ports.clock, options);
-    for await (const entry of this.#prepareRead({ reverse: true, limit: 1 })(limits)) return entry;
-    return null;
+    return readNewest(this.#openLedger().reader, this.name, Deadline.forRead(this.#ports, options));
   }
 
-  #prepareRead(range: HistoryOptions): (limits: ReadOptions) => AsyncIterable<KeyEntry> {
-    const { after = 0, reverse = false, limit = Number.POSITIVE_INFINITY } = range;
-    const before = Math.min(range.before ?? Number.POSITIVE_INFINITY, VERSION_MAX + 1);
-    const [since, until] = [blockTimeOf(range.since), blockTimeOf(range.until)];
-    const query = { key: this.name, after, before, since, until, reverse, limit };
-    const { reader } = this.#openLedger();
-    return (limits) => new KeyHistory(reader, limits).read(query);
-  }
-
-  async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {
-    const asking = reader.transaction(this.#idOf(after), options);
+  async #requireVersion(reader: ChannelReader, after: number, deadline: Deadline): Promise<void> {
+    const asking = reader.transaction(this.#idOf(after), deadline);
     const { state } = await asking.catch((error: unknown) => {
       if (!isOutage(error)) throw error;
       // The outcome is unknown: this call has submitted nothing, but the transaction of an earlier

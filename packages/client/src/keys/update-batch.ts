@@ -17,12 +17,12 @@
  */
 import type { Signer } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport';
-import type { ReadOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import { createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import { asBuffer } from '../read/verified-block.ts';
 import type { AskingPorts } from '../request/asking.ts';
+import { Deadline } from '../request/deadline.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
 import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic.ts';
 import { frameLimits } from '../submit/request.ts';
@@ -35,6 +35,7 @@ import {
   type UpdateOptions,
   type UpdateReceipt,
 } from './decision.ts';
+import { readNewest } from './key-history.ts';
 
 export const CALLS_MAX = 100;
 /** How long a batch waits for a key. Calls that need a slower key must not delay the others. */
@@ -44,8 +45,7 @@ const CONFLICT_DELAY_MS = { first: 4, max: 64 };
 export interface UpdateCall extends UpdateOptions {
   readonly decide: Decide;
   readonly author: Signer | undefined;
-  /** The call's signal and remaining time. */
-  readonly limits: ReadOptions;
+  readonly deadline: Deadline;
   readonly resolve: (receipt: UpdateReceipt) => void;
   readonly reject: (error: unknown) => void;
   batch: UpdateBatch | null;
@@ -57,7 +57,6 @@ export interface UpdateLedger {
   readonly pin: ChannelPin;
   readonly reader: ChannelReader;
   readonly writer: ChannelWriter;
-  readNewest(key: string, limits: ReadOptions): Promise<KeyVersion | null>;
 }
 
 export interface UpdateQueue {
@@ -101,24 +100,26 @@ export class UpdateBatch {
   }
 
   get #remainingMs(): number {
-    return Math.max(1, ...Array.from(this.#calls, ({ limits }) => limits.timeoutMs!));
+    return Math.max(1, ...Array.from(this.#calls, ({ deadline }) => deadline.remainingMs()));
   }
 
   async #read(): Promise<void> {
-    const { readNewest } = this.#queue.ledger;
+    const { ports, reader } = this.#queue.ledger;
     const isUnread = (key: string) => !this.#newest.has(key);
     const keys = new Set([...this.#calls].flatMap((call) => call.keys.filter(isUnread)));
     const timeoutMs = Math.min(READ_MS_MAX, this.#remainingMs);
     const limits = { timeoutMs, signal: this.#abandoned.signal };
     await Promise.allSettled(
-      Array.from(keys, async (key) => this.#newest.set(key, await readNewest(key, limits))),
+      Array.from(keys, async (key) =>
+        this.#newest.set(key, await readNewest(reader, key, Deadline.perCall(ports, limits))),
+      ),
     );
     for (const call of this.#calls) {
       const unread = call.keys.find(isUnread);
       if (unread === undefined) continue;
       // The call waits for the key on its own, so that it holds none of its other keys.
       this.#calls.delete(call);
-      readNewest(unread, call.limits).then(() => this.#queue.enqueue(call), call.reject);
+      readNewest(reader, unread, call.deadline).then(() => this.#queue.enqueue(call), call.reject);
     }
   }
 
@@ -134,7 +135,7 @@ export class UpdateBatch {
       try {
         const { author, keys } = call;
         let items = decideItems(pin.channel, call, newest, author !== undefined);
-        if (author !== undefined) items = await writer.signItems(items, author, call.limits);
+        if (author !== undefined) items = await writer.signItems(items, author, call.deadline);
         checkFrameSize(items, false, limits);
         count += items.length;
         bytes += frameBytesOf(items, false);
@@ -155,7 +156,10 @@ export class UpdateBatch {
   async #commit(decided: readonly Decided[]): Promise<void> {
     const all = decided.flatMap(({ items }) => items);
     const limits = { timeoutMs: this.#remainingMs, signal: this.#abandoned.signal };
-    const receipts = await this.#queue.ledger.writer.commitItems(all, limits);
+    const receipts = await this.#queue.ledger.writer.commitItems(
+      all,
+      Deadline.perCall(this.#queue.ledger.ports, limits),
+    );
     const queue = this.#queue;
     if (decided.length >= queue.callsMax) queue.callsMax = Math.min(CALLS_MAX, decided.length + 1);
     let at = 0;
@@ -211,8 +215,8 @@ export class UpdateBatch {
 
   /** Answers each call with the transaction that has its id, or with `error` if there is none. */
   #answerFromLedger(calls: readonly UpdateCall[], error: unknown): void {
-    const { pin, reader } = this.#queue.ledger;
-    const lookup = createLookup(reader, { timeoutMs: this.#remainingMs });
+    const { pin, ports, reader } = this.#queue.ledger;
+    const lookup = createLookup(reader, Deadline.perCall(ports, { timeoutMs: this.#remainingMs }));
     for (const call of calls) {
       this.#calls.delete(call);
       lookup(call.id).then((found) => {

@@ -6,8 +6,7 @@
  * - A call that waits for a key holds all its keys, so later calls cannot starve it.
  */
 import { type CairnError, cairnError } from '@cairn/transport';
-import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import { countDown, waitWithin } from '../request/deadline.ts';
+import { Deadline } from '../request/deadline.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
 import { CALLS_MAX, UpdateBatch, type UpdateCall, type UpdateLedger } from './update-batch.ts';
 import { isOutage } from './versions.ts';
@@ -36,18 +35,17 @@ export class Updates {
   async update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
     const { pin, ports, writer } = this.ledger;
     checkUpdate(pin.channel, options, decide);
-    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = ports;
-    const { id, keys, signal, timeoutMs = defaultMs } = options;
+    const { id, keys } = options;
     const author = writer.beginUpdate(options) ?? undefined;
-    const limits = countDown(clock, { timeoutMs, signal });
+    const deadline = Deadline.perCall(ports, options);
     let call!: UpdateCall;
     const outcome = new Promise<UpdateReceipt>((resolve, reject) => {
       const state = { batch: null, hasFailed: false };
-      call = { id, keys: [...keys], decide, author, limits, resolve, reject, ...state };
+      call = { id, keys: [...keys], decide, author, deadline, resolve, reject, ...state };
     });
     this.enqueue(call);
     try {
-      return await waitWithin(clock, limits, outcome);
+      return await deadline.wait(outcome);
     } catch (error) {
       call.hasFailed = true;
       call.batch?.remove(call);

@@ -4,7 +4,7 @@
  */
 import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
-import type { ReadOptions } from '../options.ts';
+import type { Deadline } from '../request/deadline.ts';
 import type { ChannelReader } from './reader.ts';
 import { asBuffer, type VerifiedBlock } from './verified-block.ts';
 
@@ -42,12 +42,12 @@ export function jsonOfCommitted(committed: CommittedTransaction) {
 export type Lookup = (id: string) => Promise<CommittedTransaction | null>;
 
 /** Consecutive lookups that lead to the same block fetch and verify that block only once. */
-export function createLookup(reader: ChannelReader, options: ReadOptions): Lookup {
+export function createLookup(reader: ChannelReader, deadline: Deadline): Lookup {
   let last: { readonly number: number; readonly block: Promise<VerifiedBlock> } | null = null;
   return async (id) => {
-    const { state, block: number, index } = await reader.transaction(id, options);
+    const { state, block: number, index } = await reader.transaction(id, deadline);
     if (state !== 'committed' || number === undefined || index === undefined) return null;
-    if (last?.number !== number) last = { number, block: reader.knownBlock(number, options) };
+    if (last?.number !== number) last = { number, block: reader.knownBlock(number, deadline) };
     const block = await last.block;
     if (block.transactions[index]?.id !== id) {
       const { channel } = block;

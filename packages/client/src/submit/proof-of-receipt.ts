@@ -20,8 +20,8 @@ import {
   verifyInclusion,
 } from '@cairn/ledger';
 import { CairnError, type Receipt, refusal } from '@cairn/transport';
-import type { ReadOptions } from '../options.ts';
 import type { ChannelReader } from '../read/reader.ts';
+import type { Deadline } from '../request/deadline.ts';
 import type { CertifiedBlocks } from '../verify/certified-blocks.ts';
 
 /** Modifies the given receipt, because a copy would lose its non-enumerable timestamp. */
@@ -29,10 +29,10 @@ export async function withProof(
   blocks: CertifiedBlocks,
   receipt: Receipt,
   transaction: Transaction,
-  options: ReadOptions,
+  deadline: Deadline,
 ): Promise<Receipt> {
   try {
-    const proof = await blocks.prove(receipt, transaction, options);
+    const proof = await blocks.prove(receipt, transaction, deadline);
     return Object.assign(receipt, { proof });
   } catch (error) {
     if (error instanceof CairnError && error.code === 'FALSE_RECEIPT') throw error;
@@ -53,7 +53,7 @@ export async function withProofs(
   { reader, crypto }: { readonly reader: ChannelReader; readonly crypto: Crypto },
   receipts: readonly Receipt[],
   transactions: readonly Transaction[],
-  options: ReadOptions,
+  deadline: Deadline,
 ): Promise<void> {
   let derived: readonly (string | null)[] = [];
   for (const [at, receipt] of receipts.entries()) {
@@ -62,10 +62,10 @@ export async function withProofs(
     // After one proof could not be fetched, further requests would only exceed the timeout.
     else if (unproved !== undefined) Object.assign(receipt, { unproved });
     // This also reports why a proof could not be derived, for example a false receipt.
-    else await withProof(reader.certified, receipt, transactions[at]!, options);
+    else await withProof(reader.certified, receipt, transactions[at]!, deadline);
     if (at > 0 || receipts.length === 1 || receipt.proof === undefined) continue;
     derived = await reader
-      .block(receipt.block, options)
+      .knownBlock(receipt.block, deadline)
       .then(({ bytes }) => deriveProofs(crypto, receipt.proof!, bytes, transactions))
       .catch(() => []);
   }

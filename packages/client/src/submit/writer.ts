@@ -17,10 +17,10 @@ import {
 import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
 import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
+import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import type { AskingPorts } from '../request/asking.ts';
-import { countDown } from '../request/deadline.ts';
+import { Deadline } from '../request/deadline.ts';
 import { throwIfAborted, withManyListeners } from '../request/signals.ts';
 import {
   type AtomicItem,
@@ -107,16 +107,13 @@ export class ChannelWriter {
     const submission = { id, payload, authorship };
     const plain = transactionOf(channel, submission, () => ids.next(), author !== null);
     if (!isTransaction(plain)) throw new CairnError(plain);
-    const { timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
-    const deadlineMs = this.#ports.clock.monotonicMs() + (options.timeoutMs ?? defaultMs);
-    const transaction = author === null ? plain : await this.#sign(plain, author, options);
+    const deadline = Deadline.perCall(this.#ports, options);
+    const transaction = author === null ? plain : await this.#sign(plain, author, deadline);
     // The signal may have been aborted while the transaction was being signed.
     throwIfAborted(options.signal);
-    const receipt = await this.#receiptOf(transaction, deadlineMs, options);
+    const receipt = await this.#receiptOf(transaction, deadline, options);
     if (options.certified === true) {
-      const timeoutMs = Math.max(1, deadlineMs - this.#ports.clock.monotonicMs());
-      const limits = { timeoutMs, signal: options.signal };
-      await withProof(this.#reader.certified, receipt, transaction, limits);
+      await withProof(this.#reader.certified, receipt, transaction, deadline);
     }
     if (options.certified !== true || receipt.proof === undefined) this.#audit.received(receipt);
     return receipt;
@@ -129,18 +126,17 @@ export class ChannelWriter {
     checkOptions('submitAtomic', options, atomicChecks);
     this.#audit.report();
     throwIfAborted(options.signal);
-    const { clock, bus, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
-    const { timeoutMs = defaultMs, signal } = options;
-    const limits = countDown(clock, { timeoutMs, signal });
+    const { bus } = this.#ports;
+    const deadline = Deadline.perCall(this.#ports, options);
     const author = this.#authorOf(options);
     let checked = checkItems(this.#options.channel, items, author !== null);
     checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
-    if (author !== null) checked = await this.signItems(checked, author, limits);
-    const receipts = await this.commitItems(checked, { ...limits, trace: options.trace });
+    if (author !== null) checked = await this.signItems(checked, author, deadline);
+    const receipts = await this.commitItems(checked, deadline, options.trace);
     if (options.certified !== true) return receipts;
     const source = { reader: this.#reader, crypto: this.#options.crypto };
     const transactions = checked.map(({ transaction }) => transaction);
-    await withProofs(source, receipts, transactions, limits);
+    await withProofs(source, receipts, transactions, deadline);
     return receipts;
   }
 
@@ -158,19 +154,23 @@ export class ChannelWriter {
   }
 
   /** Signs the items that have no signature yet. */
-  async signItems(items: readonly CheckedItem[], author: Signer, limits: ReadOptions) {
+  async signItems(items: readonly CheckedItem[], author: Signer, deadline: Deadline) {
     const result: CheckedItem[] = [];
     for (const item of items) {
       if (item.transaction.signature !== undefined) result.push(item);
       else
-        result.push({ ...item, transaction: await this.#sign(item.transaction, author, limits) });
+        result.push({ ...item, transaction: await this.#sign(item.transaction, author, deadline) });
     }
     return result;
   }
 
-  /** Commits checked items as one atomic batch. `options.timeoutMs` is required. */
-  async commitItems(items: readonly CheckedItem[], options: AtomicOptions) {
-    throwIfAborted(options.signal);
+  /** Commits checked items as one atomic batch. */
+  async commitItems(
+    items: readonly CheckedItem[],
+    deadline: Deadline,
+    trace?: AtomicOptions['trace'],
+  ) {
+    throwIfAborted(deadline.signal);
     const members = items.map(({ transaction }) => ({
       transaction,
       bodyBytes: bodyBytesOf(transaction),
@@ -178,8 +178,7 @@ export class ChannelWriter {
     const requiredIds = items.map(({ requiredId }) => requiredId);
     const ids = items.map(({ transaction }) => transaction.id);
     const batch = { ids, frame: encodeBatch(members, requiredIds) };
-    const deadlineMs = this.#ports.clock.monotonicMs() + options.timeoutMs!;
-    const first = await this.#receiptOf(items[0]!.transaction, deadlineMs, options, batch);
+    const first = await this.#receiptOf(items[0]!.transaction, deadline, { trace }, batch);
     this.#audit.received(first);
     return receiptsOf(first, items);
   }
@@ -237,7 +236,7 @@ export class ChannelWriter {
         ? (open, openBytes) => limit.hasRoom(open, openBytes)
         : (open) => open < Math.max(1, concurrency);
     const readChannelId = async () => {
-      ({ channelId } = await this.#reader.info({ timeoutMs }));
+      ({ channelId } = await this.#reader.info(Deadline.perCall(this.#ports, { timeoutMs })));
     };
     const canStart = author === null || channelId !== null;
     const input = canStart ? submissions : readAfter(readChannelId(), submissions);
@@ -250,9 +249,9 @@ export class ChannelWriter {
   }
 
   /** The signature covers the channel id, so this fetches the id first if it is unknown. */
-  async #sign(transaction: Transaction, author: Signer, { timeoutMs, signal }: ReadOptions) {
+  async #sign(transaction: Transaction, author: Signer, deadline: Deadline) {
     const { pin, crypto } = this.#options;
-    const channelId = pin.channelId ?? (await this.#reader.info({ timeoutMs, signal })).channelId;
+    const channelId = pin.channelId ?? (await this.#reader.info(deadline)).channelId;
     return signed(crypto, author, channelId, transaction);
   }
 
@@ -264,11 +263,11 @@ export class ChannelWriter {
 
   #receiptOf(
     transaction: Transaction,
-    deadlineMs: number,
+    { atMs, signal }: Deadline,
     options: SubmitOptions & { readonly [LINGER]?: boolean },
     batch: AtomicBatch | null = null,
   ): Promise<Receipt> {
-    const { id, authorship, signal, trace, [LINGER]: mayLinger } = options;
+    const { id, authorship, trace, [LINGER]: mayLinger } = options;
     const hasNewId = id === undefined && authorship === undefined && batch === null;
     const headers = traceHeaders(trace) ?? (mayLinger ? lingerHeaders : null);
     const details = { headers, hasNewId, batch };
@@ -279,7 +278,7 @@ export class ChannelWriter {
         if (isReceipt(outcome)) resolve(outcome);
         else reject(errorOf(outcome, pending));
       };
-      const pending = pendingOf(transaction, deadlineMs, done, details);
+      const pending = pendingOf(transaction, atMs, done, details);
       const giveUp = () => {
         submitter.abandon(pending);
         reject(signal?.reason);
