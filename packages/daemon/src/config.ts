@@ -124,6 +124,15 @@ function checkFiles(source: string, { nats, keys, http, channels }: OrdererConfi
   }
 }
 
+/** Returns the files and directories that a loaded configuration refers to. */
+export function pathSettingsOf(config: OrdererConfig): { key: string; path: string }[] {
+  const paths = ordererSettings.flatMap(({ path: keys, kind }) => {
+    const path = kind === 'path' ? valueAt(config, keys) : undefined;
+    return typeof path === 'string' && path !== '-' ? [{ key: keys.join('.'), path }] : [];
+  });
+  return [...paths, ...config.channels.map(({ genesis }) => ({ key: 'channels', path: genesis }))];
+}
+
 export interface SettingInUse {
   /** The dotted path in the file, such as `http.port`. */
   readonly key: string;

@@ -36,6 +36,7 @@ for unit; do
     for each in $(values StateDirectory); do
       [ -d "/var/lib/$each" ] || install -d -m 700 -o "$user" "/var/lib/$each"
     done
+    for each in $(values LogsDirectory); do install -d -m 750 -o "$user" "/var/log/$each"; done
     {
       values Environment
       for each in $(values EnvironmentFile); do

@@ -1,7 +1,7 @@
 /** `cairn config print`: prints settings and the source of each value. Secrets are omitted. */
 
 import { hasLogin, localClusterDirectory } from '@cairn/client';
-import { ordererVariables, requireOrderer } from '@cairn/cluster';
+import { type OrdererSetup, requireOrderer, setupInCluster, setupOfFile } from '@cairn/cluster';
 import { type Command, type CommandSession, defineCommand } from '@cairn/command';
 import { targetOf } from '@cairn/command/connection';
 import {
@@ -43,8 +43,8 @@ interface Value {
   readonly from: string;
 }
 
-function ordererValues(path: string, environment: NodeJS.ProcessEnv): Value[] {
-  return settingsInUse(path, environment).map(({ key, value, from, variable }) => ({
+function ordererValues({ configFile, environment }: OrdererSetup): Value[] {
+  return settingsInUse(configFile, environment).map(({ key, value, from, variable }) => ({
     key,
     value: key === 'nats.servers' ? (value as string[]).map(withoutSecrets) : value,
     from: from === 'environment' ? variable : from,
@@ -79,10 +79,10 @@ function connectionValues(input: Input, session: CommandSession): Value[] {
 function valuesOf(input: Input, session: CommandSession): Value[] {
   const { config, orderer } = input;
   const { clusterDir } = session;
-  if (config !== undefined) return ordererValues(config, session.terminal.environment);
+  if (config !== undefined) return ordererValues(setupOfFile(config, session.terminal.environment));
   if (orderer === undefined) return connectionValues(input, session);
   requireOrderer(clusterDir, orderer);
-  return ordererValues(clusterDir.ordererFile(orderer), ordererVariables(clusterDir));
+  return ordererValues(setupInCluster(clusterDir, orderer));
 }
 
 const textOf = (value: unknown): string => [value ?? []].flat().join(', ') || '-';

@@ -10,6 +10,7 @@ import {
   requireClusterFile,
   requireOrderer,
   rotateAll,
+  setupOfFile,
   unfinishedRotations,
   type Work,
   withProcessLock,
@@ -40,7 +41,6 @@ import { loadOrdererConfig } from '@cairn/daemon/config';
 import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { ordererEnvironment } from '../doctor/systemd-unit.ts';
 
 /**
  * Exits without running any more code, because that code could acknowledge data that is not on
@@ -128,7 +128,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   if (name === undefined && !all && config !== undefined) {
     const { replaceKeyHere } = await import('@cairn/cluster/rotation');
     // The orderer's systemd unit can override the data directory and keys in its file.
-    const environment = ordererEnvironment(config, terminal.environment);
+    const { environment } = setupOfFile(config, terminal.environment);
     const key = await replaceKeyHere(loadOrdererConfig(config, environment));
     return { json: { key }, text: `The signing key is ${key}.` };
   }

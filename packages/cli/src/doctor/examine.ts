@@ -9,8 +9,11 @@ import {
   type ClusterFile,
   consoleName,
   knownChannels,
+  type OrdererSetup,
   readClusterFile,
   runningProcess,
+  setupInCluster,
+  setupOfFile,
   unfinishedRotations,
 } from '@cairn/cluster';
 import type { CommandSession, Session } from '@cairn/command';
@@ -37,7 +40,7 @@ import {
 } from './orderer.ts';
 import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
-import { ordererEnvironment } from './systemd-unit.ts';
+import { examineDefinitions, examineStartup } from './startup.ts';
 
 export interface DoctorInput extends ConnectionInput {
   readonly config?: string | undefined;
@@ -50,28 +53,24 @@ export async function* examine(
 ): AsyncGenerator<readonly Finding[]> {
   const { clusterDir } = session;
   const cluster = readClusterFile(clusterDir);
-  const files = filesOf(input, clusterDir, cluster);
-  const isLocal = input.config === undefined && files.length > 0;
+  const setups = setupsOf(input, session, cluster);
+  const isLocal = input.config === undefined && setups.length > 0;
   yield [examineNode()];
   if (isLocal) yield [examineNatsProgram(process.env, clusterDir)];
-  if (files.length === 0 && input.server === undefined && input.context === undefined) {
+  if (setups.length === 0 && input.server === undefined && input.context === undefined) {
     const remedy =
       'Create one with "cairn up", select another with --dir, or check a single orderer with --config.';
     const text = 'There is no cluster here.';
     yield [finding('cluster', clusterDir.directory, 'problem', text, remedy)];
     return;
   }
-  // Apply environment variables only with --config, because the orderers of a local cluster do not
-  // inherit them.
-  const { config } = input;
-  const environment =
-    config === undefined ? {} : ordererEnvironment(config, session.terminal.environment);
-  const orderers = files.map((path) => examineOrdererFiles(path, environment));
+  const orderers = setups.map(examineSetup);
   const configs = orderers.flatMap(({ config }) => config ?? []);
-  const isUsable = files.length === 0 || configs.length > 0;
+  const isUsable = setups.length === 0 || configs.length > 0;
   const servers = isUsable ? await examineServers(input, configs, isLocal) : [];
   yield servers;
-  if (config === undefined) yield examineOrganizationFiles(clusterDir);
+  if (input.config === undefined) yield examineOrganizationFiles(clusterDir);
+  if (isLocal && cluster !== null) yield examineDefinitions(clusterDir, cluster);
   for (const { findings } of orderers) yield findings;
   if (!isUsable) return;
   const greetings = servers.filter(({ check }) => check === 'nats');
@@ -138,16 +137,22 @@ function consoleFindings(clusterDir: ClusterDirectory, cluster: ClusterFile | nu
   return [finding('console', url, 'warning', text, 'Start it with "cairn up".')];
 }
 
-function filesOf(
+function examineSetup({ configFile, environment, unit }: OrdererSetup) {
+  const { config, findings } = examineOrdererFiles(configFile, environment);
+  const obstacles = config === null ? [] : examineStartup(config, unit);
+  return { config, findings: [...findings, ...obstacles] };
+}
+
+function setupsOf(
   { config, server, context }: DoctorInput,
-  clusterDir: ClusterDirectory,
+  { clusterDir, terminal }: CommandSession,
   cluster: ClusterFile | null,
-): string[] {
-  if (config !== undefined) return [config];
+): OrdererSetup[] {
+  if (config !== undefined) return [setupOfFile(config, terminal.environment)];
   // `server` can come from an environment variable and still refer to the local cluster.
   const isElsewhere = server !== undefined && server !== cluster?.nats;
   if (isElsewhere || context !== undefined) return [];
-  return cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
+  return cluster?.orderers.map(({ name }) => setupInCluster(clusterDir, name)) ?? [];
 }
 
 const isOfCluster = (cluster: ClusterFile | null, { directory }: OrdererConfig): boolean =>

@@ -2,10 +2,9 @@
  * Checks the files, data directory and listeners of an orderer on this machine. Nothing is
  * modified, but the data directory is briefly locked if no orderer is using it.
  */
-import { constants, existsSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { get as getHttp } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { dirname } from 'node:path';
 import {
   fetchReadiness,
   publicKeyOf,
@@ -15,7 +14,7 @@ import {
   tryBind,
 } from '@cairn/cluster';
 import { urlOf } from '@cairn/command/present';
-import { loadOrdererConfig, type OrdererConfig } from '@cairn/daemon/config';
+import { loadOrdererConfig, natsLoginOf, type OrdererConfig } from '@cairn/daemon/config';
 import { Certificate, CertificateError } from '@cairn/http/certificate';
 import type { ReadinessCode } from '@cairn/orderer';
 import { accessErrorOf } from '@cairn/platform/files';
@@ -25,6 +24,7 @@ import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn
 import { defaultSubjectPrefix, endingSoon } from '@cairn/transport';
 import { z } from 'zod';
 import { type Diagnosis, type Finding, finding } from './finding.ts';
+import { nearestExisting } from './startup.ts';
 
 /**
  * Checks the configuration, keys and genesis files. `config` is null if the orderer could not
@@ -33,6 +33,8 @@ import { type Diagnosis, type Finding, finding } from './finding.ts';
 export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv) {
   try {
     const config = loadOrdererConfig(path, environment);
+    // The orderer parses its credentials file only when it connects.
+    natsLoginOf(config);
     const findings = [
       examinePrefix(path, config),
       examineKeys(config),
@@ -162,7 +164,7 @@ export async function examineData(
   { name: orderer, directory }: Pick<OrdererConfig, 'name' | 'directory'>,
   expected: readonly string[],
 ): Promise<Finding[]> {
-  const present = existing(directory);
+  const present = nearestExisting(directory);
   const denial = accessErrorOf(present, constants.R_OK | constants.W_OK | constants.X_OK);
   const space = checkFreeSpace(orderer, present, freeBytesAt(present));
   const report = (...diagnosis: Diagnosis) => [finding('data', orderer, ...diagnosis), space];
@@ -203,9 +205,6 @@ export async function examineData(
     return report('problem', message, remedy);
   }
 }
-
-const existing = (directory: string): string =>
-  existsSync(directory) ? directory : existing(dirname(directory));
 
 const FREE_BYTES_NEEDED = 256 * 1024 ** 2;
 const FREE_BYTES_WANTED = 2 * 1024 ** 3;

@@ -20,6 +20,7 @@ import { exitCodes } from '@cairn/transport';
 import { stringify } from 'yaml';
 import { requireAccess } from '../directory/access.ts';
 import {
+  type ChannelFile,
   channelFilesIn,
   hasChannelFiles,
   readChannelFile,
@@ -134,6 +135,21 @@ export function channelsDirectory(
   return hasChannelFiles(usual) ? usual : clusterDir.channelsDirectory;
 }
 
+/** Reads a directory of definitions, except those that a removed channel left behind. */
+export const currentDefinitions = (
+  clusterDir: ClusterDirectory,
+  directory: string,
+): ChannelFile[] =>
+  readChannelFiles(directory).filter(({ channel }) => !isRemovedHere(clusterDir, channel));
+
+/** Throws if the next `cairn up` would reject a channel definition. */
+export function checkDefinitions(clusterDir: ClusterDirectory, { orderers }: ClusterFile): void {
+  const directory = channelsDirectory(clusterDir, {});
+  if (organizationOf(clusterDir) !== null || !hasChannelFiles(directory)) return;
+  const names = orderers.map(({ name }) => name);
+  for (const file of currentDefinitions(clusterDir, directory)) isEdited(clusterDir, file, names);
+}
+
 export interface InitOptions {
   readonly channelsDirectory: string;
   readonly ports: ClusterPorts;
@@ -156,9 +172,7 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
     present?.orderers.map(({ name }) => name) ?? ports.orderers.map((_, i) => `${stem}${i + 1}`);
   const isOwnDirectory = channelsDirectory === clusterDir.channelsDirectory;
   if (hasOneOwner && isOwnDirectory) defineFirstChannel(clusterDir);
-  const files = (hasOneOwner ? readChannelFiles(channelsDirectory) : []).filter(
-    ({ channel }) => !isRemovedHere(clusterDir, channel),
-  );
+  const files = hasOneOwner ? currentDefinitions(clusterDir, channelsDirectory) : [];
   requireKeysOfMembers(clusterDir, names);
   const isNew = present === null && knownChannels(clusterDir).length === 0;
   const spareAdministrator = isNew && hasOneOwner ? generateSpareAdministrator(clusterDir) : null;

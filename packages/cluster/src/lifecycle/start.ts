@@ -10,6 +10,7 @@ import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
 import { existingLoginSeed, readKeyFile } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
+import { setupInCluster } from '../directory/orderer-setup.ts';
 import { builtInLogin } from '../directory/own-organization.ts';
 import {
   administratorName,
@@ -147,12 +148,6 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
   await launchAndWait(clusterDir, gateway, CONSOLE_READY_TIMEOUT_MS, isReady);
 }
 
-export function ordererVariables(clusterDir: ClusterDirectory): Readonly<Record<string, string>> {
-  // Pass the path of the user list in a variable. The orderer's configuration file can be copied to
-  // another machine, where that path would not exist.
-  return { CAIRN_HTTP_USERS_FILE: clusterDir.httpUsers };
-}
-
 /**
  * Starts the orderer unless it is running. The lock ensures that concurrent commands start it only
  * once.
@@ -161,8 +156,8 @@ export async function launchOrderer(
   clusterDir: ClusterDirectory,
   name: string,
 ): Promise<StartedProcess> {
-  const words = ['orderer', '--config', clusterDir.ordererFile(name)];
-  const orderer = cairnProcess(name, words, ordererVariables(clusterDir));
+  const { configFile, environment } = setupInCluster(clusterDir, name);
+  const orderer = cairnProcess(name, ['orderer', '--config', configFile], environment);
   const start = (): StartedProcess =>
     runningProcess(clusterDir, name) ?? launch(clusterDir, orderer);
   const started = await withFileLock(clusterDir, start);

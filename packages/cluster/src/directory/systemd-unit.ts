@@ -1,5 +1,5 @@
 /**
- * Reads the environment that systemd sets for an orderer (`deploy/systemd/cairn@.service`). These
+ * Reads the environment and the sandbox of an orderer's unit (`deploy/systemd/cairn@.service`). The
  * variables override the directories, ports and keys in its configuration file. systemd gives the
  * service a copy of each credential file; this module reads the original files.
  */
@@ -10,21 +10,57 @@ import { type Environment, readTextFile } from '@cairn/platform';
 
 const TIMEOUT_MS = 5_000;
 
-/** Adds the variables of the unit that runs an orderer with this file, if such a unit exists. */
-export function ordererEnvironment(configFile: string, environment: Environment): Environment {
+export interface SystemdUnit {
+  readonly name: string;
+  readonly environment: Environment;
+  /** Null if the unit has no user, or grants groups that the user does not normally have. */
+  readonly user: string | null;
+  /** The credentials and directories that systemd itself makes available to the service. */
+  readonly providedPaths: readonly string[];
+  readonly hiddenPaths: readonly string[];
+  /** The other writable directories, or null if the file system is not read-only. */
+  readonly writablePaths: readonly string[] | null;
+}
+
+/** Returns the unit that runs an orderer with this file, if such a unit exists. */
+export function findSystemdUnit(configFile: string, shell: Environment): SystemdUnit | null {
   const instance = basename(configFile).replace(/\.ya?ml$/, '');
-  const unit = `cairn@${instance}.service`;
-  const { status, stdout } = spawnSync('systemctl', ['cat', '--no-pager', '--', unit], {
+  const name = `cairn@${instance}.service`;
+  const { status, stdout } = spawnSync('systemctl', ['cat', '--no-pager', '--', name], {
     encoding: 'utf8',
     timeout: TIMEOUT_MS,
-    env: { ...environment },
+    env: { ...shell },
   });
-  if (status !== 0) return environment;
+  if (status !== 0) return null;
   const settings = settingsIn(stdout, instance);
   const start = settings('ExecStart').flatMap(wordsIn);
-  return start.includes(resolve(configFile))
-    ? { ...environment, ...variablesIn(settings) }
-    : environment;
+  if (!start.includes(resolve(configFile))) return null;
+  return { name, environment: variablesIn(settings), ...sandboxIn(settings) };
+}
+
+function sandboxIn(settings: Settings): Omit<SystemdUnit, 'name' | 'environment'> {
+  const last = (key: string) => settings(key).at(-1);
+  const isOn = (key: string) => /^(yes|true|on|1)$/.test(last(key) ?? '');
+  const paths = (key: string, parent = '/') =>
+    settings(key)
+      .flatMap(wordsIn)
+      .map((path) => resolve(parent, path.replace(/^[-+]+/, '')));
+  const user = last('User') ?? null;
+  const hasUsualGroups = last('Group') === user && last('SupplementaryGroups') === undefined;
+  const temporary = isOn('PrivateTmp') ? ['/tmp', '/var/tmp'] : [];
+  const homes = isOn('ProtectHome') ? ['/home', '/root', '/run/user'] : [];
+  return {
+    user: hasUsualGroups ? user : null,
+    providedPaths: [
+      ...settings('LoadCredential').flatMap((value) => value.split(':').slice(1)),
+      ...paths('StateDirectory', '/var/lib'),
+      ...paths('LogsDirectory', '/var/log'),
+      ...paths('RuntimeDirectory', '/run'),
+    ],
+    hiddenPaths: [...paths('InaccessiblePaths'), ...homes],
+    writablePaths:
+      last('ProtectSystem') === 'strict' ? [...paths('ReadWritePaths'), ...temporary] : null,
+  };
 }
 
 type Settings = (key: string) => readonly string[];
