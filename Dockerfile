@@ -8,7 +8,7 @@
 # A test executes these steps without a container engine (test/deploy/dockerfile.long.test.ts), so
 # the commands must stay inside their working directory.
 
-ARG NODE_IMAGE=node:24.24.0-bookworm-slim
+ARG NODE_IMAGE=node:24.22.2-bookworm-slim
 
 FROM ${NODE_IMAGE} AS manifests
 WORKDIR /build

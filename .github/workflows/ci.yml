@@ -47,13 +47,13 @@ jobs:
         with: { fetch-depth: 0, persist-credentials: false }
       - uses: actions/setup-node@v5
         with: { node-version: 24 }
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       # Root installs the optional tools and creates network namespaces.
       - run: sudo env "PATH=$PATH" CI=true .ci/run
       - if: failure()
         run: sudo chown -R "$USER" .
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with: { name: test-results, path: test-results, if-no-files-found: ignore }
 
   simulator:

@@ -203,7 +203,7 @@ services:
 
   grafana:
     <<: *hardened
-    image: grafana/grafana:13.4.0
+    image: grafana/grafana:13.3.1
     # `up --wait` fails if a service exits, unless another service depends on its completion.
     depends_on:
       founding: { condition: service_completed_successfully }
