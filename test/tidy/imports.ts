@@ -171,7 +171,6 @@ const layersWithin: Readonly<Record<string, readonly RegExp[]>> = {
     /^(commands|tour)\//,
     /^(doctor|logs)\//,
     /^verify\//,
-    /^channel-changes\//,
     /^[a-z-]+\.ts$/,
   ],
   cluster: [

@@ -1,9 +1,9 @@
 /** `cairn channel`: creates channels and changes their settings at run time. */
 
-import { readChangeFile, readRecoveryFile } from '@cairn/cluster';
+import { readChangeFile, readDefinitions, readRecoveryFile } from '@cairn/cluster';
 import { type CommandSession, defineCommand, type Result } from '@cairn/command';
 import { changeOptions } from '@cairn/command/change-command';
-import { createChannels, readDefinitions } from '@cairn/command/create-channels';
+import { createChannels } from '@cairn/command/create-channels';
 import { readGenesis } from '@cairn/command/given-file';
 import {
   argument,

@@ -1,7 +1,20 @@
 /** Administrative requests to orderers. */
-import { type AdministrationPorts, administer, listChannels } from '@cairn/client';
+import {
+  type AdministrationPorts,
+  administer,
+  askOrderer,
+  discoverOrderers,
+  listChannels,
+  requireDiscovery,
+} from '@cairn/client';
 import { unavailable } from '@cairn/toolkit';
-import { type CairnError, cairnError, type InfoReply, jsonIn } from '@cairn/transport';
+import {
+  type CairnError,
+  cairnError,
+  type InfoReply,
+  type JoinReply,
+  jsonIn,
+} from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 
@@ -40,6 +53,23 @@ export async function describeAllChannels(
   return infos;
 }
 
+export async function ordererNames(connection: Connection): Promise<string[]> {
+  const known = readClusterFile(connection.clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const names = [...new Set([...known, ...(await discoverOrderers(connection))])];
+  if (names.length === 0) await requireDiscovery(connection);
+  return names;
+}
+
+/** Asks each orderer about the channel, and returns the replies of those that respond. */
+export async function askOrderers(
+  names: readonly string[],
+  channel: string,
+  connection: Connection,
+): Promise<JoinReply[]> {
+  const answers = await Promise.all(names.map((name) => askOrderer(name, channel, connection)));
+  return answers.filter((answer) => answer !== null);
+}
+
 /** Channels are processed concurrently, because most of the time is spent waiting for orderers. */
 const CONCURRENCY = 8;
 
@@ -56,4 +86,19 @@ export async function forEachConcurrently<Item>(
   };
   await Promise.all(Array.from({ length: concurrency }, runWorker));
   return failures;
+}
+
+/** Like `forEachConcurrently`, but returns the results in order, or throws the first failure. */
+export async function mapConcurrently<Item, Result>(
+  items: readonly Item[],
+  concurrency: number,
+  work: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const keep = async ([at, item]: [number, Item]) => {
+    results[at] = await work(item);
+  };
+  const failures = await forEachConcurrently([...items.entries()], keep, concurrency);
+  if (failures.length > 0) throw failures[0];
+  return results;
 }

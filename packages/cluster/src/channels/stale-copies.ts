@@ -3,7 +3,8 @@
  * long time, can hold a ledger that has since been removed. It cannot reach a quorum and never
  * learns of the removal, so an administrator must delete the copy.
  */
-import { askOrderer, discoverOrderers, leaveChannel, requireDiscovery } from '@cairn/client';
+
+import { leaveChannel } from '@cairn/client';
 import {
   type Approval,
   type Block,
@@ -23,27 +24,10 @@ import { nodeCrypto } from '@cairn/platform';
 import { nullOnCairnError } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
-import { readClusterFile } from '../directory/cluster-file.ts';
 import { removedId } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
+import { askOrderers, ordererNames } from './administration.ts';
 import { type ChangeInput, loadApprovers, signApprovals } from './change.ts';
-
-export async function ordererNames(connection: Connection): Promise<string[]> {
-  const known = readClusterFile(connection.clusterDir)?.orderers.map(({ name }) => name) ?? [];
-  const names = [...new Set([...known, ...(await discoverOrderers(connection))])];
-  if (names.length === 0) await requireDiscovery(connection);
-  return names;
-}
-
-/** Asks each orderer about the channel, and returns the replies of those that respond. */
-export async function askOrderers(
-  names: readonly string[],
-  channel: string,
-  connection: Connection,
-): Promise<JoinReply[]> {
-  const answers = await Promise.all(names.map((name) => askOrderer(name, channel, connection)));
-  return answers.filter((answer) => answer !== null);
-}
 
 /**
  * Returns the orderers that have data for the channel, and which of those copies are stale. `names`
@@ -200,3 +184,8 @@ export async function deleteCopy(
     throw cairnError('STILL_A_MEMBER', { channel, message }, error);
   }
 }
+
+export * from './create.ts';
+export * from './differences.ts';
+export * from './numeric-settings.ts';
+export * from './state.ts';

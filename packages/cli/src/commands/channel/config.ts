@@ -8,6 +8,7 @@ import {
   type ChangeInput,
   changeFileOf,
   configureIfChanged,
+  differencesOf,
   findOutdatedApprovals,
   formatChangeFile,
   howToSign,
@@ -23,6 +24,7 @@ import {
   sendChange,
   signApprovals,
   waitForMembership,
+  withNumericSettings,
 } from '@cairn/cluster';
 import { type CommandSession, observerOf, type Result } from '@cairn/command';
 import {
@@ -35,10 +37,9 @@ import {
 import { confirm } from '@cairn/command/confirm';
 import type { ConnectedSession } from '@cairn/command/connection';
 import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
-import { showConfiguration } from '@cairn/command/current-configuration';
-import { differencesOf } from '@cairn/command/differences';
 import { tick } from '@cairn/command/present';
 import { indented, type Review, reviewChange } from '@cairn/command/review';
+import { showChannelState } from '@cairn/command/show-state';
 import {
   type Approval,
   approversOf,
@@ -49,8 +50,7 @@ import {
 import { writeFile, writeOutput } from '@cairn/platform/files';
 import { describeFailure, formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
-import { editUntilAccepted } from '../../channel-changes/editor.ts';
-import { withNumericSettings } from '../../channel-changes/set.ts';
+import { editUntilAccepted } from '../../editor.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
   readonly file?: string | undefined;
@@ -95,10 +95,10 @@ function formatSettings(configuration: Configuration, session: ChannelSession): 
 
 export const showConfig = (input: ChannelInput, session: CommandSession): Promise<Result> =>
   onChannel(input, channelIn(input), session, (open) =>
-    showConfiguration(open.channel, (json) => ({
-      json,
-      text: formatSettings(json, open).trimEnd(),
-    })),
+    showChannelState(open.channel.name, open, ({ block, settledBy, config, kind }) => {
+      const json = { block, settledBy, config, confirmed: kind === 'confirmed' };
+      return { json, text: formatSettings(json, open).trimEnd() };
+    }),
   );
 
 function changeResult(
@@ -239,12 +239,12 @@ export async function diffConfig(input: ChannelInput, session: CommandSession): 
   const file = requireFile(input);
   const change = readChangeFile(file);
   const { settings } = change;
-  return await onChannel(input, settings.channel, session, ({ channel }) =>
-    showConfiguration(channel, ({ config, settledBy }) => {
+  return await onChannel(input, settings.channel, session, (open) =>
+    showChannelState(settings.channel, open, ({ channel, config, settledBy }) => {
       const valid = validApprovals(change);
       const { effects, notes, json } = reviewChange(session.clusterDir, config, settings, valid);
       const isStale = settledBy !== change.settledBy;
-      const stale = `${file} is stale: the settings of ${channel.name} have changed since it was written.`;
+      const stale = `${file} is stale: the settings of ${channel} have changed since it was written.`;
       return {
         json: { differences: differencesOf(config, settings), isStale, ...json },
         text: effects.length === 0 ? 'No differences.' : effects,

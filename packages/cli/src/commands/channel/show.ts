@@ -3,8 +3,8 @@
 import type { ChannelStatus } from '@cairn/client';
 import type { Result, Session } from '@cairn/command';
 import { withConnection } from '@cairn/command/connection';
-import { showConfiguration } from '@cairn/command/current-configuration';
 import { columns, factTable, noChannels } from '@cairn/command/present';
+import { showChannelState } from '@cairn/command/show-state';
 import { paint } from '@cairn/command/terminal';
 import { withTypedCommands } from '@cairn/command/typed-commands';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
@@ -41,10 +41,9 @@ const rowsOf = (channels: readonly ChannelStatus[]): string[][] => [
 
 export async function showChannel(input: ChannelInput, session: Session): Promise<Result> {
   const name = channelIn(input);
-  return await withConnection(input, session, async ({ client }) => {
-    const channel = client.channel(name);
-    return await showConfiguration(channel, async ({ block, config }) => {
-      const channelId = channel.channelId!;
+  return await withConnection(input, session, async (connection) => {
+    const channel = connection.client.channel(name);
+    return await showChannelState(name, connection, async ({ channelId, block, config }) => {
       const { height: certified, problem } = await certificateOf(await channel.light());
       const blocks = formatCount(certified, 'block');
       const certificate =

@@ -1,8 +1,8 @@
-import { clusterDirectoryAt, generateMissingKeys, publicKeyOf } from '@cairn/cluster';
 import { defaultBatch, defaultRaft, orThrow, readSettings } from '@cairn/ledger';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
-import { withNumericSettings } from '../../src/channel-changes/set.ts';
+import { withNumericSettings } from '../../src/channels/numeric-settings.ts';
+import { clusterDirectoryAt, generateMissingKeys, publicKeyOf } from '../../src/index.ts';
 
 function channelSettings() {
   const clusterDir = clusterDirectoryAt(temporaryFolder());

@@ -4,7 +4,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { recordingTerminal } from '@cairn/test/support/session';
 import { CommandError } from '@cairn/toolkit';
 import { afterEach, expect, test, vi } from 'vitest';
-import { editUntilAccepted } from '../../src/channel-changes/editor.ts';
+import { editUntilAccepted } from '../src/editor.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -2,13 +2,13 @@
 import {
   type ClusterDirectory,
   describeKey,
+  differencesOf,
   governanceWarnings,
   knownOrganizations,
 } from '@cairn/cluster';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
-import { warningLine } from '../terminal.ts';
-import { differencesOf } from './differences.ts';
+import { warningLine } from './terminal.ts';
 
 export interface Review {
   /** The effect of the file, one line for each setting. */

@@ -10,14 +10,14 @@ import {
 import type { ChannelSettings, Policies } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
-import type { CommandSession, Result, Session } from '../command.ts';
-import { type ConnectionInput, withAdministration } from '../connection.ts';
-import { argument, connectionOptions, optionalText, setting, text, toggle } from '../options.ts';
-import { tick } from '../present.ts';
-import { paint, warningLine } from '../terminal.ts';
-import { typedCommand } from '../typed-commands.ts';
-import { showConfiguration } from './current-configuration.ts';
+import type { CommandSession, Result, Session } from './command.ts';
+import { type ConnectionInput, withAdministration } from './connection.ts';
+import { argument, connectionOptions, optionalText, setting, text, toggle } from './options.ts';
+import { tick } from './present.ts';
 import { indented, type Review, reviewChange } from './review.ts';
+import { showChannelState } from './show-state.ts';
+import { paint, warningLine } from './terminal.ts';
+import { typedCommand } from './typed-commands.ts';
 
 export const changeOptions = {
   signWith: setting(
@@ -102,7 +102,9 @@ export const withPolicies = (
   withAdministration(input, session, async (connected) => {
     const channel = connected.client.channel(input.channel);
     if (input.action === 'list') {
-      return await showConfiguration(channel, ({ config }) => resultOf(config.policies));
+      return await showChannelState(input.channel, connected, ({ config }) =>
+        resultOf(config.policies),
+      );
     }
     const change = (before: ChannelSettings) => ({ ...before, policies: next(before.policies) });
     const sent = await sendChange(channel, change, input, connected.clusterDir);

@@ -1,0 +1,270 @@
+/**
+ * The one way in which administration learns the state of a channel.
+ *
+ * Any orderer that has a copy can answer for a channel, including one that missed its own removal.
+ * Code that decides therefore takes a `ConfirmedState`, which only this module creates. Diagnostics,
+ * and the commands that must work without a leader, may use a `StaleState`, and say whose view it is.
+ */
+import {
+  type ChannelAnswers,
+  type ChannelClient,
+  type Configuration,
+  discoverChannels,
+  type InfoAnswer,
+  requireDiscovery,
+  surveyChannel,
+} from '@cairn/client';
+import {
+  type Block,
+  decodeBlock,
+  orThrow,
+  parseBlockNumber,
+  startChain,
+  toHex,
+  walkConfigs,
+} from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
+import { until } from '@cairn/toolkit';
+import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
+import type { Connection } from '../connection.ts';
+import { readClusterFile } from '../directory/cluster-file.ts';
+import { mapConcurrently } from './administration.ts';
+
+type VerifiedSettings = Omit<Configuration, 'confirmed'>;
+
+/** One orderer's view. The settings are verified from the genesis block, but `info` is unsigned. */
+interface View extends VerifiedSettings {
+  readonly channel: string;
+  readonly channelId: string;
+  readonly orderer: string;
+  readonly info: InfoReply;
+  /** The members that did not respond: to the leader if there is one, and otherwise to us. */
+  readonly silent: readonly string[];
+}
+
+/** The view of a leader that has just passed a quorum check. */
+export interface ConfirmedState extends View {
+  readonly kind: 'confirmed';
+}
+
+/** The newest view of any responding orderer. The channel may have changed since. */
+export interface StaleState extends View {
+  readonly kind: 'stale';
+  /** The orderers that responded, but have no copy. */
+  readonly without: readonly string[];
+}
+
+export interface UnknownState {
+  readonly kind: 'unknown';
+  readonly channel: string;
+  readonly silent: readonly string[];
+  readonly error: CairnError;
+}
+
+export type KnownState = ConfirmedState | StaleState;
+export type ChannelState = KnownState | UnknownState;
+
+export interface StateOptions {
+  /** The ledger to read, if the caller knows its id. */
+  readonly channelId?: string | undefined;
+  /** How long to wait for a leader. The default and the maximum is the connection's timeout. */
+  readonly waitMs?: number;
+}
+
+/** Long enough for an election between distant sites. For callers that can do without a leader. */
+export const ELECTION_WAIT_MS = 5_000;
+const POLL_MS = 250;
+/** Enough to hide a long round trip, and few enough that queueing is not taken for silence. */
+const CHANNELS_IN_FLIGHT = 64;
+
+export async function readChannelState(
+  channel: string,
+  connection: Connection,
+  { channelId, waitMs = Number.POSITIVE_INFINITY }: StateOptions = {},
+): Promise<ChannelState> {
+  const limitMs = Math.min(waitMs, connection.patient.timeoutMs);
+  const deadlineMs = performance.now() + limitMs;
+  let { timeoutMs } = connection;
+  let latest!: ChannelState;
+  const look = async () => {
+    latest = await readOnce(channel, channelId, { ...connection, timeoutMs });
+    // Slow orderers get more time in each round.
+    const remainingMs = Math.ceil(deadlineMs - performance.now());
+    timeoutMs = Math.max(connection.timeoutMs, Math.min(2 * timeoutMs, remainingMs));
+    const isFinal = latest.kind === 'unknown' ? !latest.error.retryable : latest.kind !== 'stale';
+    return isFinal ? latest : null;
+  };
+  return (await until(limitMs, look, { everyMs: POLL_MS })) ?? latest;
+}
+
+export const readConfirmedState = (...args: Parameters<typeof readChannelState>) =>
+  readChannelState(...args).then(requireConfirmed);
+
+/** Reads every channel that the directory lists or an orderer advertises, in the order of names. */
+export async function readAllChannelStates(
+  connection: Connection,
+  { waitMs = connection.patient.timeoutMs }: Pick<StateOptions, 'waitMs'> = {},
+): Promise<ChannelState[]> {
+  const listed = readClusterFile(connection.clusterDir)?.channels ?? [];
+  const names = [...new Set([...listed, ...(await discoverChannels(connection))])].sort();
+  if (names.length === 0) await requireDiscovery(connection);
+  // The channels share one wait, so that an outage does not cost a timeout for each of them.
+  let deadlineMs = Number.POSITIVE_INFINITY;
+  return await mapConcurrently(names, CHANNELS_IN_FLIGHT, async (name) => {
+    const startMs = performance.now();
+    const options = { waitMs: Math.min(waitMs, deadlineMs - startMs) };
+    const state = await readChannelState(name, connection, options);
+    if (state.kind !== 'confirmed') deadlineMs = Math.min(deadlineMs, startMs + waitMs);
+    return state;
+  });
+}
+
+export function requireConfirmed(state: ChannelState): ConfirmedState {
+  if (state.kind === 'confirmed') return state;
+  throw unconfirmedError(state);
+}
+
+export function requireKnown(state: ChannelState): KnownState {
+  if (state.kind === 'unknown') throw state.error;
+  return state;
+}
+
+export function unconfirmedError(state: StaleState | UnknownState): CairnError {
+  if (state.kind === 'unknown') return state.error;
+  const message = `${describeStaleView(state)} See "cairn status".`;
+  return cairnError('NO_LEADER', { channel: state.channel, message });
+}
+
+export const describeStaleView = ({ channel, orderer, block, silent }: StaleState): string =>
+  `${channel} has no leader, so the settings of block ${block} may be out of date. They are the view of ${orderer}.${describeSilence(silent)}`;
+
+const describeSilence = (silent: readonly string[]): string =>
+  silent.length === 0 ? '' : ` ${silent.join(', ')} did not respond.`;
+
+/** Returns the client for the ledger that the state describes, and not for a namesake. */
+export const clientOf = (
+  { channel, channelId }: Pick<View, 'channel' | 'channelId'>,
+  { client }: Connection,
+): ChannelClient => client.channel(channel, { channelId });
+
+const isFromLeader = ({ leader, state }: InfoReply): boolean =>
+  leader !== null && state === 'leader';
+
+function returnCairnError(error: unknown): CairnError {
+  if (error instanceof CairnError) return error;
+  throw error;
+}
+
+/** Asks any member first, so that a healthy channel never waits for a member that hangs. */
+async function readOnce(
+  channel: string,
+  channelId: string | undefined,
+  connection: Connection,
+): Promise<ChannelState> {
+  const { client, cluster, timeoutMs } = connection;
+  let silent: readonly string[] = [];
+  try {
+    const any = client.channel(channel, { channelId });
+    const first = await any.info({ timeoutMs }).catch(returnCairnError);
+    if (!(first instanceof CairnError) && isFromLeader(first)) {
+      const answer = { orderer: first.leader!, info: first };
+      return confirmedBy(await readView(answer, connection, [readFromAny, readFromCopy]));
+    }
+    const known = cluster?.orderers.map(({ name }) => name) ?? [];
+    const survey = await surveyChannel(connection, channel, known);
+    const best = bestAnswer(survey, any.channelId);
+    silent = silentIn(survey, best === undefined ? known : participantsIn(best.info));
+    if (best === undefined) throw unansweredError(channel, first, silent);
+    const view = await readView(best, connection, [readFromCopy, readFromAny]);
+    if (isFromLeader(best.info)) return confirmedBy(view);
+    return { ...view, kind: 'stale', silent, without: survey.without ?? [] };
+  } catch (error) {
+    return { kind: 'unknown', channel, silent, error: returnCairnError(error) };
+  }
+}
+
+function confirmedBy(view: Omit<View, 'silent'>): ConfirmedState {
+  const silent = view.info.members.filter(({ active }) => !active).map(({ name }) => name);
+  return { ...view, kind: 'confirmed', silent };
+}
+
+/** Prefers the leader, and then the newest copy. An orderer with a damaged copy lists no members. */
+function bestAnswer({ answers }: ChannelAnswers, channelId: string | null): InfoAnswer | undefined {
+  return answers
+    .filter(
+      ({ info }) => info.members.length > 0 && info.channelId === (channelId ?? info.channelId),
+    )
+    .sort(
+      ({ info: one }, { info: other }) =>
+        Number(isFromLeader(other)) - Number(isFromLeader(one)) ||
+        other.configNumber - one.configNumber ||
+        other.height - one.height,
+    )[0];
+}
+
+const participantsIn = ({ members, voters }: InfoReply): string[] => [
+  ...new Set([...members, ...voters].map(({ name }) => name)),
+];
+
+const silentIn = ({ answers, without = [] }: ChannelAnswers, names: readonly string[]): string[] =>
+  names.filter((name) => !without.includes(name) && !answers.some((it) => it.orderer === name));
+
+function unansweredError(
+  channel: string,
+  first: InfoReply | CairnError,
+  silent: readonly string[],
+) {
+  if (first instanceof CairnError && first.code !== 'NO_ANSWER') return first;
+  const message = `No orderer responded for ${channel}.${describeSilence(silent)} Run "cairn status" for details.`;
+  return cairnError('NO_ANSWER', { channel, message });
+}
+
+type SettingsSource = (answer: InfoAnswer, connection: Connection) => Promise<VerifiedSettings>;
+
+/**
+ * Adds the verified settings to an answer. Neither source is enough: NATS may route every shared
+ * request to a stale member, and a single copy may have pruned a block that verification needs.
+ */
+async function readView(
+  answer: InfoAnswer,
+  connection: Connection,
+  [preferred, fallback]: readonly [SettingsSource, SettingsSource],
+): Promise<Omit<View, 'silent'>> {
+  const { orderer, info } = answer;
+  const { block, settledBy, config } = await preferred(answer, connection).catch((error) => {
+    const { code } = returnCairnError(error);
+    if (code === 'VERIFICATION_FAILED' || code === 'FORKED') throw error;
+    return fallback(answer, connection);
+  });
+  const { channel, channelId } = info;
+  return { channel, channelId, orderer, info, block, settledBy, config };
+}
+
+const readFromAny: SettingsSource = async ({ info }, connection) => {
+  const found = await clientOf(info, connection).configuration();
+  if (found.block >= info.configNumber) return found;
+  const message = `The orderer that answered for ${info.channel} does not have block ${info.configNumber}. Repeat the command.`;
+  throw cairnError('NO_ANSWER', { channel: info.channel, message });
+};
+
+/** Verifies an orderer's settings from its own blocks, which no other orderer may have. */
+export const readFromCopy: SettingsSource = async ({ orderer, info }, { client }) => {
+  const { channel, channelId, configNumber } = info;
+  // The reader still checks that block 0 hashes to the channel id.
+  const reader = client.channel(channel, { verify: false, channelId });
+  const begin = (genesis: Block) => orThrow(startChain(nodeCrypto, genesis));
+  const options = { crypto: nodeCrypto, begin, known: () => undefined };
+  const walk = walkConfigs(options, parseBlockNumber(configNumber));
+  let step = walk.next();
+  while (step.done !== true) {
+    const { bytes } = await reader.blockOf(orderer, step.value);
+    step = walk.next(orThrow(decodeBlock(nodeCrypto, bytes)));
+  }
+  const found = step.value.ok ? step.value.states.at(-1)!.config : null;
+  if (found?.config.channel === channel) {
+    return { block: found.number, settledBy: toHex(found.settledBy), config: found.config };
+  }
+  const why = step.value.ok ? 'they belong to a channel with another name' : step.value.message;
+  const message = `The settings of ${channel} on ${orderer} do not verify: ${why}. Compare the members with "cairn verify".`;
+  throw cairnError('VERIFICATION_FAILED', { channel, message });
+};
