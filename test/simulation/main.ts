@@ -12,10 +12,13 @@ import { runBench } from './runs/bench.ts';
 import { runCampaign } from './runs/campaign.ts';
 import { readOptions, type SimulationOptions, UsageError, usage } from './runs/options.ts';
 import { readPlan } from './runs/plan-file.ts';
-import { type RunOptions, type RunResult, run } from './runs/run.ts';
+import type { RunOptions, RunResult } from './runs/run.ts';
 import { reportManyChannels } from './runs/run-many-channels.ts';
+import { applicationProfiles, simulate } from './runs/simulate.ts';
 import { describeFailure } from './runs/summary.ts';
 import { Diagram, isShownInDiagram } from './trace/diagram.ts';
+
+const ORDERERS_MAX = 5;
 
 const say = (line: string): void => {
   stdout.write(`${line}\n`);
@@ -47,24 +50,27 @@ async function main(words: readonly string[]): Promise<number> {
   return runCampaign(options, say);
 }
 
-function replay(wanted: RunOptions, { json, verbose }: SimulationOptions): number {
+async function replay(wanted: RunOptions, { json, verbose }: SimulationOptions): Promise<number> {
   if (json) {
-    const result = run(wanted);
+    const result = await simulate(wanted);
     say(JSON.stringify(result));
     return exitCodeOf(result);
   }
-  const drawn = profileOf(wanted.profile ?? 'swarm', wanted.seed);
-  const { orderers } = { ...drawn, ...wanted.plan?.change };
-  const nodes = Array.from({ length: orderers }, (_, at) => `orderer${at + 1}`);
+  const nodes = Array.from({ length: countColumns(wanted) }, (_, at) => `orderer${at + 1}`);
   const picture = new Diagram(nodes, say);
   const listener: RunOptions['listener'] = (event) => {
     if (verbose || isShownInDiagram(event)) picture.add(event);
   };
-  const result = run({ ...wanted, listener });
+  const result = await simulate({ ...wanted, listener });
   say(
     result.failure === null ? `seed ${result.seed} keeps every promise` : describeFailure(result),
   );
   return exitCodeOf(result);
+}
+
+function countColumns({ profile = 'swarm', seed, plan }: RunOptions): number {
+  if (applicationProfiles.includes(profile)) return ORDERERS_MAX;
+  return plan?.change?.orderers ?? profileOf(profile, seed).orderers;
 }
 
 const exitCodeOf = ({ failure }: RunResult): number => (failure === null ? 0 : 1);

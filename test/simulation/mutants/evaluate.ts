@@ -68,7 +68,7 @@ async function firstKill(
   for (const order of trials) {
     seeds += 1;
     const found = await worker.ask(mutant, order);
-    if (found === null || isPass(found) || !isSound(order)) continue;
+    if (found === null || isPass(found) || !(await isSound(order))) continue;
     return { ...found, order, seeds };
   }
   return null;
@@ -77,9 +77,9 @@ async function firstKill(
 const sound = new Map<string, boolean>();
 
 /** Returns whether the original code passes the trial, so that a failure is due to the mutant. */
-function isSound(order: Trial): boolean {
+async function isSound(order: Trial): Promise<boolean> {
   const key = JSON.stringify(order);
-  const known = sound.get(key) ?? isPass(runTrial(order));
+  const known = sound.get(key) ?? isPass(await runTrial(order));
   sound.set(key, known);
   return known;
 }

@@ -1,5 +1,6 @@
 /** Runs one seed or scenario. This module is loaded once per mutant, with that mutant applied. */
-import { type RunOptions, run, runTwice } from '../runs/run.ts';
+import type { RunOptions } from '../runs/run.ts';
+import { simulate, simulateTwice } from '../runs/simulate.ts';
 import { scenarioNamed } from '../scenarios/all.ts';
 import { play } from '../scenarios/run-scenario.ts';
 import type { ClusterOptions } from '../world/cluster.ts';
@@ -22,15 +23,15 @@ export interface Detection {
 }
 
 /** Returns null if the trial passes. With `currentCode`, only the next release has the mutant. */
-export function runTrial(
+export async function runTrial(
   trial: Trial,
   currentCode?: ClusterOptions['currentCode'],
-): Detection | null {
+): Promise<Detection | null> {
   const { onlyInvariant } = trial;
-  const runSeed = onlyInvariant === 'I-22' ? runTwice : run;
+  const runSeed = onlyInvariant === 'I-22' ? simulateTwice : simulate;
   const failure =
     trial.kind === 'seed'
-      ? runSeed({ ...trial, currentCode }).failure
+      ? (await runSeed({ ...trial, currentCode })).failure
       : play(scenarioNamed(trial.scenario), trial.seed, { currentCode, onlyInvariant }).failure;
   return failure && { by: failure.invariant, sentence: failure.sentence };
 }

@@ -2,7 +2,7 @@
  * The oracle checks each invariant at the event that could violate it. Each file in this directory
  * covers one group of invariants, and docs/internals/invariants.md lists them all.
  *
- * Some invariants are checked in `../runs` instead: I-20 in `liveness.ts`, I-22 in `run.ts`,
+ * Some invariants are checked in `../runs` instead: I-20 in `liveness.ts`, I-22 in `simulate.ts`,
  * I-26 and I-27 in `certificates.ts`, and I-28 in `pruning.ts`.
  */
 import type { Cluster } from '../world/cluster.ts';

@@ -7,7 +7,10 @@
  *   npm run sim -- --plan FILE          print the trace of a saved plan
  */
 import { parseArgs } from 'node:util';
-import { profileNames } from '../faults/profile.ts';
+import { profileNames as protocolProfiles } from '../faults/profile.ts';
+import { applicationProfiles } from './simulate.ts';
+
+const profileNames = [...applicationProfiles, ...protocolProfiles];
 
 export class UsageError extends Error {}
 
@@ -86,6 +89,11 @@ export function readOptions(words: readonly string[]): SimulationOptions | null 
   if (given.help) return null;
   if (!profileNames.includes(given.profile)) {
     throw new UsageError(`--profile is one of ${profileNames.join(', ')}`);
+  }
+  if (given.minimise !== undefined && applicationProfiles.includes(given.profile)) {
+    throw new UsageError(
+      `--minimise does not support the profile ${given.profile}. Use --seed with fewer --seconds.`,
+    );
   }
   return {
     seeds: wholeNumber('seeds', given.seeds),

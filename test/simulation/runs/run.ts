@@ -101,14 +101,6 @@ export function run(options: RunOptions): RunResult {
   return new Run(profile, plan, options).result();
 }
 
-/** Runs a seed twice, and fails if the two runs differ (I-22). */
-export function runTwice(options: RunOptions): RunResult {
-  const [first, second] = [run(options), run(options)];
-  if (first.hash === second.hash || first.failure !== null) return first;
-  const sentence = `two runs of this seed differ: ${first.hash} and ${second.hash}`;
-  return { ...first, failure: { invariant: 'I-22', sentence, atMs: first.simulatedMs } };
-}
-
 class Run {
   readonly #profile: Profile;
   readonly #plan: Plan;

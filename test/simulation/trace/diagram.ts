@@ -6,7 +6,7 @@
  *     1044 |                          | cast MsgVote for 1       |
  *
  * Without `--verbose`, it shows only role changes, elections, process and disk events, and log
- * truncations. Injected faults span all columns.
+ * truncations. Injected faults and library calls span all columns.
  */
 import type { TracedEvent } from './trace.ts';
 
@@ -21,7 +21,9 @@ const shownPatterns: readonly RegExp[] = [
 ];
 
 export function isShownInDiagram({ node, text }: TracedEvent): boolean {
-  return node === '' ? text.startsWith('***') : shownPatterns.some((pattern) => pattern.test(text));
+  return node === ''
+    ? /^(\*\*\*|>>>)/.test(text)
+    : shownPatterns.some((pattern) => pattern.test(text));
 }
 
 export class Diagram {

@@ -6,6 +6,7 @@
  * of every frame. Events are formatted as text only on demand.
  */
 
+import type { MemoryDelivery } from '@cairn/testing/memory';
 import type {
   Answer,
   ChannelView,
@@ -167,6 +168,17 @@ export class Trace implements Observer {
     this.#note(14, block.node, block.number, shows, block);
   }
 
+  /** A library call began or ended. */
+  called(text: string): void {
+    this.#foldText(text);
+    this.#note(16, '', 0, verbatim, `>>> ${text}`);
+  }
+
+  /** A message passed through an application's link. */
+  carried(delivery: MemoryDelivery): void {
+    this.#note(17, '', delivery.payloadBytes, describeDelivery, delivery);
+  }
+
   acted(text: string): void {
     this.#foldText(text);
     this.#note(15, '', 0, verbatim, `*** ${text}`);
@@ -181,6 +193,9 @@ function checksumOf(bytes: Uint8Array): number {
 }
 
 const verbatim = (text: string): string => text;
+
+const describeDelivery = ({ from, to, subject, payloadBytes }: MemoryDelivery): string =>
+  `${from ?? 'broker'} -> ${to}: ${subject}, ${payloadBytes} bytes`;
 
 const sends = (sent: SentMessage): string => `sends ${describeMessage(sent)}`;
 

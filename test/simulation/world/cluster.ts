@@ -14,13 +14,14 @@ import {
   type Signer,
 } from '@cairn/ledger';
 import { Orderer, type OrdererOptions, thisRelease } from '@cairn/orderer';
-import type { MemoryBus } from '@cairn/testing/memory';
+import type { MemoryBus, MemoryDelivery } from '@cairn/testing/memory';
 import { MemoryBroker } from '@cairn/testing/memory';
 import { subjectsOf } from '@cairn/transport';
 import type { NodeName, Observer } from '../oracle/observer.ts';
 import { Archives } from './archives.ts';
 import { keyedHashCrypto, signerOf } from './crypto.ts';
 import { SimulatedDisk } from './disk.ts';
+import type { Link } from './link.ts';
 import { MemberNetwork } from './member-bus.ts';
 import { Network } from './network.ts';
 import { type Channel, firstDirectoryOf, type NodeOptions, SimulatedNode } from './node.ts';
@@ -63,6 +64,8 @@ export interface ClusterOptions {
    * channels after each event, which is too slow for a thousand channels.
    */
   readonly isWatched?: boolean;
+  /** Picks the receiver in a queue group at random, as NATS does. The default is round robin. */
+  readonly hasRandomQueues?: boolean;
 }
 
 export const standardLimits: OrdererOptions['limits'] = {
@@ -88,6 +91,7 @@ export class Cluster {
   /** Whether the next release has a stricter rule than the current one. */
   readonly hasNewRule: boolean;
   readonly #nodesByName = new Map<NodeName, SimulatedNode>();
+  readonly #links = new Map<string, Link>();
 
   constructor(options: ClusterOptions, observer: Observer) {
     const { seed, orderers, spares = 0, currentCode } = options;
@@ -99,7 +103,7 @@ export class Cluster {
     this.archives =
       archives === 0 ? null : new Archives(this.world, createRng(seed, 'archives'), archives);
     this.network = new Network(this.world, createRng(seed, 'network'), createRng(seed, 'pace'));
-    this.broker = this.#makeBroker();
+    this.broker = this.#makeBroker(options);
     const { limits = standardLimits, isWatched = true } = options;
     const messageObserver = isWatched ? observer : null;
     const { world, network, crypto } = this;
@@ -137,12 +141,21 @@ export class Cluster {
     this.archives?.copyFrom(this.nodes, this.channels);
   }
 
-  #makeBroker(): MemoryBroker {
+  #makeBroker({ seed, hasRandomQueues }: ClusterOptions): MemoryBroker {
     return new MemoryBroker({
       nowMs: () => this.world.nowMs,
       setTimer: (delayMs, fire) => this.world.after(delayMs, fire),
-      schedule: (deliver, { from, to }) => this.#carry(from ?? to, to, deliver),
+      schedule: (deliver, delivery) => this.#route(delivery, deliver),
+      ...(hasRandomQueues && { choose: createRng(seed, 'queues').below }),
     });
+  }
+
+  #route(delivery: MemoryDelivery, deliver: () => void): void {
+    const { from, to } = delivery;
+    const [uplink, downlink] = [this.#links.get(from ?? ''), this.#links.get(to)];
+    const arrive = downlink ? () => downlink.carry('down', delivery, deliver) : deliver;
+    if (uplink) uplink.carry('up', delivery, () => this.#carry(from ?? to, to, arrive));
+    else this.#carry(from ?? to, to, arrive);
   }
 
   #carry(from: string, to: string, deliver: () => void): void {
@@ -184,7 +197,8 @@ export class Cluster {
   }
 
   /** Connects a client process to the broker. */
-  connectClient(name: string): MemoryBus {
+  connectClient(name: string, link?: Link): MemoryBus {
+    if (link !== undefined) this.#links.set(name, link);
     this.network.add(name, () => {});
     return this.broker.connect({ name });
   }

@@ -84,6 +84,8 @@ interface Party {
   waiting: number;
   /** The party is disconnected if more than this many messages are waiting. */
   capacity: number;
+  /** The additional latency between this party and the broker, in each direction. */
+  delayMs: number;
   readonly pairs: Map<string, Pair>;
   readonly overflowed: () => void;
 }
@@ -117,6 +119,7 @@ export class Network {
       connected: true,
       waiting: 0,
       capacity,
+      delayMs: 0,
       pairs,
       overflowed,
     });
@@ -128,6 +131,11 @@ export class Network {
 
   setCapacity(name: string, capacity: number): void {
     this.#party(name).capacity = capacity;
+  }
+
+  /** Moves a party away from the broker. `heal` does not undo this. */
+  addDelay(name: string, delayMs: number): void {
+    this.#party(name).delayMs += delayMs;
   }
 
   /** Drops all messages in flight to and from the party. */
@@ -193,7 +201,7 @@ export class Network {
       this.counts.lost += 1;
       return;
     }
-    const latencyMs = this.#latency();
+    const latencyMs = this.#latency() + sender.delayMs + receiver.delayMs;
     if (!isOrderly) {
       const repeatMs = this.messageFaults.repeatMs(number);
       if (repeatMs !== null) this.#repeat(sender, receiver, latencyMs + repeatMs, arrive);

@@ -8,6 +8,8 @@ import { EventWheel, type TimedEvent } from './event-wheel.ts';
 
 /** More events than this at one instant indicate a livelock. */
 const EVENTS_PER_INSTANT_MAX = 200_000;
+/** A task is deadlocked if no event is due within this time. */
+const IDLE_MS_MAX = 3_600_000;
 
 export interface Timer {
   cancel(): void;
@@ -68,6 +70,33 @@ export class World {
     }
     if (!this.#stopped) this.#nowMs = endMs;
     return condition?.() ?? false;
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.after<void>(delayMs, resolve));
+  }
+
+  /**
+   * Runs until an asynchronous task ends or the world is stopped. As in Node.js, all promise
+   * callbacks run between two events, so the seed determines their order too.
+   */
+  async runTask(task: () => Promise<void>): Promise<void> {
+    let isDone = false;
+    const running = task();
+    const finish = () => {
+      isDone = true;
+    };
+    running.then(finish, finish);
+    // A tick that is requested from a promise callback runs after all other promise callbacks.
+    await Promise.resolve();
+    while (!this.#stopped) {
+      await new Promise((resolve) => process.nextTick(resolve));
+      if (isDone) return running;
+      const event = this.#next(this.#nowMs + IDLE_MS_MAX);
+      if (event === null) throw new Error('the task waits for an event that is not scheduled');
+      this.#advanceTo(event.atMs);
+      event.run?.(event.argument);
+    }
   }
 
   #next(endMs: number): TimedEvent | null {

@@ -1,0 +1,71 @@
+/**
+ * The record of all library calls in a run, which is judged against the ledger after the run.
+ *
+ * A recovery replaces the end of the ledger, so a run can have several ledgers. All results of a
+ * call must agree with a single ledger that existed during the call.
+ */
+import { AssertionError } from 'node:assert';
+import type { Place, Receipt } from '@cairn/client';
+import type { LedgerModel } from './ledger-model.ts';
+
+/**
+ * Throws an `AssertionError` if a result contradicts the ledger. Some client had a receipt for block
+ * `heightMin - 1` before the call began, so a read of the latest state must cover that block.
+ */
+export type Expectation = (ledger: LedgerModel, heightMin: number) => void;
+
+export interface CallRecord {
+  readonly description: string;
+  readonly startMs: number;
+  /** Infinite while the call is running. */
+  endMs: number;
+  readonly expectations: ((ledger: LedgerModel) => void)[];
+}
+
+/** A ledger, and the time during which clients could reach it. */
+export interface Era {
+  readonly ledger: LedgerModel;
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+export class History {
+  readonly calls: CallRecord[] = [];
+  /** In order of arrival, at any application. */
+  readonly receipts: Receipt[] = [];
+  /** The submissions that were committed or may have been, for other calls to repeat. */
+  readonly submissions: { readonly id: string; readonly payload: string }[] = [];
+  /** The highest block that has a receipt. */
+  tip: Place;
+  #serial = 0;
+
+  constructor(genesis: Place) {
+    this.tip = genesis;
+  }
+
+  createId(prefix: string): string {
+    return `${prefix}-${++this.#serial}`;
+  }
+
+  acknowledge(receipt: Receipt): void {
+    this.receipts.push(receipt);
+    const { block: number, blockHash: hash } = receipt;
+    if (number > this.tip.number) this.tip = { number, hash };
+  }
+}
+
+/** Returns how a call contradicts the ledger, or null if it does not. */
+export function findContradiction(call: CallRecord, eras: readonly Era[]): string | null {
+  const contradictions: string[] = [];
+  for (const { ledger, fromMs, untilMs } of eras) {
+    if (call.endMs < fromMs || call.startMs > untilMs) continue;
+    try {
+      for (const expectation of call.expectations) expectation(ledger);
+      return null;
+    } catch (error) {
+      if (!(error instanceof AssertionError)) throw error;
+      contradictions.push(error.message);
+    }
+  }
+  return contradictions.join(', and after the recovery, ');
+}

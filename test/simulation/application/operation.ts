@@ -1,0 +1,67 @@
+/** An operation is one use of the library, with its expected results and its permitted cost. */
+import { CairnError, type ChannelClient, type ErrorCode, type ReadOptions } from '@cairn/client';
+import type { Cluster } from '../world/cluster.ts';
+import type { Rng } from '../world/random.ts';
+import type { Application } from './application.ts';
+import type { Expectation, History } from './history.ts';
+
+export interface Operation {
+  readonly name: string;
+  /** The relative frequency. The default is 1. */
+  readonly weight?: number;
+  /** The permitted duration, not counting transfer time. */
+  readonly roundTrips: number;
+  /** The fields of `Call.limits` that apply to the operation as a whole. */
+  readonly obeys: readonly (keyof ReadOptions)[];
+  run(call: Call): Promise<void>;
+}
+
+/** One execution of an operation. */
+export interface Call {
+  readonly application: Application;
+  readonly channel: ChannelClient;
+  readonly rng: Rng;
+  readonly limits: ReadOptions;
+  readonly history: History;
+  readonly cluster: Cluster;
+  /** The keys of all applications. */
+  readonly keys: readonly string[];
+  /** The orderers that a call may address by name. */
+  readonly orderers: readonly string[];
+  /** An application next to the broker, which competes for keys. */
+  readonly rival: Application;
+  readonly cost: Cost;
+  expect(expectation: Expectation): void;
+  /** Returns this call for a step that begins now, and must reflect all receipts so far. */
+  step(): Call;
+}
+
+/** The work that a call cannot avoid, which raises its bounds. */
+export interface Cost {
+  /** The blocks that it has to download. */
+  readonly blocks: number[];
+  /** The first block that a stream did not consume, but may have received. */
+  streamedFrom?: number;
+  bytes: number;
+  /** Time spent waiting for the application, for new blocks or for certification. */
+  waitMs: number;
+}
+
+export const ALL_LIMITS = ['timeoutMs', 'signal'] as const;
+/** The size of a small request and its reply, such as a version of a key with its proof. */
+export const EXCHANGE_BYTES = 1_500;
+/** Voters sign checkpoints periodically, not for every block. */
+export const CERTIFICATION_MS = 1_500;
+
+export const hasCode = (error: unknown, ...codes: ErrorCode[]): error is CairnError =>
+  error instanceof CairnError && codes.includes(error.code);
+
+/** Prefers the last few items, because a lagging orderer lacks only the newest blocks. */
+export const pickRecent = <T>(rng: Rng, items: readonly T[]): T =>
+  rng.pick(rng.happens(0.7) ? items.slice(-3) : items);
+
+/** Like `Promise.all`, but leaves no task running after a failure. */
+export async function concurrently(count: number, task: (at: number) => Promise<void>) {
+  const outcomes = await Promise.allSettled(Array.from({ length: count }, (_, at) => task(at)));
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+}

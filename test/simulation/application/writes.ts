@@ -1,0 +1,252 @@
+/** The operations that write. A unique payload identifies each attempt in the ledger. */
+import { deepStrictEqual, ok } from 'node:assert';
+import { CairnError, isReceipt, type Receipt } from '@cairn/client';
+import { versionId } from '@cairn/ledger';
+import { decode } from './ledger-model.ts';
+import {
+  ALL_LIMITS,
+  type Call,
+  CERTIFICATION_MS,
+  concurrently,
+  EXCHANGE_BYTES,
+  hasCode,
+  type Operation,
+  pickRecent,
+} from './operation.ts';
+import { expectProof, readNewest } from './reads.ts';
+
+/** Two such transactions fill a block. */
+const LARGE_BYTES = 250_000;
+const BUSY_ROUNDS = 8;
+
+function expectReceipt(call: Call, receipt: Receipt, id: string, payload: string): void {
+  call.history.acknowledge(receipt);
+  call.cost.bytes += payload.length;
+  call.expect((ledger, heightMin) => {
+    deepStrictEqual(receipt.id, id);
+    ledger.checkReceipt(receipt, payload);
+    ok(receipt.duplicate || receipt.block >= heightMin, `${id} is not reported as a duplicate`);
+  });
+}
+
+/** After any other error, the transaction must never be committed. */
+const mayCommit = (error: unknown): boolean =>
+  !(error instanceof CairnError) || hasCode(error, 'OUTCOME_UNKNOWN', 'NOT_CERTIFIED');
+
+function expectFailure(call: Call, error: unknown, id: string, payload: string): void {
+  if (mayCommit(error)) return;
+  call.expect((ledger) => ok(ledger.payloadOf(id) !== payload, `${id} is committed: ${error}`));
+}
+
+async function submitNew(call: Call, bytes: number, certified = false): Promise<void> {
+  const id = call.history.createId('payment');
+  const payload = id.padEnd(bytes, '.');
+  try {
+    const receipt = await call.channel.submit(payload, { id, certified, ...call.limits });
+    expectReceipt(call, receipt, id, payload);
+    if (certified) expectProof(call, id, receipt.proof ?? '');
+    call.history.submissions.push({ id, payload });
+  } catch (error) {
+    expectFailure(call, error, id, payload);
+    if (mayCommit(error)) call.history.submissions.push({ id, payload });
+    throw error;
+  }
+}
+
+async function resubmit(call: Call): Promise<void> {
+  const { channel, history, rng, limits } = call;
+  const { id, payload: original } = pickRecent(rng, history.submissions);
+  const payload = rng.happens(0.7) ? original : history.createId('other');
+  try {
+    expectReceipt(call, await channel.submit(payload, { id, ...limits }), id, payload);
+  } catch (error) {
+    if (!hasCode(error, 'ID_CONFLICT')) throw error;
+    call.expect((ledger) => ok((ledger.payloadOf(id) ?? payload) !== payload, 'a false conflict'));
+  }
+}
+
+async function submitMany(call: Call): Promise<void> {
+  const { channel, history, rng, limits } = call;
+  const ordered = rng.happens(0.5);
+  const ids = Array.from({ length: rng.between(2, 12) }, () => history.createId('row'));
+  const rows = ids.map((id) => ({ id, payload: id }));
+  const results = await channel.submitMany(rows, { ordered, timeoutMs: limits.timeoutMs });
+  call.expect((ledger) => {
+    deepStrictEqual(
+      Array.from(results, ({ id }) => id),
+      ids,
+    );
+    const committed = [...ledger.positions.keys()].filter((id) => ids.includes(id));
+    if (ordered) deepStrictEqual(committed, ids.slice(0, committed.length));
+  });
+  let failure: CairnError | undefined;
+  for (const [at, { outcome }] of results.entries()) {
+    const { id, payload } = rows[at]!;
+    if (isReceipt(outcome)) expectReceipt(call, outcome, id, payload);
+    else {
+      failure ??= new CairnError(outcome);
+      expectFailure(call, new CairnError(outcome), id, payload);
+    }
+  }
+  if (failure !== undefined) throw failure;
+}
+
+/** Appends to a key, alone or in an atomic batch, and sometimes after an outdated version. */
+async function append(call: Call, isAtomic: boolean): Promise<void> {
+  const { application, channel, history, rng, limits } = call;
+  const key = rng.pick(application.keys);
+  const after = Math.max(0, (await readNewest(call, key)) - (rng.happens(0.2) ? 1 : 0));
+  const [id, next] = [history.createId('event'), versionId(key, after + 1)];
+  const payload = JSON.stringify({ eventId: id });
+  const ids = isAtomic ? [next, id] : [next];
+  call.expect((ledger) => ledger.checkAtomic(ids, payload));
+  try {
+    const receipts = isAtomic
+      ? await channel.submitAtomic(
+          [
+            { key, after, payload },
+            { id, payload },
+          ],
+          limits,
+        )
+      : [await channel.key(key).append(payload, { after, ...limits })];
+    for (const [at, each] of ids.entries()) expectReceipt(call, receipts[at]!, each, payload);
+  } catch (error) {
+    expectFailure(call, error, next, payload);
+    if (!hasCode(error, isAtomic ? 'BATCH_CONFLICT' : 'VERSION_CONFLICT')) throw error;
+    call.expect((ledger) => {
+      ok(ledger.has(next), `a false conflict on ${next}`);
+      call.cost.blocks.push(ledger.positions.get(next)!.block);
+    });
+  }
+}
+
+/** Whichever decision is committed must rest on the newest versions, even if the call fails. */
+async function update(call: Call, keys: readonly string[], id = call.history.createId('update')) {
+  const isRefusal = call.rng.happens(0.1);
+  call.cost.bytes += keys.length * EXCHANGE_BYTES;
+  const receipt = await call.channel.update({ id, keys, ...call.limits }, (newest) => {
+    const payload = call.history.createId('decision');
+    call.expect((ledger, heightMin) => {
+      const written = keys.map((key, at) => versionId(key, (newest[at]?.version ?? 0) + 1));
+      ledger.checkAtomic(isRefusal ? [id] : [id, ...written], payload);
+      if (ledger.payloadOf(id) !== payload) return;
+      for (const [at, key] of keys.entries()) {
+        const { version = 0, payload: read } = newest[at] ?? {};
+        ledger.checkNewest(key, version, heightMin);
+        deepStrictEqual(read && decode(read), ledger.payloadOf(versionId(key, version)));
+      }
+    });
+    return { payload, append: isRefusal ? [] : keys.map(() => payload) };
+  });
+  if (receipt.duplicate) call.cost.blocks.push(receipt.block);
+  expectReceipt(call, receipt, id, decode(receipt.payload));
+}
+
+/** The rival is nearer to the leader, and updates the key without a pause. */
+async function updateAgainstRival(call: Call): Promise<void> {
+  const keys = [call.history.createId('contended')];
+  const rival = { channel: call.rival.channel, cost: { blocks: [], bytes: 0, waitMs: 0 } };
+  let isDone = false;
+  await concurrently(2, async (at) => {
+    try {
+      if (at === 1) await update(call, keys);
+      else while (!isDone) await update({ ...call.step(), ...rival }, keys);
+    } finally {
+      isDone = true;
+    }
+  });
+}
+
+async function configure(call: Call): Promise<void> {
+  const { channel, limits, rng } = call;
+  const { config, settledBy } = await channel.configuration(limits);
+  const maxTransactions = 2_000 + ((config.batch.maxTransactions + rng.between(1, 999)) % 1_000);
+  const settings = { ...config, batch: { ...config.batch, maxTransactions } };
+  try {
+    const receipt = (await channel.configure(settings, { settledBy, ...limits }))!;
+    call.expect((ledger) => {
+      ledger.checkPlace({ number: receipt.block, hash: receipt.blockHash });
+      deepStrictEqual(ledger.configIn(receipt.block).batch, settings.batch);
+    });
+  } catch (error) {
+    // Other applications and the fault plan change the settings too.
+    if (!hasCode(error, 'CONFIG_STALE')) throw error;
+  }
+}
+
+export const submit: Operation = {
+  name: 'submit',
+  weight: 2,
+  roundTrips: 5,
+  obeys: ALL_LIMITS,
+  run: (call) => submitNew(call, call.rng.below(300)),
+};
+
+export const fillBlock: Operation = {
+  name: 'submit of a full block',
+  roundTrips: 6,
+  obeys: ALL_LIMITS,
+  run: (call) => concurrently(2, () => submitNew(call, LARGE_BYTES)),
+};
+
+export const updateManyKeys: Operation = {
+  name: 'update of 1,000 keys',
+  roundTrips: 18,
+  obeys: ALL_LIMITS,
+  run: (call) =>
+    update(
+      call,
+      Array.from({ length: 1_000 }, () => call.history.createId('key')),
+    ),
+};
+
+export const writes: readonly Operation[] = [
+  submit,
+  { name: 'submit of a used id', roundTrips: 5, obeys: ALL_LIMITS, run: resubmit },
+  {
+    name: 'certified submit',
+    roundTrips: 10,
+    obeys: ALL_LIMITS,
+    run(call) {
+      call.cost.waitMs += CERTIFICATION_MS;
+      return submitNew(call, 0, true);
+    },
+  },
+  { name: 'submitMany', roundTrips: 8, obeys: [], run: submitMany },
+  { name: 'append', roundTrips: 16, obeys: ['signal'], run: (call) => append(call, false) },
+  { name: 'submitAtomic', roundTrips: 12, obeys: ['signal'], run: (call) => append(call, true) },
+  {
+    name: 'update',
+    weight: 2,
+    roundTrips: 12,
+    obeys: ALL_LIMITS,
+    run: (call) => update(call, call.application.keys.slice(call.rng.below(2))),
+  },
+  {
+    name: 'update of a used id',
+    roundTrips: 16,
+    obeys: ALL_LIMITS,
+    run: (call) =>
+      update(call, call.application.keys, pickRecent(call.rng, call.history.submissions).id),
+  },
+  {
+    name: 'updates of a busy key',
+    weight: 0.3,
+    roundTrips: 8 * BUSY_ROUNDS,
+    obeys: ['signal'],
+    run: (call) =>
+      concurrently(4, async () => {
+        const keys = [call.application.keys[0]!, call.history.createId('customer')];
+        for (let round = 0; round < BUSY_ROUNDS; round++) await update(call.step(), keys);
+      }),
+  },
+  {
+    name: 'update against a rival',
+    weight: 0.3,
+    roundTrips: 30,
+    obeys: ['signal'],
+    run: updateAgainstRival,
+  },
+  { name: 'configure', weight: 0.3, roundTrips: 14, obeys: ['signal'], run: configure },
+];
