@@ -6,7 +6,8 @@
  * Only the leader can answer, and it must first pass a quorum check (`state/quorum-checks.ts`)
  * that was started after the query arrived. Every other orderer asks the leader through its `info`
  * endpoint. Queries that arrive while a request is in flight share the next request, because the
- * pending reply may already be too old for them.
+ * pending reply may already be too old for them. That request is sent when the reply arrives, or
+ * within a tick if the leader is distant.
  *
  * Invariant: an answer covers every block whose receipt was issued before the query. The answer is
  * `null` if there is no leader or no quorum confirms it.
@@ -25,17 +26,27 @@ import { answerOrFetch } from './block-reads.ts';
 import type { ChannelServices, LeaderAnswer, OnLeaderAnswer } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
-/** Shorter than the client library's per-attempt timeout, after which it tries another orderer. */
-const LEADER_TIMEOUT_MS = 500;
+/**
+ * How many election timeouts to wait for a leader that still sends heartbeats. Its answer takes two
+ * round trips, and a channel that has a leader completes a round trip within one election timeout.
+ */
+const REPLY_TIMEOUT_ELECTIONS = 3;
 /** Maximum number of queries waiting for the leader, shared equally between users. */
 export const LINEARIZABLE_READS_MAX = 4_000;
+
+interface LeaderRequest {
+  readonly leader: string;
+  readonly callbacks: readonly OnLeaderAnswer[];
+}
 
 export class LinearizableReads {
   readonly #context: ChannelServices;
   readonly #shares = new SoftQuota(LINEARIZABLE_READS_MAX);
-  #waiting: OnLeaderAnswer[] = [];
-  /** The leader to which a request is in flight. */
-  #asked: string | null = null;
+  /** The requests in flight, oldest first. */
+  readonly #requests: LeaderRequest[] = [];
+  /** Queries that arrived after the latest request was sent. */
+  readonly #queued: OnLeaderAnswer[] = [];
+  #isWatching = false;
 
   constructor(context: ChannelServices) {
     this.#context = context;
@@ -67,11 +78,8 @@ export class LinearizableReads {
     if (isLeader)
       channel.checkQuorum((isConfirmed) => (isConfirmed ? this.#answerHere(tell) : tell(null)));
     else if (leaderName === null) tell(null);
-    else {
-      this.#waiting.push(...callbacks);
-      // Ask a new leader immediately, even if a request to the previous leader is still pending.
-      if (this.#asked !== leaderName) this.#askLeader(leaderName);
-    }
+    else if (this.#requests.at(-1)?.leader === leaderName) this.#queued.push(...callbacks);
+    else this.#askLeader(leaderName, callbacks);
   }
 
   /**
@@ -83,27 +91,50 @@ export class LinearizableReads {
     const { committedHeight } = channel.quorum;
     if (channel.height >= committedHeight) return tell(answerOf(channel));
     const done = (isVisible: boolean) => tell(isVisible ? answerOf(channel) : null);
-    const refusal = channel.visible.whenVisible(committedHeight - 1, LEADER_TIMEOUT_MS, done);
+    const { electionTimeoutMs } = channel.peers;
+    const refusal = channel.visible.whenVisible(committedHeight - 1, electionTimeoutMs, done);
     if (refusal !== null) tell(null);
   }
 
-  #askLeader(leader: string): void {
+  #askLeader(leader: string, callbacks: readonly OnLeaderAnswer[]): void {
     const { bus, channel, ordererName, subjects } = this.#context;
-    const asking = this.#waiting;
-    this.#waiting = [];
-    this.#asked = leader;
+    const request = { leader, callbacks: [...this.#queued.splice(0), ...callbacks] };
+    this.#requests.push(request);
     const subject = subjectsOf(subjects.prefix, ordererName).infoFrom(channel.name, leader);
-    const options = { timeoutMs: LEADER_TIMEOUT_MS };
-    bus.request(subject, new Uint8Array(0), options, (outcome) => {
-      const answer = outcome.kind === 'reply' ? answerIn(outcome.message, channel) : null;
-      const isReplaced = answer === null && ![null, leader].includes(channel.leaderName);
-      if (this.#asked === leader) this.#asked = null;
-      const next = this.#asked === null ? this.#waiting.splice(0) : [];
-      if (isReplaced) next.push(...asking);
-      if (next.length > 0) this.#dispatch(next);
-      if (!isReplaced) for (const onAnswer of asking) onAnswer(answer);
-    });
+    const options = { timeoutMs: REPLY_TIMEOUT_ELECTIONS * channel.peers.electionTimeoutMs };
+    bus.request(subject, new Uint8Array(0), options, (outcome) =>
+      this.#settle(request, outcome.kind === 'reply' ? answerIn(outcome.message, channel) : null),
+    );
     bus.flush();
+    this.#watchLeader();
+  }
+
+  /** Ends a request and all earlier ones, because its answer is recent enough for them too. */
+  #settle(request: LeaderRequest, answer: LeaderAnswer | null): void {
+    const { leaderName } = this.#context.channel;
+    const ended = this.#requests.splice(0, this.#requests.indexOf(request) + 1);
+    const callbacks = ended.flatMap((each) => each.callbacks);
+    const isReplaced = answer === null && leaderName !== null && leaderName !== request.leader;
+    const next = this.#requests.length === 0 ? this.#queued.splice(0) : [];
+    if (isReplaced) next.push(...callbacks);
+    if (next.length > 0) this.#dispatch(next);
+    if (!isReplaced) for (const onAnswer of callbacks) onAnswer(answer);
+  }
+
+  /** Once per tick, gives up on a silent or replaced leader, or sends the queued queries. */
+  #watchLeader(): void {
+    if (this.#isWatching || this.#requests.length === 0) return;
+    const { channel, clock } = this.#context;
+    this.#isWatching = true;
+    clock.after(channel.config.raft.tickMs, () => {
+      this.#isWatching = false;
+      const latest = this.#requests.at(-1);
+      if (latest === undefined) return;
+      const isSilent = channel.leader.isMissingFor(0, channel.peers);
+      if (isSilent || latest.leader !== channel.leaderName) this.#settle(latest, null);
+      else if (this.#queued.length > 0) this.#askLeader(latest.leader, []);
+      this.#watchLeader();
+    });
   }
 }
 

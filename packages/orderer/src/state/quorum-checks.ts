@@ -6,7 +6,7 @@
  * While this orderer was paused or partitioned, another leader may have been elected and issued
  * receipts. The leader therefore asks the members whether they still follow it
  * (`RaftCore.startQuorumCheck`). All waiting callers share one round, and callers that arrive
- * during a round wait for the next one.
+ * during a round wait for the next one, which starts within a tick even if the members are distant.
  *
  * Invariant: a check confirms leadership at some moment after it was requested. An earlier
  * confirmation is never reused.
@@ -19,22 +19,24 @@ import type { RaftCore } from '@cairn/raft';
  */
 export type QuorumCheckCallback = (isLeader: boolean) => void;
 
+interface Round {
+  readonly number: number;
+  readonly callers: readonly QuorumCheckCallback[];
+}
+
 export class QuorumChecks {
   readonly #raft: Pick<RaftCore, 'startQuorumCheck' | 'isConfirmed'>;
-  /**
-   * Callers waiting for round `#round` (`#waiting`), and callers that arrived after it began
-   * (`#queued`).
-   */
-  #waiting: QuorumCheckCallback[] = [];
-  #queued: QuorumCheckCallback[] = [];
-  #round = 0;
+  /** The rounds that callers are waiting for, oldest first. */
+  readonly #rounds: Round[] = [];
+  /** Callers that arrived after the latest round began. */
+  readonly #queued: QuorumCheckCallback[] = [];
 
   constructor(raft: Pick<RaftCore, 'startQuorumCheck' | 'isConfirmed'>) {
     this.#raft = raft;
   }
 
   get isPending(): boolean {
-    return this.#queued.length + this.#waiting.length > 0;
+    return this.#queued.length + this.#rounds.length > 0;
   }
 
   /**
@@ -51,13 +53,9 @@ export class QuorumChecks {
    */
   advance(): void {
     while (this.isPending) {
-      if (this.#waiting.length === 0) {
-        this.#waiting = this.#queued;
-        this.#queued = [];
-        this.#round = this.#raft.startQuorumCheck();
-      }
-      if (!this.#raft.isConfirmed(this.#round)) return;
-      this.#complete(true);
+      if (this.#rounds.length === 0) this.#startRound();
+      if (!this.#raft.isConfirmed(this.#rounds[0]!.number)) return;
+      for (const done of this.#rounds.shift()!.callers) done(true);
     }
   }
 
@@ -67,19 +65,17 @@ export class QuorumChecks {
    * confirms that round too.
    */
   retransmit(): void {
-    if (this.#waiting.length > 0) this.#raft.startQuorumCheck();
+    if (this.#rounds.length > 0) this.#startRound();
   }
 
   /** Fails all pending checks. Called when this orderer loses leadership or stops. */
   failAll(): void {
-    this.#waiting.push(...this.#queued);
-    this.#queued = [];
-    this.#complete(false);
+    const waiting = this.#rounds.splice(0).flatMap(({ callers }) => callers);
+    for (const done of [...waiting, ...this.#queued.splice(0)]) done(false);
   }
 
-  #complete(isLeader: boolean): void {
-    const ended = this.#waiting;
-    this.#waiting = [];
-    for (const done of ended) done(isLeader);
+  #startRound(): void {
+    const number = this.#raft.startQuorumCheck();
+    if (this.#queued.length > 0) this.#rounds.push({ number, callers: this.#queued.splice(0) });
   }
 }
