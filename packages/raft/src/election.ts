@@ -11,7 +11,7 @@
  *    which they are voters.
  */
 
-import { NO_MEMBER } from './assert.ts';
+import { NO_MEMBER, NO_TERM } from './assert.ts';
 import { votersOf } from './confchange.ts';
 import { emit, queueMessage, trace } from './outbox.ts';
 import { broadcastAppend } from './replication.ts';
@@ -81,6 +81,19 @@ export function handleVote(state: RaftState, message: MessageOf<'vote'>): void {
   const granted =
     mayVote(state, message) && state.log.isUpToDate({ index: lastIndex, term: lastTerm });
   answerVote(state, message, granted);
+  if (granted && shouldWithdraw(state, message)) becomeFollower(state, state.term, NO_MEMBER);
+}
+
+/**
+ * When a leader exits, all voters campaign at almost the same time. If they are far apart, each
+ * would win its pre-vote, and the vote would split. A pre-candidate therefore withdraws in favor of
+ * a rival with a newer log, or with the same log and a lower id.
+ */
+function shouldWithdraw(state: RaftState, rival: MessageOf<'vote'>): boolean {
+  const hasLeaderExited = state.term !== NO_TERM && state.endedTerm === state.term;
+  if (state.role !== 'preCandidate' || !hasLeaderExited) return false;
+  const isSameLog = rival.lastIndex === state.log.last && rival.lastTerm === state.log.lastTerm;
+  return !isSameLog || rival.from < state.id;
 }
 
 export function answerVote(state: RaftState, message: MessageOf<'vote'>, granted: boolean): void {

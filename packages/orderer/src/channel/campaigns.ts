@@ -2,7 +2,7 @@
  * Adjusts when this orderer campaigns: early if the leader's process has exited, and late or never
  * while this orderer is drained or cannot write. Raft still decides every election.
  */
-import { NO_MEMBER, type RaftStanding } from '@cairn/raft';
+import { NO_MEMBER, type RaftEvent, type RaftStanding } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
 
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
@@ -21,6 +21,8 @@ export class Campaigns {
   /** Whether this orderer is drained and is still waiting for another voter to win the election. */
   #isYielding = false;
   #isDue = false;
+  /** How this orderer last answered a rival since the leader exited. */
+  #answer: 'granted' | 'rejected' | null = null;
 
   constructor(channel: ChannelRecord) {
     this.#channel = channel;
@@ -39,6 +41,7 @@ export class Campaigns {
     if (!raft.leaderExited()) return;
     const text = `The process of leader ${leader} has exited: starting an election now`;
     host.logger.info({ term: raft.term }, text);
+    this.#answer = null;
     this.#campaignSoon({ leader, term: raft.term }, 0);
   }
 
@@ -57,12 +60,27 @@ export class Campaigns {
       const isLed = leader !== NO_MEMBER && !isFormer;
       if (isLed || round === EARLY_ROUNDS || this.#channel.state !== 'active') return;
       // A newer term shows that another candidate has started an election.
-      if (raft.term === term) {
+      if (raft.term === term && !this.#isElectionUnderway) {
         this.#isDue = true;
         host.markDirty();
       }
       this.#campaignSoon(former, round + 1);
     });
+  }
+
+  /**
+   * Whether votes that can elect a leader are still in flight, so that another campaign would
+   * discard them. A candidate learns of a split vote when it rejects its rival.
+   */
+  get #isElectionUnderway(): boolean {
+    const { role } = this.#channel.raft.status;
+    if (role === 'candidate') return this.#answer !== 'rejected';
+    return role === 'follower' && this.#answer === 'granted';
+  }
+
+  observe(event: RaftEvent): void {
+    if (event.type === 'voteCast') this.#answer = 'granted';
+    else if (event.type === 'voteRejected' && !event.pre) this.#answer = 'rejected';
   }
 
   /**

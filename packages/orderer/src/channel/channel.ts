@@ -601,6 +601,7 @@ export class Channel {
     if (event.type === 'trace') this.membership.logTrace(event);
     this.#host.noticed(event);
     this.leader.observe(event, this.counters);
+    this.campaigns.observe(event);
     if (event.type === 'leader' && event.to !== NO_MEMBER) this.membership.leaderKnown();
     if (event.type === 'leader' && event.to === this.nodeId) {
       this.time.elected();
