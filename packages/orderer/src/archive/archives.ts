@@ -28,8 +28,10 @@ import {
 const BACKOFF_MS = 3_000;
 /** Number of files whose length tables are cached. */
 const FILES_MAX = 64;
-/** Target duration of a request. The reader has to wait for the whole response. */
-const REQUEST_MS = 200;
+/** Target transfer time of a response. The reader has to wait for the whole response. */
+const TRANSFER_MS = 200;
+/** Any longer delay is attributed to the size of the response. */
+const ROUND_TRIP_MS_MAX = 500;
 const BYTES_MIN = 64 * 1024;
 
 export interface WantedBlocks {
@@ -79,6 +81,8 @@ type Missed = (address: string, wanted: WantedBlocks) => void;
 
 type ArchivedFile = Omit<ArchiveRead, 'from' | 'to'>;
 
+type ArchivePorts = Pick<Ports, 'archive' | 'clock' | 'random'>;
+
 /** Why an address is skipped, and until when. */
 export interface Backoff {
   readonly untilMs: number;
@@ -86,15 +90,17 @@ export interface Backoff {
 }
 
 export class Archives {
-  readonly #ports: Ports;
+  readonly #ports: ArchivePorts;
   readonly #missed: Missed;
   /** The most recently successful address comes first. */
   #addresses: readonly string[];
   readonly #backoffs = new Map<string, Backoff>();
   readonly #ranges = new Map<string, readonly ByteRange[]>();
+  /** The fastest response from each address, which approximates the round trip. */
+  readonly #roundTripsMs = new Map<string, number>();
   #bytesMax = ARCHIVE_READ_BYTES_MAX;
 
-  constructor(ports: Ports, settings: ArchiveSettings | undefined, missed: Missed) {
+  constructor(ports: ArchivePorts, settings: ArchiveSettings | undefined, missed: Missed) {
     this.#ports = ports;
     this.#missed = missed;
     this.#addresses = settings?.addresses ?? [];
@@ -185,7 +191,7 @@ export class Archives {
     archive!.read(read, (answer) => {
       const nowMs = clock.monotonicMs();
       if (!('cause' in answer)) {
-        if (answer.length >= BYTES_MIN) this.#adjustRequestSize(answer.length, nowMs - askedAtMs);
+        this.#adjustRequestSize(read.address, answer.length, nowMs - askedAtMs);
       } else if (!isOfFile(answer)) {
         this.#backoffs.set(read.address, { untilMs: nowMs + BACKOFF_MS, why: answer });
       }
@@ -193,10 +199,15 @@ export class Archives {
     });
   }
 
-  /** Adapts the request size to the connection's speed. */
-  #adjustRequestSize(bytes: number, tookMs: number): void {
-    const isSlow = tookMs > REQUEST_MS;
-    const fitting = isSlow ? Math.floor((bytes * REQUEST_MS) / tookMs) : this.#bytesMax * 2;
+  /** Adapts the request size to the bandwidth. Smaller requests cannot shorten the round trip. */
+  #adjustRequestSize(address: string, bytes: number, tookMs: number): void {
+    const roundTripMs = Math.min(tookMs, this.#roundTripsMs.get(address) ?? ROUND_TRIP_MS_MAX);
+    this.#roundTripsMs.set(address, roundTripMs);
+    // A response ends at a block boundary, so it rarely fills even the smallest request.
+    if (bytes < BYTES_MIN / 2) return;
+    const targetMs = roundTripMs + TRANSFER_MS;
+    const isSlow = tookMs > targetMs;
+    const fitting = isSlow ? Math.floor((bytes * targetMs) / tookMs) : this.#bytesMax * 2;
     this.#bytesMax = Math.min(ARCHIVE_READ_BYTES_MAX, Math.max(BYTES_MIN, fitting));
   }
 }

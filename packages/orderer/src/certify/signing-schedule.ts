@@ -36,9 +36,10 @@ export interface ScheduleNeeds {
 const SIGNED_MULTIPLE = 256;
 /**
  * An orderer that lags by more than this does not sign the intermediate tree sizes while it catches
- * up.
+ * up. A healthy follower lags by one and a half round trips plus the disk writes, and must stay
+ * well below this limit, or a busy channel would not be certified.
  */
-const BEHIND_MS = 1_000;
+const BEHIND_MS = 3_000;
 const RENEW_MS = 60_000;
 /** A signed tree head with time 0 is a request for the receiver's own tree head. */
 const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };

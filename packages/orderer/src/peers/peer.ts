@@ -49,6 +49,8 @@ export class Peer {
   hasStoredStart = false;
   /** Seconds without a heartbeat frame from the peer, while this orderer was connected to NATS. */
   silentSeconds = 0;
+  /** How long the latest `fetch` request to the peer took until its reply or its timeout. */
+  lastFetchMs = 0;
   readonly #needs: PeerNeeds;
   #macKeys: MacKeys | null = null;
 

@@ -26,7 +26,19 @@ import { PeerTable } from './peer-table.ts';
 import { PeerVersions } from './peer-versions.ts';
 import { Probes } from './probes.ts';
 
-const FETCH_TIMEOUT_MS = 2_000;
+const FETCH_TIMEOUT_MS_MIN = 2_000;
+const FETCH_TIMEOUT_MS_MAX = 8_000;
+/** Members exchange a frame every second. */
+const HEARD_SECONDS_MAX = 2;
+
+/**
+ * A large block takes several round trips on an idle TCP connection, so the timeout grows for a
+ * peer that is slow. It stays short for a silent peer, because another member may have the block.
+ */
+function fetchTimeoutMsOf(peer: Peer | null): number {
+  if (peer === null || peer.silentSeconds > HEARD_SECONDS_MAX) return FETCH_TIMEOUT_MS_MIN;
+  return Math.min(FETCH_TIMEOUT_MS_MAX, Math.max(FETCH_TIMEOUT_MS_MIN, 2 * peer.lastFetchMs));
+}
 
 export class Peers {
   readonly versions: PeerVersions;
@@ -121,11 +133,15 @@ export class Peers {
   fetch(orderer: string, channel: string, request: string, done: FetchCallback): void {
     const { ports, subjects } = this.#orderer;
     const headers = { [headerNames.accept]: contentTypes.bytes };
-    const options = { timeoutMs: FETCH_TIMEOUT_MS, headers };
+    const open = this.#orderer.channel(channel);
+    const peer = open === undefined ? null : this.table.of(open, orderer);
+    const sentAtMs = ports.clock.monotonicMs();
+    const options = { timeoutMs: fetchTimeoutMsOf(peer), headers };
     const subject = subjects.fetchFrom(channel, orderer);
-    ports.bus.request(subject, utf8(request), options, (outcome) =>
-      done(toFetchResult(outcome.kind === 'reply' ? outcome.message.payload : null)),
-    );
+    ports.bus.request(subject, utf8(request), options, (outcome) => {
+      if (peer !== null) peer.lastFetchMs = Math.ceil(ports.clock.monotonicMs() - sentAtMs);
+      done(toFetchResult(outcome.kind === 'reply' ? outcome.message.payload : null));
+    });
     ports.bus.flush();
   }
 }

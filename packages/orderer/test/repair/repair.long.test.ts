@@ -189,3 +189,9 @@ test('damage that a read has found is still reported after a restart', () => {
   cluster.world.runFor(100);
   expect(problem().message).toMatch(/^Damaged on this disk: block 400\./);
 });
+
+test('a gap is repaired from members whose replies outlast the first timeout', () => {
+  cluster.delayMsOf = ({ to }) => (to === VICTIM ? 2_500 : 0);
+  salvage(VICTIM, 'BN', 100, 102);
+  expectRepaired(VICTIM, 60_000);
+});

@@ -17,7 +17,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { Forger } from '@cairn/test/support/forged-frames';
-import type { MemoryBus } from '@cairn/test/support/memory';
+import type { MemoryBus, MemoryDelivery } from '@cairn/test/support/memory';
 import { MemoryBroker, MemoryDisk } from '@cairn/test/support/memory';
 import { MemoryArchive } from '@cairn/test/support/memory-archive';
 import { type Bus, type BusMessage, type Payload, subjectsOf } from '@cairn/transport';
@@ -39,6 +39,7 @@ export interface ClusterOptions {
   readonly payloadBytesMax?: number;
   readonly batch?: Parameters<typeof initialConfig>[0]['batch'];
   readonly policies?: Policies;
+  readonly pipeline?: OrdererOptions['limits']['pipeline'];
   /** Defaults to 10. */
   readonly deliverStreamsMax?: number;
   /** The addresses of the archives that all orderers read. */
@@ -84,6 +85,8 @@ export class MemoryCluster {
   hasMemberBus = false;
   /** Returns true for a pair that is partitioned. */
   isCut: (from: string, to: string) => boolean = () => false;
+  /** Returns a message's one-way delay, in addition to that of a local network. */
+  delayMsOf: (delivery: MemoryDelivery) => number = () => 0;
   /** The percentages of messages that are lost and duplicated. */
   lossPercent = 0;
   repeatPercent = 0;
@@ -120,8 +123,8 @@ export class MemoryCluster {
   readonly #pruning: ClusterOptions['pruning'];
 
   constructor(options: ClusterOptions) {
-    const { deliverStreamsMax = limits.deliverStreamsMax } = options;
-    this.#limits = { ...limits, deliverStreamsMax };
+    const { deliverStreamsMax = limits.deliverStreamsMax, pipeline = limits.pipeline } = options;
+    this.#limits = { ...limits, deliverStreamsMax, pipeline };
     this.#archives = options.archives ?? [];
     this.#pruning = options.pruning;
     this.world = new World(options.seed);
@@ -142,14 +145,16 @@ export class MemoryCluster {
       payloadBytesMax,
       nowMs: () => this.world.nowMs,
       setTimer: (delayMs, fire) => this.world.after(delayMs, fire),
-      schedule: (deliver, { from, to }) => {
+      schedule: (deliver, delivery) => {
+        const { from, to } = delivery;
         if (from !== null && this.isCut(from, to)) return;
         const { random } = this.world;
         if (random.below(100) < this.lossPercent) return;
         if (random.below(100) < this.repeatPercent) this.world.after(random.below(50), deliver);
         const pair = `${from}>${to}`;
         const soonest = lastAtMs.get(pair) ?? 0;
-        const atMs = Math.max(soonest, this.world.nowMs + 0.2 + this.world.random.below(10) / 10);
+        const localAtMs = this.world.nowMs + 0.2 + random.below(10) / 10;
+        const atMs = Math.max(soonest, localAtMs + this.delayMsOf(delivery));
         lastAtMs.set(pair, atMs);
         this.world.after(atMs - this.world.nowMs, deliver);
       },
