@@ -28,6 +28,7 @@ const [keys, addresses, start, channels = '', destroySeeds, user, prometheus] = 
   'operations/deploy.md',
   '## Machines',
 );
+const [copyTokens, secureApi] = commandsAfter('operations/deploy.md', '### On machines');
 const [upgrade, upgradeNats] = commandsAfter('operations/upgrade.md', '### Machines');
 const [, rotateKey] = commandsAfter('operations/maintain.md', '## Rotate a signing key');
 const [replaceDisk] = commandsAfter('operations/recover.md', '## Replace a failed disk');
@@ -206,6 +207,29 @@ describe.skipIf(obstacle !== null)(
       expect(await administer(fetchCopy)).toMatch(/mychannel: [\d,]+ blocks verified/);
       await administer(putBack);
       await untilWell();
+    });
+
+    test('the REST API gets HTTPS, tokens and an access log', async () => {
+      await administer(`openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes \
+        -subj /CN=ledger -addext subjectAltName=DNS:ledger.example.com -keyout key -out chain
+        cat chain key > https.pem`);
+      await administer(`${copyTokens}\n${secureApi}`);
+      const submit = `curl -s -o /dev/null -w '%{http_code}' --cacert chain --data hello \
+        --connect-to ::orderer2:8080 https://ledger.example.com/v1/channels/mychannel/transactions`;
+      expect(await administer(submit)).toBe('401');
+      const token = '-H "Authorization: Bearer $(cat cluster/keys/shop.token)"';
+      expect(await administer(`${submit} ${token}`)).toBe('200');
+      await expect
+        .poll(() => administer('ssh root@orderer2 cat /var/log/cairn/access.log'))
+        .toMatch(/"user":"shop".*"outcome":"committed"/);
+    });
+
+    test("doctor reports a file that root can read, but the orderer's user cannot", async () => {
+      const doctor = '/opt/cairn/packages/cli/bin/cairn.js doctor';
+      const check = `${doctor} --json --config /etc/cairn/orderers/orderer2.yaml`;
+      expect((await machines.run('orderer2', check)).output).not.toContain('cannot use');
+      const { output } = await machines.run('orderer2', `chmod 600 /etc/cairn/https.pem; ${check}`);
+      expect(output).toMatch(/https\.pem .*the user cairn may not read it/);
     });
   },
 );

@@ -166,7 +166,7 @@ function transformed(manifest: Manifest, kustomization: Kustomization): Manifest
   return changed;
 }
 
-/** Implements part of RFC 6902: `replace`, and `add` for the members of an object. */
+/** Implements part of RFC 6902: `replace`, and `add` for an object or the end of an array. */
 function applyPatch(manifest: Manifest, patch: string): void {
   for (const { op, path, value } of patchSchema.parse(parse(patch))) {
     const steps = path.split('/').slice(1);
@@ -176,7 +176,8 @@ function applyPatch(manifest: Manifest, patch: string): void {
     if (typeof place !== 'object' || place === null || (op === 'replace' && !(last in place))) {
       throw new Error(`${manifest.kind}/${manifest.metadata.name} has no ${path} to replace.`);
     }
-    (place as Record<string, unknown>)[last] = value;
+    if (Array.isArray(place) && last === '-') place.push(value);
+    else (place as Record<string, unknown>)[last] = value;
   }
 }
 
