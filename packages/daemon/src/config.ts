@@ -105,6 +105,7 @@ function withAbsolutePaths(file: OrdererConfig, folder: string): OrdererConfig {
   const given: PlainObject = logFile === '-' ? { ...file, log } : file;
   const config = ordererSettings.reduce((changed, { path, kind }) => {
     const value = kind === 'path' ? valueAt(changed, path) : undefined;
+    if (value === '-' && path.join('.') === 'http.accessLog.file') return changed;
     return typeof value === 'string' ? withValue(changed, path, resolve(folder, value)) : changed;
   }, given) as OrdererConfig;
   const channels = file.channels.map((each) => ({
