@@ -1,5 +1,10 @@
 /** Computes the rate and ETA of members that are catching up, from recent cluster statuses. */
-import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import {
+  type ChannelStatus,
+  type ClusterStatus,
+  hasReported,
+  type MemberStatus,
+} from '@cairn/client';
 import { columns } from '@cairn/command/present';
 import { formatTimeLeft } from '@cairn/command/progress';
 import { paint } from '@cairn/command/terminal';
@@ -14,8 +19,8 @@ interface Sample {
 const SPAN_MS = 5_000;
 const BAR_LENGTH = 16;
 
-export function isCatchingUp({ state, lag }: MemberStatus): boolean {
-  return lag !== null && lag > BEHIND_MAX && !['down', 'lost', 'stopped'].includes(state);
+export function isCatchingUp(member: MemberStatus): boolean {
+  return (member.lag ?? 0) > BEHIND_MAX && hasReported(member) && member.state !== 'stopped';
 }
 
 export class CatchingUp {

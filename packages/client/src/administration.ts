@@ -16,12 +16,14 @@ export {
 } from './administer/bootstrap.ts';
 export type { ChannelWish } from './administer/bootstrap-plan.ts';
 export {
+  awaitsConsent,
   type ChannelAnswers,
   type ChannelStatus,
   type ClusterStatus,
   canFormQuorum,
   channelStatus,
   clusterStatus,
+  hasReported,
   hasVote,
   type InfoAnswer,
   isFork,

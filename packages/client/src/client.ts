@@ -45,6 +45,8 @@ export interface ClientPorts {
   readonly timeoutMs?: number | undefined;
   /** Signs configuration changes when the caller provides no approvals. */
   readonly administrator?: Author | undefined;
+  /** Returns the id for a channel that is opened by its name alone, or null if it is unknown. */
+  readonly channelIdOf?: ((name: string) => string | null) | undefined;
 }
 
 const optionNames = { servers: '`servers`', credentials: '`credentials`', user: '`user`' };
@@ -165,7 +167,7 @@ export class Client {
   }
 
   #channelIdOf(channel: string, { channelId, genesis }: ChannelChoice): string | null {
-    if (genesis === undefined) return channelId ?? null;
+    if (genesis === undefined) return channelId ?? this.#ports.channelIdOf?.(channel) ?? null;
     const decoded = decodeGenesis(this.#ports.crypto, genesis);
     if (decoded instanceof LedgerError) {
       const message = `The genesis block given for ${channel} is invalid: ${decoded.message}.`;

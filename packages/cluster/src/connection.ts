@@ -20,7 +20,8 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { type ClusterFile, requireClusterFile } from './directory/cluster-file.ts';
-import { builtInLogin } from './directory/own-organization.ts';
+import { savedChannelIds } from './directory/genesis.ts';
+import { builtInLogin, organizationOf } from './directory/own-organization.ts';
 import { administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
 import { prefixInEffect } from './directory/prefix.ts';
 
@@ -41,6 +42,8 @@ export interface Connection extends ConnectionTarget, AdministrationPorts, Surve
   readonly bus: Bus;
   readonly client: Client;
   readonly clusterDir: ClusterDirectory;
+  /** Returns the id in the directory's genesis block. `client` sends it with every request. */
+  readonly channelIdOf: (channel: string) => string | null;
   /** Ports with the user's full timeout, for requests that a specific orderer must answer. */
   readonly patient: AdministrationPorts;
 }
@@ -56,7 +59,10 @@ export function createConnection(
   crypto = nodeCrypto,
 ): Connection {
   const { prefix, user } = subjects;
-  const ports = { clock: realClock, random: realRandom, crypto, timeoutMs };
+  // With another server, the directory may belong to an unrelated cluster with the same names.
+  const isOwnCluster = cluster !== null || organizationOf(clusterDir) !== null;
+  const channelIdOf = isOwnCluster ? savedChannelIds(clusterDir) : () => null;
+  const ports = { clock: realClock, random: realRandom, crypto, timeoutMs, channelIdOf };
   const signers = () => {
     const own = [clusterDir.signingSeed(administratorName)].filter((path) => existsSync(path));
     const paths = [...own, ...(signWith?.split(',') ?? []).map((path) => path.trim())];
@@ -66,6 +72,7 @@ export function createConnection(
   return {
     bus,
     operator,
+    channelIdOf,
     clusterDir,
     servers,
     subjects,

@@ -37,8 +37,15 @@ export interface CreateInput extends ConnectionInput, CreationRequest {
   readonly json: boolean;
 }
 
-function resultOf(report: FoundingReport): Result {
-  const { genesis, outcome, silent } = report;
+function unaskedNotes(channel: string, unasked: readonly string[]): string[] {
+  const warning = `${unasked.join(', ')} did not respond, and may already have a channel named ${channel}. Check "cairn status" once all orderers are back, before applications use this name.`;
+  return unasked.length === 0 ? [] : [warningLine(warning)];
+}
+
+type CreationReport = FoundingReport & { readonly unasked: readonly string[] };
+
+function resultOf(report: CreationReport): Result {
+  const { genesis, outcome, silent, unasked } = report;
   const { channel, members } = genesis.config;
   const channelId = toHex(genesis.block.hash);
   // Do not list unresponsive members for a channel that already existed, because its members may
@@ -53,9 +60,16 @@ function resultOf(report: FoundingReport): Result {
     );
   }
   return {
-    json: { channel, channelId, outcome, members: members.map(({ name }) => name), silent },
+    json: {
+      channel,
+      channelId,
+      outcome,
+      members: members.map(({ name }) => name),
+      silent,
+      unasked,
+    },
     text: `${tick} ${describeCreation(report)} (${channelId})`,
-    notes,
+    notes: [...notes, ...(outcome === 'founded' ? unaskedNotes(channel, unasked) : [])],
   };
 }
 
@@ -125,14 +139,18 @@ async function propose(
   connection: Connection,
 ): Promise<Result> {
   if (wishes.length > 1) throw usageError('--out requires the definition of a single channel.');
-  await rejectNameConflict(wishes[0]!, connection);
+  const unasked = await rejectNameConflict(wishes[0]!, connection);
   const { block, config } = await proposeChannel(wishes[0]!, connection);
   const [organizations, channelId] = [knownOrganizations(connection.clusterDir), toHex(block.hash)];
   writeFile(out, block.bytes);
   const warnings = governanceWarnings(organizations, config);
-  const json = { channel: config.channel, channelId, file: out, config, warnings };
+  const json = { channel: config.channel, channelId, file: out, config, warnings, unasked };
   const done = `${tick} Wrote ${out}. To create the channel, every member's owner, including you, runs "cairn channel join -f ${out}".`;
-  return { json, text: [describeProposal(organizations, channelId, config), done] };
+  return {
+    json,
+    text: [describeProposal(organizations, channelId, config), done],
+    notes: unaskedNotes(config.channel, unasked),
+  };
 }
 
 export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
@@ -142,14 +160,14 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
     if (input.out !== undefined) return await propose(wishes, input.out, connection);
     requireOwnMembers(wishes, connection);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
-    const reports = new Map<ChannelPlan, FoundingReport>();
+    const reports = new Map<ChannelPlan, CreationReport>();
     let hasFailed = false;
     const create = async (wish: ChannelPlan): Promise<void> => {
       // After a failure, do not start creating any more channels.
       if (hasFailed) return;
       try {
-        await rejectNameConflict(wish, connection);
-        reports.set(wish, await createChannel(wish, connection));
+        const unasked = await rejectNameConflict(wish, connection);
+        reports.set(wish, { ...(await createChannel(wish, connection)), unasked });
         bar?.update(reports.size);
       } catch (error) {
         hasFailed = true;

@@ -32,6 +32,8 @@ const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
   MEMBER_APART: 'warning',
   MEMBER_DOWN: 'warning',
   MEMBER_LAGS: 'warning',
+  MEMBER_LEAVING: 'warning',
+  NO_CONSENT: 'warning',
   NO_SPARE: 'warning',
   NO_VOTE: 'warning',
   NOT_CERTIFIED: 'warning',

@@ -62,6 +62,7 @@ export async function startGateway(
       channelNames: () => orderer.channels.map(({ name }) => name),
       channelIdOf: (name: string) => orderer.channel(name)?.identity.channelId ?? null,
     },
+    pinnedIdOf: (name: string) => pinnedIdOf(name, config, orderer),
     problem: () => health.problem,
     streamsMax: config.limits.deliverStreamsMax,
     usersFile: config.http.usersFile ?? null,
@@ -79,6 +80,17 @@ export async function startGateway(
 }
 
 /**
+ * Among organizations, the owner's consent decides which ledger a name stands for. With one owner,
+ * a copy without a leader may have missed the channel's removal and re-creation.
+ */
+function pinnedIdOf(name: string, { operators }: OrdererConfig, orderer: Orderer): string | null {
+  const channel = orderer.channel(name);
+  if (operators !== undefined) return channel?.identity.channelId ?? orderer.consent.idOf(name);
+  const isLive = channel?.leaderName != null && !channel.config.removed;
+  return isLive ? channel.identity.channelId : null;
+}
+
+/**
  * Returns the allowed host names. They include the orderer's own name and listen addresses, which
  * is how other machines reach it on a container network.
  */
@@ -90,15 +102,15 @@ function factsOf(
   orderer: Orderer,
   disk: FileDisk,
 ): ReadinessFacts {
-  const { store, bootstrap } = orderer;
-  // A channel that this orderer has left does not count as missing.
-  const left = store.left().map(({ name }) => name);
-  const pinned = config.channels.map(({ name }) => name).filter((name) => !left.includes(name));
+  const { store, bootstrap, consent } = orderer;
+  const hasOperators = config.operators !== undefined;
   const held = store.channels().map(({ name }) => name);
-  // Among organizations, a channel stays prepared for as long as a partner takes to join it.
-  const prepared = config.operators === undefined ? bootstrap.preparedNames : [];
+  const names = new Set([...held, ...bootstrap.preparedNames, ...consent.pinned]);
   return {
-    wanted: [...new Set([...held, ...prepared, ...pinned])],
+    // Among organizations, a channel stays prepared for as long as a partner takes to join it.
+    wanted: [...names].filter((name) => !hasOperators || !store.prepared().has(name)),
+    withoutConsent: [...consent.awaited, ...consent.withdrawn.map(({ name }) => name)],
+    hasOperators,
     open: orderer.isOpen,
     connected: orderer.connected,
     whyDisconnected: nats.sentence,

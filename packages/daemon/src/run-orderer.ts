@@ -311,9 +311,15 @@ function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): voi
   const hasDamage =
     orderer.unopened.length + orderer.store.unreadable.length > 0 ||
     dataSetAsideMs(config.directory) !== null;
-  if (orderer.channels.length === 0 && !hasDamage) {
+  for (const { name } of orderer.consent.withdrawn) {
+    const text = `This orderer has withdrawn from ${name}, and keeps its blocks. To resume, run "cairn channel join"`;
+    log.info({}, text);
+  }
+  if (orderer.store.channels().length === 0 && !hasDamage) {
     const text =
-      'This data directory holds no channel. If this orderer is a member of a channel, it will replicate the channel from the other members. If a volume is missing, mount it. Only a new cluster needs "cairn channel create"';
+      config.operators === undefined
+        ? 'This data directory holds no channel. If this orderer is a member of a channel, it will replicate the channel from the other members. If a volume is missing, mount it. Only a new cluster needs "cairn channel create"'
+        : 'This data directory holds no channel. This orderer will replicate the channels in its "channels" setting. Any other channel needs "cairn channel join". If a volume is missing, mount it';
     log.warn({ code: 'NOT_FOUNDED' }, text);
   }
 }

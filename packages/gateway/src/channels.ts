@@ -4,7 +4,8 @@
  * HTTP clients can send names that do not exist, and a name can later be reused for a different
  * ledger (see `client/src/pin.ts`). A channel is therefore cached only after an orderer has
  * confirmed its id. A request without a channel id is served by the ledger that currently has the
- * name. A request with a channel id is served only by that ledger.
+ * name. A request with a channel id is served only by that ledger. If the gateway's owner has
+ * pinned a name to a ledger, no other ledger ever serves that name.
  */
 import type { ChannelClient, Client } from '@cairn/client';
 import { isName } from '@cairn/ledger';
@@ -39,12 +40,20 @@ interface CachedChannel {
 /** Members can disagree about a name while one of them still has the old ledger. */
 const ATTEMPTS_MAX = 3;
 
+/** NATS picks one of two ledgers with the same name at random, and the wrong one does nothing. */
+const PINNED_ATTEMPTS_MAX = 12;
+
+/** Returns the only ledger that may serve a name, or null if the name is not pinned. */
+export type PinLookup = (channel: string) => string | null;
+
 export class Channels {
+  readonly #pinnedIdOf: PinLookup;
   readonly #client: Client;
   readonly #orderer: LocalOrderer | null;
   readonly #known = new Map<string, CachedChannel>();
 
-  constructor(client: Client, orderer: LocalOrderer | null) {
+  constructor(client: Client, orderer: LocalOrderer | null, pinnedIdOf: PinLookup = () => null) {
+    this.#pinnedIdOf = pinnedIdOf;
     this.#client = client;
     this.#orderer = orderer;
   }
@@ -52,7 +61,7 @@ export class Channels {
   /**
    * Runs `work` on the selected channel. If the name turns out to belong to a different ledger,
    * retries on that ledger, unless the caller specified another channel id. Rejects with
-   * `CHANNEL_NOT_FOUND` if no orderer serves the name.
+   * `CHANNEL_NOT_FOUND` if no orderer serves the name, and nothing shows that the channel exists.
    */
   async use<T>(
     { name, channelId }: ChannelSelector,
@@ -60,7 +69,11 @@ export class Channels {
     timeoutMs: number = READ_TIMEOUT_MS,
   ): Promise<T> {
     for (let attempt = 1; ; attempt++) {
-      const channel = await this.#resolve(name, timeoutMs);
+      const pinnedId = isName(name) ? this.#pinnedIdOf(name) : null;
+      const channel =
+        pinnedId === null
+          ? await this.#resolve({ name, channelId }, timeoutMs)
+          : this.#client.channel(name, { channelId: pinnedId });
       try {
         if (channelId === null || channel.channelId === channelId) return await work(channel);
         // If the cached id is stale, this request fails with the current id, which causes a retry.
@@ -70,13 +83,17 @@ export class Channels {
         if (!(error instanceof CairnError) || error.code !== 'CHANNEL_MISMATCH') throw error;
         const present = error.refusal.channelId;
         if (present === undefined || present === channel.channelId) throw error;
+        if (pinnedId !== null) {
+          if (attempt < PINNED_ATTEMPTS_MAX) continue;
+          throw error;
+        }
         this.#cache(name, present);
-        if (attempt === ATTEMPTS_MAX || (channelId !== null && channelId !== present)) throw error;
+        if (attempt >= ATTEMPTS_MAX || (channelId !== null && channelId !== present)) throw error;
       }
     }
   }
 
-  async #resolve(name: string, timeoutMs: number): Promise<ChannelClient> {
+  async #resolve({ name, channelId }: ChannelSelector, timeoutMs: number): Promise<ChannelClient> {
     if (!isName(name)) {
       const shown = JSON.stringify(name.slice(0, 64));
       throw cairnError('CHANNEL_NOT_FOUND', { message: `${shown} is not a valid channel name.` });
@@ -87,8 +104,14 @@ export class Channels {
       return this.#client.channel(name, { channelId: ownId });
     }
     if (known !== undefined) return known.channel;
-    const { channelId } = await this.#client.info(name, { timeoutMs });
-    return this.#cache(name, channelId);
+    // The client caches a channel for each id, so it must not be given a caller's unconfirmed id.
+    const info = await this.#client.info(name, { timeoutMs }).catch((error: unknown) => {
+      const isMissing = error instanceof CairnError && error.code === 'CHANNEL_NOT_FOUND';
+      if (!isMissing || channelId === null) throw error;
+      const message = `No orderer serves channel ${name} now: its members are down, or it was removed. See \`cairn status\`.`;
+      throw cairnError('NO_ANSWER', { channel: name, message });
+    });
+    return this.#cache(name, info.channelId);
   }
 
   #cache(name: string, channelId: string): ChannelClient {

@@ -24,7 +24,7 @@ import { Hono, type HonoRequest } from 'hono';
 import { atomicRoute } from './atomic-route.ts';
 import { batchRoute } from './batch-route.ts';
 import { blockRoutes } from './block-routes.ts';
-import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
+import { Channels, type LocalOrderer, type PinLookup, READ_TIMEOUT_MS } from './channels.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { HttpUsers } from './http-users.ts';
 import { type Identity, nobody, refusalFor } from './identity.ts';
@@ -51,6 +51,7 @@ export interface GatewayOptions {
   readonly version: string;
   readonly natsServers: readonly string[];
   readonly orderer: LocalOrderer | null;
+  readonly pinnedIdOf?: PinLookup;
   /** Lets the console control a local cluster. Omitted for all other clusters. */
   readonly local?: LocalControls;
   readonly streamsMax: number;
@@ -117,7 +118,7 @@ export class Gateway {
     this.#liveStates = new LiveStates(bus, subjects, realClock);
     this.app = createApp(options, {
       client,
-      channels: new Channels(client, orderer),
+      channels: new Channels(client, orderer, options.pinnedIdOf),
       ...createSurveys(options),
       liveStates: this.#liveStates,
       streams: this.#streams,

@@ -6,6 +6,7 @@
 import {
   type AnyShape,
   batchConflictShape,
+  consentStates,
   errorCodeShape,
   infoMemberShape,
   infoReplyShape,
@@ -195,11 +196,12 @@ const memberStatusSchema = named(
     name: z.string(),
     id: count,
     role: z.enum(['voter', 'learner']),
-    state: z.enum([...raftStates, 'lost', 'down']),
+    state: z.enum([...raftStates, ...consentStates, 'lost', 'down']),
     term: count.nullable(),
     height: count.nullable(),
     kept: count.optional(),
     lag: count.nullable(),
+    leaving: z.literal(true).optional(),
   }),
 );
 

@@ -45,6 +45,7 @@ import type { SharedComponents } from './hosting/hosted-channel.ts';
 import { LeaderTransfers } from './hosting/leader-transfers.ts';
 import { Ticker } from './hosting/ticker.ts';
 import { ChannelBootstrap, toCreate } from './joining/bootstrap.ts';
+import { Consent } from './joining/consent.ts';
 import type { OrdererRecord } from './peers/orderer-record.ts';
 import { Peers } from './peers/peers.ts';
 import { Traffic } from './peers/traffic.ts';
@@ -114,6 +115,7 @@ export class Orderer {
   readonly store: Store;
   /** Creates and deletes the channels of this data directory. */
   readonly bootstrap: ChannelBootstrap;
+  readonly consent: Consent;
   readonly traffic = new Traffic();
   readonly #options: OrdererOptions;
   readonly #record: OrdererRecord & Pick<EndpointServices, 'traces'>;
@@ -121,8 +123,6 @@ export class Orderer {
   readonly #registry: ChannelRegistry;
   readonly #leaderTransfers: LeaderTransfers;
   readonly #certifier: Certifier<Channel>;
-  /** The ids of the channels that the configuration lists, by name. */
-  readonly #pinnedIds = new Map<string, Uint8Array>();
   /** Null until the channels on disk are open. */
   #endpoints: Subscription | null = null;
 
@@ -136,6 +136,7 @@ export class Orderer {
     });
     const publicKey = encodeKey(options.signer.publicKey);
     this.identity = { ordererName: this.name, publicKey, directory: this.store.directory };
+    this.consent = new Consent(this.store, ports.clock, options.operators !== undefined);
     this.bootstrap = this.#createBootstrap();
     this.#record = this.#createRecord(ports, telemetry);
     this.#shared = this.#createSharedComponents();
@@ -228,7 +229,7 @@ export class Orderer {
       identity: this.identity,
       dataLostMs: this.#options.dataLostMs ?? null,
       hasOperators: this.#options.operators !== undefined,
-      pinnedId: (name) => this.#pinnedIds.get(name),
+      consent: this.consent,
       channel: (name) => this.channel(name),
       problemOf: (name) => this.#registry.problemOf(name),
       begin: (genesis, done) => this.#registry.create(genesis, done),
@@ -373,7 +374,7 @@ export class Orderer {
     });
     for (const warning of checkPins(pins, this.#record)) logOf(null).warn({}, warning);
     for (const { name, genesis } of pins) {
-      this.#pinnedIds.set(name, orThrow(decodeGenesis(crypto, genesis)).block.hash);
+      this.consent.pin(name, orThrow(decodeGenesis(crypto, genesis)).block.hash);
     }
     peers.begin();
     store.clearLeft();
@@ -386,6 +387,7 @@ export class Orderer {
       orderer: this.#record,
       operators: operators && new Operators(operators, crypto, ports),
       peers,
+      consent: this.consent,
       backUp: this.#options.backUp,
       transfers: this.#leaderTransfers,
       registry: this.#registry,

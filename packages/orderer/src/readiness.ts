@@ -8,6 +8,8 @@
  * that has removed this orderer counts as ready, because it does not depend on this orderer. An
  * orderer without a NATS connection is never ready, because neither clients nor other orderers can
  * reach it. After a salvage or a restore, a channel is ready only once its blocks are verified.
+ * A channel without the owner's consent is reported but ignored, so that no other organization can
+ * make this orderer unready.
  */
 import { BEHIND_MAX } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
@@ -17,6 +19,7 @@ export type ReadinessCode =
   | 'STOPPING'
   | 'DISCONNECTED'
   | 'NOT_FOUNDED'
+  | 'NO_CONSENT'
   | 'NOT_MEMBER'
   | 'NOT_OPEN'
   | 'DISK_FULL'
@@ -52,6 +55,9 @@ export interface Readiness extends Partial<Reason> {
 export interface ReadinessFacts {
   /** The channels that are stored, prepared, or listed in the orderer's configuration. */
   readonly wanted: readonly string[];
+  /** The channels that are withdrawn, or whose leaders are inviting this orderer in vain. */
+  readonly withoutConsent?: readonly string[];
+  readonly hasOperators?: boolean;
   /** False while the orderer is starting. */
   readonly open: boolean;
   readonly connected: boolean;
@@ -133,14 +139,16 @@ export class Health {
     if (facts.stopping) return STOPPING;
     if (!facts.connected) return disconnected(facts);
     if (this.#hasBeenReady) return null;
-    const first = readiness.channels.find(({ problem }) => problem !== null);
+    const unready = readiness.channels.filter(({ problem }) => problem !== null);
+    const first = unready.find(({ code }) => code !== 'NO_CONSENT') ?? unready[0];
     const why = first === undefined ? readiness.problem : `${first.channel}: ${first.problem}`;
     return `This orderer has not been ready since it started. ${why ?? ''}`.trimEnd();
   }
 }
 
 export function readinessOf(facts: ReadinessFacts): Readiness {
-  const channels = facts.wanted.map((name) => readinessIn(name, facts));
+  const names = new Set([...facts.wanted, ...(facts.withoutConsent ?? [])]);
+  const channels = [...names].map((name) => readinessIn(name, facts));
   if (channels.length === 0) return { ready: false, ...reasonOf(null, facts), channels };
   return { ready: isReady(channels, facts), channels };
 }
@@ -152,7 +160,8 @@ function isReady(
 ): boolean {
   const isFine = ({ channel, problem, code }: ChannelReadiness): boolean =>
     problem === null || code === ignored || isWaitingToBegin(facts.channel(channel));
-  return channels.length > 0 && channels.every(isFine) && facts.connected && !facts.stopping;
+  const own = channels.filter(({ code }) => code !== 'NO_CONSENT');
+  return own.length > 0 && own.every(isFine) && facts.connected && !facts.stopping;
 }
 
 function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
@@ -179,6 +188,10 @@ const DISK_FULL = 'The disk of this orderer is full. Free some space, or enlarge
 const CANNOT_VOTE = 'This orderer is replicating the channel and cannot vote yet.';
 const EMPTY =
   'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
+const NO_CONSENT =
+  'This orderer is waiting for its owner to consent to the channel with "cairn channel join".';
+const NOTHING_JOINED =
+  'This data directory holds no channel. This orderer receives a channel only after its owner has run "cairn channel join".';
 const NOT_FOUNDED =
   'This data directory does not hold the channel. The leader replicates it to every member. If the channel has no leader, mount or restore the data directory.';
 
@@ -193,7 +206,10 @@ function reasonOf(name: string | null, facts: ReadinessFacts): Reason | null {
   const problem = name === null ? undefined : facts.whyUnopened(name);
   if (problem !== undefined) return stoppedBy(problem);
   if (!facts.open) return { code: 'NOT_OPEN', problem: STARTING };
-  return { code: 'NOT_FOUNDED', problem: name === null ? EMPTY : NOT_FOUNDED };
+  if (name === null)
+    return { code: 'NOT_FOUNDED', problem: facts.hasOperators ? NOTHING_JOINED : EMPTY };
+  if (facts.withoutConsent?.includes(name)) return { code: 'NO_CONSENT', problem: NO_CONSENT };
+  return { code: 'NOT_FOUNDED', problem: NOT_FOUNDED };
 }
 
 function stoppedBy(problem: ChannelProblem | null): Reason {

@@ -9,6 +9,7 @@
  *   0x05 | name                       the latest starts of another orderer
  *   0x06 | key                        a copy of a record from before the data was migrated
  *   0x07                              the position of the scrub
+ *   0x08 | slot u32                   marks a channel whose owner has withdrawn its consent
  *   0x10 | slot u32 | table u8 | ...  a channel's records, by table
  */
 
@@ -22,6 +23,7 @@ const GROWTH = 0x04;
 const PEER = 0x05;
 const FORMER = 0x06;
 const SCRUB = 0x07;
+const WITHDRAWN = 0x08;
 const RECORDS = 0x10;
 
 /** Each table is identified by one letter, which also determines its order on disk. */
@@ -57,6 +59,9 @@ export const scrubKey = (): Uint8Array => Uint8Array.of(SCRUB);
 export const channelKey = (slot: number): Uint8Array =>
   new ByteWriter().u8(CHANNEL).u32(slot).finish();
 
+export const withdrawnKey = (slot: number): Uint8Array =>
+  new ByteWriter().u8(WITHDRAWN).u32(slot).finish();
+
 export const preparedKey = (name: string): Uint8Array =>
   new ByteWriter().u8(PREPARED).ascii(name).finish();
 
@@ -75,6 +80,7 @@ function startingWith(from: Uint8Array): { from: Uint8Array; to: Uint8Array } {
 
 export const formerRange = () => startingWith(Uint8Array.of(FORMER));
 export const preparedRange = () => startingWith(Uint8Array.of(PREPARED));
+export const withdrawnRange = () => startingWith(Uint8Array.of(WITHDRAWN));
 export const tableRange = (slot: number, table: number) =>
   startingWith(keyIn(slot, table, REST_AT));
 

@@ -340,6 +340,8 @@ export const FORMS = {
   }),
   hashes: list(bytes(HASH_BYTES)),
   doubted: u64(),
+  /** Only the presence of this record matters. */
+  withdrawn: fields<Record<never, never>>({}),
   /** The block number at which the channel forked. */
   fork: u64(),
   subtree: bytes(HASH_BYTES),

@@ -43,6 +43,8 @@ import {
   scrubKey,
   slotRange,
   TABLES,
+  withdrawnKey,
+  withdrawnRange,
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
 import { PeerStarts } from './peer-starts.ts';
@@ -106,6 +108,7 @@ export class Store {
   /** Channels whose genesis block is durable but that have not been created yet, by name. */
   readonly #prepared: Map<string, ChannelToCreate>;
   readonly #preparing = new Set<string>();
+  readonly #withdrawnSlots: Set<number>;
   readonly #left: ChannelPlace[] = [];
   /** The damaged copies that still have records, keyed by their entry in `#left`. */
   readonly #replaced = new Map<ChannelPlace, ReplacedCopy>();
@@ -156,6 +159,7 @@ export class Store {
     for (const place of left) this.#addLeft(place);
     this.#unreadable = unreadable;
     this.#prepared = readAllPrepared(disk);
+    this.#withdrawnSlots = new Set(allIn(disk, withdrawnRange()).map(({ key }) => readU32(key, 1)));
   }
 
   /** Throws a `StoreError` if the store is unusable. A damaged channel is reported by `channel`. */
@@ -227,6 +231,22 @@ export class Store {
   /** Returns whether a fork is recorded for the channel, even if it is too damaged to open. */
   isForked({ slot }: ChannelPlace): boolean {
     return readFork(this.#disk, slot) !== null;
+  }
+
+  isWithdrawn({ slot }: ChannelPlace): boolean {
+    return this.#withdrawnSlots.has(slot);
+  }
+
+  /** Records whether a closed channel must stay closed. Its blocks and votes are kept. */
+  setWithdrawn({ slot }: ChannelPlace, isWithdrawn: boolean, done: () => void): void {
+    const key = withdrawnKey(slot);
+    this.#maintenance.closeIndexOf(this.#channels[slot]);
+    this.#disk.commit([isWithdrawn ? put(key, FORMS.withdrawn, {}) : remove(key)], () => {
+      delete this.#channels[slot];
+      if (isWithdrawn) this.#withdrawnSlots.add(slot);
+      else this.#withdrawnSlots.delete(slot);
+      done();
+    });
   }
 
   /** Returns the height of the longest copy of a channel in this store, even if it is damaged. */
@@ -390,7 +410,7 @@ export class Store {
   }
 
   /** Deletes the genesis block of a channel that was prepared but not created. */
-  withdrawChannel(name: string, done: () => void): void {
+  discardPrepared(name: string, done: () => void): void {
     this.#disk.commit([{ type: 'remove', key: preparedKey(name) }], () => {
       this.#prepared.delete(name);
       done();

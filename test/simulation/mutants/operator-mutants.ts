@@ -41,9 +41,9 @@ export const operatorMutants: readonly Mutant[] = [
     ...common,
     name: 'operator not asked before joining',
     does: 'an orderer with operators accepts every invitation',
-    file: 'packages/orderer/src/joining/invited-channels.ts',
-    find: 'return !hasOperators;',
-    replace: 'return hasOperators !== undefined;',
+    file: 'packages/orderer/src/joining/consent.ts',
+    find: '? !this.#hasOperators :',
+    replace: '? true :',
     scenario: 'operator consents',
   },
   {

@@ -21,6 +21,7 @@ import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import {
   applyConfig,
+  channelIn,
   diffConfig,
   editConfig,
   setFrozen,
@@ -28,7 +29,7 @@ import {
   showConfig,
   signConfig,
 } from './channel/config.ts';
-import { join } from './channel/join.ts';
+import { join, withdraw } from './channel/join.ts';
 import { runRecoveryStep } from './channel/recovery-file.ts';
 import { removeChannel } from './channel/remove.ts';
 import { listChannels, showChannel, showPolicy } from './channel/show.ts';
@@ -37,6 +38,7 @@ import { showState } from './channel/state.ts';
 const actions = [
   'create',
   'join',
+  'withdraw',
   'list',
   'info',
   'config',
@@ -75,7 +77,9 @@ const schema = z.object({
     wholeNumber(1, 99).optional(),
     'For create: number of orderers to use for "members: all"; spreads them over sites, and picks those with the fewest channels',
   ),
-  yes: toggle('For join, remove and config apply: skip the confirmation prompt', { alias: 'y' }),
+  yes: toggle('For join, withdraw, remove and config apply: skip the confirmation prompt', {
+    alias: 'y',
+  }),
   policy: toggle("For info: print the voters' keys as a C2SP policy for third-party verifiers"),
   state: toggle(
     'For info: print the trusted state to pass to --state in prove, verify and witness',
@@ -117,6 +121,8 @@ async function run(input: Input, session: CommandSession): Promise<Result | numb
       throw usageError(
         '--file is missing: pass the genesis block from "cairn channel create --out".',
       );
+    case 'withdraw':
+      return await withdraw({ ...input, channel: channelIn(input) }, session);
     case 'list':
       return await listChannels(input, session);
     case 'info':
@@ -175,6 +181,7 @@ export const channelCommand = defineCommand({
   modes: {
     create: ['channel', 'file', 'members', 'replicas', 'out'],
     join: ['channel', 'file', 'yes'],
+    withdraw: ['channel', 'yes', 'dryRun'],
     list: [],
     'info --state': ['channel'],
     'info --policy': ['channel'],

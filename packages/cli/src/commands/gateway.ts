@@ -99,6 +99,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
       name: 'gateway',
       natsServers: servers,
       orderer: null,
+      pinnedIdOf: connection.channelIdOf,
       ...(controls && { local: await localControls(connection) }),
       version,
       streamsMax: STREAMS_MAX,

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ChannelStatus,
   type ClusterStatus,
+  hasReported,
   isFork,
   type MemberStatus,
   surveyCluster,
@@ -12,6 +13,7 @@ import {
   type Connection,
   fetchReadiness,
   firstProblem,
+  isForeignStatus,
   readClusterFile,
   unfinishedRotations,
 } from '@cairn/cluster';
@@ -60,13 +62,14 @@ export function statusOf(connection: Connection, only?: string): Promise<Cluster
   });
 }
 
-function memberRow({ name, role, state, term, height, kept, lag }: MemberStatus): string[] {
+function memberRow(member: MemberStatus): string[] {
+  const { name, role, state, term, height, kept, lag, leaving } = member;
   const isLeader = state === 'leader';
-  const style = isLeader ? 'green' : state === 'down' || state === 'lost' ? 'red' : 'dim';
+  const style = isLeader ? 'green' : hasReported(member) ? 'dim' : 'red';
   return [
     `  ${isLeader ? paint('bold', name) : name}`,
     paint(style, isLeader ? '★ leader' : state),
-    role === 'learner' ? 'learner' : '',
+    leaving ? 'removed, still votes' : role === 'learner' ? 'learner' : '',
     term === null ? '-' : `term ${term}`,
     height === null ? (state === 'stopped' ? 'height unknown' : '-') : `height ${height}`,
     kept === undefined ? '' : paint('dim', `on disk from ${kept}`),
@@ -212,12 +215,24 @@ async function watch(session: StatusSession): Promise<number> {
   }
 }
 
+/** A channel of which there is any trace is having an outage, and is not a mistyped name. */
+function isUnknownName(
+  name: string,
+  { orderers, channels: [status] }: ClusterStatus,
+  connection: Connection,
+): boolean {
+  if (status?.channelId !== null || connection.channelIdOf(name) !== null) return false;
+  return orderers.some(({ up }) => up) && status.problems.every((it) => it.code !== 'NO_CONSENT');
+}
+
+const isOrdering = ({ leader, problems }: ChannelStatus): boolean =>
+  leader !== null && problems.every(({ code }) => code !== 'CHANNEL_ID_DIFFERS');
+
 async function showOnce(session: StatusSession): Promise<Result> {
   const { terminal, signal, client } = session;
   const { channel: only, json, postgres: address, schema } = session.input;
   let status = await sample(session);
-  const isAnyUp = status.orderers.some(({ up }) => up);
-  if (only !== undefined && isAnyUp && status.channels[0]?.channelId === null) {
+  if (only !== undefined && isUnknownName(only, status, session)) {
     throw cairnError('CHANNEL_NOT_FOUND', {
       message: `No orderer serves a channel named ${only}. Run "cairn status" to list the channels.`,
     });
@@ -234,7 +249,10 @@ async function showOnce(session: StatusSession): Promise<Result> {
     status = await unlessInterrupted(signal, sample(session));
     catchingUp.add(status, performance.now());
   }
-  const isLed = status.channels.length > 0 && status.channels.every((it) => it.leader !== null);
+  const judged = status.channels.filter(
+    (it) => only !== undefined || !isForeignStatus(session.clusterDir, it),
+  );
+  const isLed = status.channels.length > 0 && judged.every(isOrdering);
   const isHealthy = isLed && (tables === null || areTablesHealthy(tables));
   const exitCode = isHealthy ? exitCodes.done : exitCodes.unavailable;
   if (json) return { json: { ...status, ...(tables && { tables }) }, exitCode };

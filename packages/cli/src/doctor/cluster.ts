@@ -2,13 +2,14 @@
 import {
   type ChannelStatus,
   type ClusterStatus,
+  hasReported,
   type Known,
   type ProblemCode,
   remedies,
   siteRisk,
   surveyCluster,
 } from '@cairn/client';
-import type { Connection } from '@cairn/cluster';
+import { type Connection, isForeignStatus } from '@cairn/cluster';
 import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
   CLOCK_OFF_MS_MAX,
@@ -33,21 +34,26 @@ export async function examineCluster(
   // Map each running orderer to a channel through which it can be queried.
   const places = new Map(
     status.channels.flatMap(({ channel, members }) =>
-      members
-        .filter(({ state }) => state !== 'down' && state !== 'lost')
-        .map(({ name }) => [name, channel] as const),
+      members.filter(hasReported).map(({ name }) => [name, channel] as const),
     ),
   );
   const asked = [...places].map(([orderer, channel]) => readClock(connection, channel, orderer));
   const clocks = (await Promise.all(asked)).filter((reading) => reading !== null);
   return [
-    ...status.channels.flatMap(checkChannel),
+    ...status.channels.flatMap((channel) =>
+      isForeignStatus(connection.clusterDir, channel)
+        ? checkChannel(channel).map(asWarning)
+        : checkChannel(channel),
+    ),
     ...checkSites(status),
     ...status.channels.flatMap((channel) => checkOldBlocks(channel, archives)),
     ...(clocks.length < 1 ? [] : [checkDisks(status.orderers)]),
     ...(clocks.length < 2 ? [] : [checkClocks(clocks)]),
   ];
 }
+
+const asWarning = (found: Finding): Finding =>
+  found.state === 'problem' ? { ...found, state: 'warning' } : found;
 
 function explainNoChannels({ orderers }: ClusterStatus): Finding {
   if (orderers.some(({ up }) => up)) {

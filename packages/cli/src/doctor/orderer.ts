@@ -284,6 +284,7 @@ const remedies: Readonly<Record<ReadinessCode, string>> = {
   NOT_FOUNDED:
     'If the channel has a leader, wait a few seconds for it to send the genesis block. Otherwise, see the findings about the channel.',
   DISK_FULL: 'Free up space or enlarge the disk. The orderer resumes automatically.',
+  NO_CONSENT: 'To take part, run "cairn channel join" with the genesis block of the channel.',
   NOT_MEMBER: 'Add it to the channel with "cairn member add".',
   NOT_OPEN: 'Wait a moment. If the problem persists, check the end of its log.',
   CHANNEL_FAILED: 'Keep its "evidence" directory and compare the members with "cairn verify".',
@@ -306,7 +307,7 @@ function checkReadiness(name: string, { ready, channels, ...own }: Readiness): F
   }
   const found = channels.flatMap(({ channel, problem, code = '' }) => {
     if (problem === null || code === 'NO_LEADER') return [];
-    const state = code === 'CATCHING_UP' ? 'warning' : 'problem';
+    const state = code === 'CATCHING_UP' || code === 'NO_CONSENT' ? 'warning' : 'problem';
     return [finding('readiness', `${name}, ${channel}`, state, problem, remedyOf(code))];
   });
   const waits = finding('readiness', name, 'ok', 'It is running and waiting for a leader.');

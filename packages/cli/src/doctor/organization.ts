@@ -12,6 +12,7 @@ import {
   operatorsOf,
   organizationOf,
   ownerOf,
+  readChannelState,
   readOrganizationFiles,
   readOwnAuthority,
   withClusterUser,
@@ -74,15 +75,16 @@ async function askPartners(connection: Connection): Promise<Finding[]> {
   const channels = knownChannels(connection.clusterDir).map(async (channel) => {
     const pending = await describePendingChannel(channel, connection);
     if (pending !== null) {
-      const remedy = `Once all have joined, repeat "cairn channel join" if it does not start. To withdraw, run "cairn channel remove -c ${channel}".`;
+      const remedy = `Once all have joined, repeat "cairn channel join" if it does not start. To withdraw, run "cairn channel withdraw -c ${channel}".`;
       return [finding('channel', channel, 'warning', pending, remedy)];
     }
-    // A channel that does not respond is reported with the other problems of channels.
-    const current = await connection.client
-      .channel(channel)
-      .configuration({ timeoutMs: connection.timeoutMs })
-      .catch(() => null);
-    const keys = current?.config.policies.admins?.keys ?? [];
+    const state = await readChannelState(channel, connection, { waitMs: 0 });
+    if (state.kind !== 'confirmed') {
+      const text = `No leader of ${channel} responded, so its administrators were not checked.`;
+      const remedy = `If the other members have left permanently, "cairn channel withdraw -c ${channel}" stops serving it and keeps its blocks.`;
+      return [finding('channel', channel, 'warning', text, remedy)];
+    }
+    const keys = state.config.policies.admins?.keys ?? [];
     return keys
       .filter((key) => ownerOf(organizations, key) === null)
       .map((key) => {

@@ -93,6 +93,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'orderer downgrade': ['{scratch}/empty', /empty/],
   'channel create': ['-f {definition}', /mychannel.*exists/],
   'channel join': ['-f {genesis}', /will store and serve mychannel/],
+  'channel withdraw': [`${C} --dry-run`, /organization/],
   'channel list': ['', /mychannel +orderer1/],
   'channel info --state': [`${C} --state`, /"configBlock"/],
   'channel info --policy': [`${C} --policy`, /quorum/],

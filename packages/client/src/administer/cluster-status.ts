@@ -6,6 +6,7 @@
 import {
   BEHIND_MAX,
   CLOCK_OFF_MS_MAX,
+  type ConsentState,
   type DiskOutlook,
   diskDaysLeft,
   type InfoReply,
@@ -19,7 +20,7 @@ import {
 import type { ProblemCode } from './remedies.ts';
 
 /** `lost` means that the orderer is running, but its data directory does not have the channel. */
-export type MemberState = RaftState | 'lost' | 'down';
+export type MemberState = RaftState | ConsentState | 'lost' | 'down';
 
 export interface MemberStatus {
   readonly name: string;
@@ -31,6 +32,8 @@ export interface MemberStatus {
   readonly lag: number | null;
   /** The oldest block that is still on the orderer's disk. Omitted if nothing has been pruned. */
   readonly kept?: number;
+  /** Present if the orderer was removed, but keeps its vote until its replacement is ready. */
+  readonly leaving?: true;
 }
 
 export interface Problem {
@@ -108,12 +111,16 @@ export interface ChannelAnswers {
   readonly ownClockMs?: number;
   /** Orderers that respond but have no data for the channel. */
   readonly without?: readonly string[];
+  /** The orderers in `without` that are waiting for their owner's consent. */
+  readonly consent?: ReadonlyMap<string, ConsentState>;
+  /** Orderers that serve a ledger other than the expected one under this name. */
+  readonly namesakes?: readonly string[];
   /** Orderer names for which more than one process responds. */
   readonly runningTwice?: readonly string[];
 }
 
 export function channelStatus(asked: ChannelAnswers): ChannelStatus {
-  const { channel, answers, without = [] } = asked;
+  const { channel, answers } = asked;
   const newest = newestAnswer(answers)?.info;
   const leader = leaderAmong(answers);
   const height = Math.max(0, ...answers.map(({ info }) => info.height));
@@ -134,15 +141,20 @@ export function channelStatus(asked: ChannelAnswers): ChannelStatus {
     members: membersOf(asked, height),
     ...(newest?.frozen === true && { frozen: true as const }),
   };
-  const problems =
-    newest === undefined ? unanswered(channel, without) : problemsOf(summary, voters, answers);
-  const all = [...duplicateProcessProblems(asked, summary), ...problems, ...timeProblems(asked)];
+  const problems = newest === undefined ? unanswered(asked) : problemsOf(summary, voters, answers);
+  const all = [
+    ...duplicateProcessProblems(asked, summary),
+    ...problems,
+    ...namesakeProblems(asked),
+    ...timeProblems(asked),
+  ];
   return { ...summary, problems: all };
 }
 
 /**
  * A voter's participation. Only `up` counts toward the quorum.
- * - `stopped`: The orderer reports that it has stopped the channel.
+ * - `stopped`: The orderer reports that it has stopped the channel, has withdrawn from it, or
+ *   serves another ledger under its name.
  * - `lost`: The orderer is running, but not with the data directory that holds the vote.
  * - `apart`: The leader is not receiving its acknowledgements.
  */
@@ -160,6 +172,7 @@ function votersOf(asked: ChannelAnswers): readonly Voter[] {
 function participationOf({ id, name }: InfoVoter, asked: ChannelAnswers): Participation {
   const { answers, without } = asked;
   const own = answers.find(({ orderer }) => orderer === name)?.info;
+  if (asked.consent?.get(name) === 'withdrawn' || asked.namesakes?.includes(name)) return 'stopped';
   if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
   if (own.state === 'stopped') return 'stopped';
   if (own.node !== id) return 'lost';
@@ -218,7 +231,9 @@ function ordererStatus(name: string, channels: readonly ChannelAnswers[]): Order
   const { site, natsServer } = own[0]?.network ?? {};
   return {
     name,
-    up: own.length > 0 || channels.some(({ without }) => without?.includes(name)),
+    up:
+      own.length > 0 ||
+      channels.some((it) => it.without?.includes(name) || it.namesakes?.includes(name)),
     ...(own.some(({ isDrained }) => isDrained) && { drained: true }),
     ...(site && { site }),
     ...(natsServer && { natsServer }),
@@ -238,28 +253,51 @@ function leaderAmong(answers: readonly InfoAnswer[]): InfoAnswer | null {
   return claims.toSorted((left, right) => right.info.term - left.info.term)[0] ?? null;
 }
 
-function membersOf({ answers, without }: ChannelAnswers, height: number): MemberStatus[] {
-  const leader = leaderAmong(answers);
-  return (newestAnswer(answers)?.info.members ?? []).map(({ id, name, role }) => {
-    const own = answers.find(({ orderer }) => orderer === name);
-    if (own === undefined) {
-      const state = without?.includes(name) ? 'lost' : 'down';
-      const known = leader?.info.members.find((member) => member.id === id)?.height || null;
-      return { name, id, role, state, term: null, height: known, lag: known && height - known };
-    }
-    // An orderer that cannot open the channel lists no members. Its numbers are placeholders.
-    if (own.info.members.length === 0)
-      return { name, id, role, state: own.info.state, term: null, height: null, lag: null };
-    const { term, height: held, state: ownState, kept = 0 } = own.info;
-    const rest = { term, height: held, ...(kept > 0 && { kept }) };
-    // Report no lag for the leader, even if other members have received a block since the leader
-    // replied.
-    if (own === leader) return { name, id, role, state: 'leader', ...rest, lag: 0 };
-    // A leader of an older term that has not noticed its successor counts as a follower.
-    const state = ownState === 'leader' ? 'follower' : ownState;
-    return { name, id, role, state, ...rest, lag: height - held };
-  });
+/** Lists the members, followed by the former members that still vote. */
+function membersOf(asked: ChannelAnswers, height: number): MemberStatus[] {
+  const { members = [], voters = [] } = newestAnswer(asked.answers)?.info ?? {};
+  const leaving = voters
+    .filter(({ name }) => !members.some((member) => member.name === name))
+    .map((voter) => memberStatus({ ...voter, role: 'voter' }, asked, height));
+  return [
+    ...members.map((member) => memberStatus(member, asked, height)),
+    ...leaving.map((member) => ({ ...member, leaving: true as const })),
+  ];
 }
+
+function memberStatus(
+  { id, name, role }: Pick<MemberStatus, 'id' | 'name' | 'role'>,
+  { answers, without, consent, namesakes }: ChannelAnswers,
+  height: number,
+): MemberStatus {
+  const leader = leaderAmong(answers);
+  const own = answers.find(({ orderer }) => orderer === name);
+  if (own === undefined) {
+    const isRunning = without?.includes(name) || namesakes?.includes(name);
+    const state = consent?.get(name) ?? (isRunning ? 'lost' : 'down');
+    const known = leader?.info.members.find((member) => member.id === id)?.height || null;
+    return { name, id, role, state, term: null, height: known, lag: known && height - known };
+  }
+  // An orderer that cannot open the channel lists no members. Its numbers are placeholders.
+  if (own.info.members.length === 0)
+    return { name, id, role, state: own.info.state, term: null, height: null, lag: null };
+  const { term, height: held, state: ownState, kept = 0 } = own.info;
+  const rest = { term, height: held, ...(kept > 0 && { kept }) };
+  // Report no lag for the leader, even if other members have received a block since the leader
+  // replied.
+  if (own === leader) return { name, id, role, state: 'leader', ...rest, lag: 0 };
+  // A leader of an older term that has not noticed its successor counts as a follower.
+  const state = ownState === 'leader' ? 'follower' : ownState;
+  return { name, id, role, state, ...rest, lag: height - held };
+}
+
+/** Whether the member will not participate until its owner runs `cairn channel join`. */
+export const awaitsConsent = ({ state }: MemberStatus): boolean =>
+  state === 'unjoined' || state === 'withdrawn';
+
+/** Whether the member answered for the channel. If not, its height is the leader's last record. */
+export const hasReported = (member: MemberStatus): boolean =>
+  member.state !== 'down' && member.state !== 'lost' && !awaitsConsent(member);
 
 type Summary = Omit<ChannelStatus, 'problems'>;
 
@@ -274,14 +312,28 @@ const found = (table: Table): Problem[] =>
     message ? [{ code: code as ProblemCode, message }] : [],
   );
 
-const unanswered = (channel: string, without: readonly string[]): Problem[] =>
-  found({
+const withdrawnMessage = (name: string, channel: string): string =>
+  `${name} has withdrawn from ${channel}, and keeps its blocks: it resumes when its owner runs "cairn channel join".`;
+
+/** Orderers without the channel prove nothing about the orderers that did not answer. */
+function unanswered({ channel, without = [], consent }: ChannelAnswers): Problem[] {
+  const withdrawn = without.find((name) => consent?.get(name) === 'withdrawn');
+  return found({
+    NO_CONSENT: withdrawn && withdrawnMessage(withdrawn, channel),
     NOT_FOUNDED:
       without.length > 0 &&
-      `${channel} does not exist yet: it has not started on ${without.join(', ')}. Create it with "cairn channel create", or among organizations with "cairn channel join"; if it existed before, mount or restore the data directories.`,
-    NO_ANSWER:
-      without.length === 0 &&
-      `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`,
+      `No running orderer has ${channel}: it has not started on ${without.join(', ')}. If it existed before, start its members, or mount or restore their data directories. Otherwise, create it with "cairn channel create", or among organizations with "cairn channel join".`,
+    NO_ANSWER: `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`,
+  }).slice(0, 1);
+}
+
+const namesakeProblems = ({ channel, answers, namesakes = [] }: ChannelAnswers): Problem[] =>
+  found({
+    CHANNEL_ID_DIFFERS:
+      namesakes.length > 0
+        ? `Another ledger named ${channel} runs on ${namesakes.join(', ')}. Requests that reach it fail with CHANNEL_MISMATCH, or use the wrong ledger if they carry no channel id.`
+        : new Set(answers.map(({ info }) => info.channelId)).size > 1 &&
+          `Orderers serve different channels under the name ${channel}: their genesis blocks differ.`,
   });
 
 function problemsOf(
@@ -296,6 +348,13 @@ function problemsOf(
     ...own.filter((problem) => !isFork(problem)),
     ...majorityProblems(summary, voters),
     ...summary.members.flatMap((member) => problemsOfMember(member, summary, voters)),
+    ...summary.members.flatMap(({ name, leaving }) =>
+      found({
+        MEMBER_LEAVING:
+          leaving &&
+          `${name} was removed, but still votes and can lead until the new voters have joined and caught up.`,
+      }),
+    ),
     ...apartProblems(voters, answers),
     ...routeProblems(answers),
     ...certificationProblems(summary, answers),
@@ -303,9 +362,6 @@ function problemsOf(
       found({ OLD_BLOCKS_STAY: staying && `${orderer} cannot prune old blocks: ${staying}` }),
     ),
     ...found({
-      CHANNEL_ID_DIFFERS:
-        new Set(answers.map(({ info }) => info.channelId)).size > 1 &&
-        `Orderers serve different channels under the name ${channel}: their genesis blocks differ.`,
       CHANNEL_REMOVED:
         answers.some(({ info }) => info.removed) &&
         `${channel} was removed and does not accept transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`,
@@ -378,7 +434,7 @@ function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
 /** Returns only the member's most severe problem, because the others are consequences of it. */
 function problemsOfMember(
   { id, name, role, state, lag }: MemberStatus,
-  { leader }: Summary,
+  { channel, leader }: Summary,
   voters: readonly Voter[],
 ): Problem[] {
   const remedy =
@@ -388,6 +444,10 @@ function problemsOfMember(
   return found({
     MEMBER_DOWN:
       state === 'down' && `${name} does not answer: it is down, or disconnected from NATS.`,
+    NO_CONSENT:
+      state === 'unjoined'
+        ? `${name} is waiting for its owner's consent: it receives no blocks until its owner runs "cairn channel join -f ${channel}.genesis".`
+        : state === 'withdrawn' && withdrawnMessage(name, channel),
     DATA_LOST: state === 'lost' && `${name} does not have the blocks of this channel: ${remedy}`,
     NO_VOTE:
       role === 'voter' &&

@@ -8,7 +8,12 @@ export const remedies = {
   MAJORITY_LOST: 'Read docs/operations/recover.md before you change anything.',
   NO_SPARE: 'Start the others.',
   NO_VOTE: 'Wait. This resolves itself as long as the channel has a leader.',
-  NOT_FOUNDED: 'Create it with "cairn channel create", or mount the data directories.',
+  NOT_FOUNDED:
+    'Start its members, or mount their data directories. Only a new channel needs "cairn channel create".',
+  NO_CONSENT:
+    'Ask the owner of the orderer to run "cairn channel join", or remove the orderer with "cairn member remove".',
+  MEMBER_LEAVING:
+    'Keep it running until the new voters have joined, or remove them with "cairn member remove".',
   DATA_LOST:
     "If the channel has a leader, wait. Otherwise, mount or restore the orderer's data directory.",
   MEMBER_DOWN: "Check the orderer's log for the cause, then start the orderer.",
@@ -19,7 +24,7 @@ export const remedies = {
   EXCHANGE_UNPROVED:
     'If their keys are lost, give auditors a trusted state: "cairn channel info -c CHANNEL --state".',
   MEMBER_LAGS: 'Wait; if it does not catch up, check its disk.',
-  CHANNEL_ID_DIFFERS: 'Give all members the same genesis file.',
+  CHANNEL_ID_DIFFERS: 'Read "Two ledgers with one name" in docs/operations/recover.md.',
   TIME_AHEAD:
     'A majority of the clocks was ahead, or still is: correct them. The timestamps recover automatically.',
   CLOCK_OFF: 'Run a time service (chrony, systemd-timesyncd) on its machine.',

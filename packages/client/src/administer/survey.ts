@@ -1,8 +1,12 @@
 /** Collects the status of all channels from the orderers that service discovery lists. */
 import {
   CairnError,
+  type ConsentState,
   cairnError,
   clockIn,
+  consentStateIn,
+  type HeaderRecord,
+  headerNames,
   type InfoReply,
   isDrainedIn,
   parseDiskOutlook,
@@ -36,6 +40,8 @@ export interface SurveyPorts extends DiscoveryPorts {
    * clock.
    */
   readonly isOrderer?: boolean;
+  /** Returns the id of the ledger that a name stands for, or null if it is unknown. */
+  readonly channelIdOf?: ((channel: string) => string | null) | undefined;
 }
 
 /** Channels and orderers to query even if service discovery does not list them. */
@@ -51,15 +57,17 @@ export interface Known {
 const DUPLICATE_NAME_REQUESTS = 10;
 /** Ends a survey even if every reply lists further members. */
 const ROUNDS_MAX = 4;
+/** Enough to hide a long round trip, and few enough that queueing is not taken for silence. */
+const CHANNELS_IN_FLIGHT = 64;
 const NOTHING = new Uint8Array(0);
 
 /** One orderer's reply, or null if it did not respond. */
-type InfoResult = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | null;
+type InfoResult = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | ConsentState | null;
 
 /** Ranks replies from processes that share a name, preferring the one active in the channel. */
 function rankOf(result: InfoResult): number {
   if (result === null) return -3;
-  if (result === 'NOT_FOUNDED') return -2;
+  if (typeof result === 'string') return -2;
   return result.info.state === 'stopped' ? -1 : result.info.height;
 }
 
@@ -72,10 +80,9 @@ export async function surveyCluster(
   const found = await discover(ports);
   const places = found.filter(({ channel }) => channel !== undefined);
   const twice = runningTwice(found);
-  const answers = channelsOf(found, known.channels).map((channel) =>
+  const permitted = await queryPermitted(ports, channelsOf(found, known.channels), (channel) =>
     surveyChannel(ports, channel, [...known.orderers, ...orderersOf(found, channel)], twice),
   );
-  const permitted = await permittedOf(ports, answers);
   // A login that is limited to some channels cannot tell whether other orderers are running.
   const expected = found.length === 0 && (await isDiscoveryDenied(ports)) ? [] : known.orderers;
   const running = (permitted.length > 0 ? places : found).map(({ orderer }) => orderer);
@@ -90,7 +97,16 @@ export async function surveyCluster(
  * Omits the channels that this login may not read. Rejects with `NOT_ALLOWED` if a missing
  * permission leaves nothing to report, because an empty result would look like an outage.
  */
-async function permittedOf<T>(ports: DiscoveryPorts, queries: readonly Promise<T>[]): Promise<T[]> {
+async function queryPermitted<T>(
+  ports: DiscoveryPorts,
+  channels: readonly string[],
+  query: (channel: string) => Promise<T>,
+): Promise<T[]> {
+  const queries: Promise<T>[] = [];
+  for (const channel of channels) {
+    const start = () => query(channel);
+    queries.push(queries.at(-CHANNELS_IN_FLIGHT)?.then(start, start) ?? start());
+  }
   const permitted: T[] = [];
   let denial: unknown = null;
   for (const result of await Promise.allSettled(queries)) {
@@ -119,7 +135,9 @@ export async function surveyChannel(
   twice: readonly string[] = [],
 ): Promise<ChannelAnswers> {
   const { clock, subjects, isOrderer = false } = ports;
-  const members = (await askAnyOrderer(ports, channel))?.members ?? [];
+  const channelId = ports.channelIdOf?.(channel) ?? null;
+  // This reply only shows whom to ask, so it need not wait for a leader.
+  const first = await askAnyOrderer(ports, channel, { [headerNames.waitMs]: '0' });
   const askOrderer = async (orderer: string): Promise<InfoResult> => {
     const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;
     const replies = Array.from({ length: times }, () =>
@@ -131,37 +149,51 @@ export async function surveyChannel(
   const asked = new Set<string>();
   const answers: InfoAnswer[] = [];
   const without: string[] = [];
-  let names = [...new Set([...members.map(({ name }) => name), ...orderers])];
+  const consent = new Map<string, ConsentState>();
+  const namesakes: string[] = [];
+  let names = [...new Set([...participantsIn(first), ...orderers])];
   // The first request reaches one random orderer, which may have lost its data or be waiting for an
   // election. That is no evidence about the others.
-  if (names.length === 0) names = [...new Set(orderersOf(await discover(ports), channel))];
+  const isNamesake = (info: InfoReply) => channelId !== null && info.channelId !== channelId;
+  if (names.length === 0 || (first !== null && isNamesake(first))) {
+    names = [...new Set([...names, ...orderersOf(await discover(ports), channel)])];
+  }
   for (let round = 0; round < ROUNDS_MAX && names.length > 0; round++) {
     for (const [at, result] of (await Promise.all(names.map(askOrderer))).entries()) {
       const orderer = names[at]!;
       asked.add(orderer);
-      if (result === 'NOT_FOUNDED') without.push(orderer);
-      else if (result !== null) answers.push({ orderer, ...result });
+      if (result === null) continue;
+      if (typeof result === 'string') {
+        without.push(orderer);
+        if (result !== 'NOT_FOUNDED') consent.set(orderer, result);
+      } else if (isNamesake(result.info)) namesakes.push(orderer);
+      else answers.push({ orderer, ...result });
     }
     // A lagging orderer does not list newer members, which would then be reported as down.
-    const current = newestAnswer(answers)?.info.members ?? [];
-    names = current.map(({ name }) => name).filter((name) => !asked.has(name));
+    names = participantsIn(newestAnswer(answers)?.info).filter((name) => !asked.has(name));
   }
   return {
     channel,
     answers,
     without,
+    ...(consent.size > 0 && { consent }),
+    ...(namesakes.length > 0 && { namesakes }),
     ...(twice.length > 0 && { runningTwice: twice }),
     ...(!isOrderer && { ownClockMs: clock.wallMs() }),
   };
 }
+
+/** A removed member is still a voter until its replacement is ready. */
+const participantsIn = (info: InfoReply | null | undefined): string[] =>
+  info == null ? [] : [...new Set([...info.members, ...info.voters].map(({ name }) => name))];
 
 export async function listChannels(
   ports: SurveyPorts,
   known: readonly string[],
 ): Promise<readonly InfoReply[]> {
   const channels = channelsOf(await discover(ports), known);
-  const queries = channels.map((channel) => askAnyOrderer(ports, channel));
-  return (await permittedOf(ports, queries)).filter((info) => info !== null);
+  const infos = await queryPermitted(ports, channels, (channel) => askAnyOrderer(ports, channel));
+  return infos.filter((info) => info !== null);
 }
 
 export async function discoverChannels(ports: DiscoveryPorts): Promise<readonly string[]> {
@@ -189,18 +221,28 @@ function runningTwice(found: readonly DiscoveredService[]): readonly string[] {
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }
 
-async function askAnyOrderer(ports: SurveyPorts, channel: string): Promise<InfoReply | null> {
-  const result = await askInfo(ports, channel, ports.subjects.info(channel));
-  return result === null || result === 'NOT_FOUNDED' ? null : result.info;
+async function askAnyOrderer(
+  ports: SurveyPorts,
+  channel: string,
+  headers?: HeaderRecord,
+): Promise<InfoReply | null> {
+  const result = await askInfo(ports, channel, ports.subjects.info(channel), headers);
+  return result === null || typeof result === 'string' ? null : result.info;
 }
 
-async function askInfo(ports: SurveyPorts, channel: string, subject: string): Promise<InfoResult> {
-  const outcome = await requestOnce(subject, NOTHING, ports);
+async function askInfo(
+  ports: SurveyPorts,
+  channel: string,
+  subject: string,
+  headers?: HeaderRecord,
+): Promise<InfoResult> {
+  const outcome = await requestOnce(subject, NOTHING, ports, headers);
   if (outcome.kind !== 'reply') return null;
   const { message } = outcome;
   const refusal = refusalIn(message);
   if (refusal?.error.code === 'NOT_ALLOWED') throw new CairnError(refusal);
-  if (refusal !== null) return refusal.error.code === 'NOT_FOUNDED' ? 'NOT_FOUNDED' : null;
+  if (refusal?.error.code === 'NOT_FOUNDED') return consentStateIn(message) ?? 'NOT_FOUNDED';
+  if (refusal !== null) return null;
   try {
     // Orderers may serve different ledgers under the same name, so do not pin a channel id.
     return {

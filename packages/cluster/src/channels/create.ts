@@ -62,9 +62,7 @@ export async function planChannels(
     const wishes = placed.map((file) => resolveDefinition(clusterDir, file, []));
     return wishes.map((wish) => ({ ...wish, acceptsAnyMembers: true }));
   }
-  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
-  const shared = knownOrganizations(clusterDir).flatMap(({ orderers }) => Object.keys(orderers));
-  const all = [...new Set([...own, ...shared])];
+  const all = knownOrderers(connection);
   return files.map((file) => {
     const wish = resolveDefinition(clusterDir, file, members ?? all);
     const acceptsAnyMembers = file.members === 'all' && members === undefined;
@@ -118,14 +116,39 @@ async function assignMembers(
   });
 }
 
-/** Rejects a name that another channel uses, because the two would share NATS subjects. */
+/** The orderers of this directory, and of the organizations that it has added. */
+function knownOrderers({ clusterDir }: Connection): string[] {
+  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const shared = knownOrganizations(clusterDir).flatMap(({ orderers }) => Object.keys(orderers));
+  return [...new Set([...own, ...shared])];
+}
+
+/**
+ * Rejects a name that another channel uses, because the two would share NATS subjects. Returns the
+ * known orderers that could not be asked, any of which may have a channel with this name.
+ */
 export async function rejectNameConflict(
   { channel, members }: ChannelPlan,
   connection: Connection,
-): Promise<void> {
-  const status = channelStatus(await surveyChannel(connection, channel, []));
-  const voters = status.members.filter(({ role }) => role === 'voter').map(({ name }) => name);
-  if (voters.length === 0 || members.some(({ name }) => voters.includes(name))) return;
+): Promise<readonly string[]> {
+  const isMember = (name: string) => members.some((member) => member.name === name);
+  // The members are asked when they are prepared, and all of them must respond then.
+  const isNew = connection.channelIdOf(channel) === null;
+  const others = isNew ? knownOrderers(connection).filter((name) => !isMember(name)) : [];
+  const asked = await surveyChannel(connection, channel, others);
+  const { answers, without = [], consent } = asked;
+  const keeper = others.find((name) => consent?.get(name) === 'withdrawn');
+  if (keeper !== undefined) {
+    const message = `${keeper} keeps a channel named ${channel} that it can resume. Choose another name.`;
+    throw cairnError('CHANNEL_EXISTS', { channel, message });
+  }
+  const voters = channelStatus(asked)
+    .members.filter(({ role }) => role === 'voter')
+    .map(({ name }) => name);
+  if (voters.length === 0 || voters.some(isMember)) {
+    const responded = [...without, ...answers.map(({ orderer }) => orderer)];
+    return others.filter((name) => !responded.includes(name));
+  }
   const wanted = members.map(({ name }) => name).join(', ');
   const message = `A different channel named ${channel} already exists: its voters are ${voters.join(', ')}, which include none of ${wanted}. Choose another name.`;
   throw cairnError('CHANNEL_EXISTS', { channel, message });

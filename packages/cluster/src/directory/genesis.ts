@@ -4,7 +4,7 @@
  * difference.
  */
 
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { ChannelWish } from '@cairn/client';
 import {
   type ChannelConfig,
@@ -19,6 +19,7 @@ import {
   sameSettings,
   toHex,
 } from '@cairn/ledger';
+import { genesisIn } from '@cairn/platform';
 import { movePath } from '@cairn/platform/files';
 import {
   type CommandError,
@@ -27,6 +28,7 @@ import {
   verificationFailed,
 } from '@cairn/toolkit';
 import { type ChannelFile, invalidFile } from './channel-file.ts';
+import { forgetConsent } from './consent.ts';
 import { signingKeyOf } from './keys.ts';
 import { knownOrganizations, ordererKeyOf } from './organizations.ts';
 import type { ClusterDirectory } from './paths.ts';
@@ -86,14 +88,36 @@ export function isRemovedHere(clusterDir: ClusterDirectory, channel: string): bo
   return existsSync(clusterDir.removedGenesis(channel)) && !existsSync(clusterDir.genesis(channel));
 }
 
-export function removedId(clusterDir: ClusterDirectory, channel: string): string | null {
-  const path = clusterDir.removedGenesis(channel);
-  const genesis = existsSync(path) ? decodeGenesis(nobleCrypto, readFileOrFail(path)) : null;
-  return genesis === null || genesis instanceof LedgerError ? null : toHex(genesis.block.hash);
+function idIn(path: string): string | null {
+  if (!existsSync(path)) return null;
+  const genesis = decodeGenesis(nobleCrypto, genesisIn(readFileOrFail(path)));
+  return genesis instanceof LedgerError ? null : toHex(genesis.block.hash);
+}
+
+export const removedId = (clusterDir: ClusterDirectory, channel: string): string | null =>
+  idIn(clusterDir.removedGenesis(channel));
+
+/**
+ * Returns a lookup for the id in a channel's saved genesis block. It notices when a channel is
+ * removed or re-created, and is cheap enough to call for each request.
+ */
+export function savedChannelIds(clusterDir: ClusterDirectory): (channel: string) => string | null {
+  const cache = new Map<string, { readonly version: string; readonly id: string | null }>();
+  return (channel) => {
+    const path = clusterDir.genesis(channel);
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined) return null;
+    const version = `${stats.ino} ${stats.ctimeMs}`;
+    if (cache.get(channel)?.version !== version) {
+      cache.set(channel, { version, id: idIn(path) });
+    }
+    return cache.get(channel)!.id;
+  };
 }
 
 /** Renames the genesis file, so that commands treat the channel as removed. */
 export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string): void {
+  forgetConsent(clusterDir, channel);
   if (existsSync(clusterDir.genesis(channel))) {
     movePath(clusterDir.genesis(channel), clusterDir.removedGenesis(channel));
   }

@@ -101,6 +101,26 @@ export function replaceOperator(
   writeIfDifferent(path, document.toString());
 }
 
+/** Sets or deletes one entry of `channels`. The orderer reads the setting at its next start. */
+export function setPin(
+  clusterDir: ClusterDirectory,
+  name: string,
+  channel: string,
+  genesisFile: string | null,
+): void {
+  const path = clusterDir.ordererFile(name);
+  const document = readDocument(path);
+  const pins: ({ name?: unknown } | null)[] = [document.toJS().channels ?? []].flat();
+  const at = pins.findIndex((pin) => pin?.name === channel);
+  if (genesisFile !== null) {
+    const pin = { name: channel, genesis: relative(dirname(path), genesisFile) };
+    if (pins.length === 0) setValue(document, ['channels'], [pin]);
+    else setValue(document, ['channels', at === -1 ? pins.length : at], pin);
+  } else if (at === -1) return;
+  else document.deleteIn(pins.length === 1 ? ['channels'] : ['channels', at]);
+  writeIfDifferent(path, document.toString());
+}
+
 export function writeOrdererFile(
   clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,

@@ -72,9 +72,12 @@ export function clusterDirectoryAt(path: string) {
     definition: (channel: string) => inside('channels', `${channel}.yaml`),
     genesis: (channel: string) => inside('channels', `${channel}.genesis`),
     removedGenesis: (channel: string) => inside('channels', `${channel}.removed`),
+    withdrawnGenesis: (channel: string) => inside('channels', `${channel}.withdrawn`),
     /** The latest trusted state shown for a channel. The next state must extend it. */
     state: (channel: string) => inside('channels', `${channel}.state`),
     ordererFile: (orderer: string) => inside('orderers', `${orderer}.yaml`),
+    pinnedGenesis: (orderer: string, channel: string) =>
+      inside('orderers', `${orderer}.${channel}.genesis`),
     data: (orderer: string) => inside('data', orderer),
     removedOrderer: (orderer: string) => inside('removed', orderer),
     log: (name: string) => inside('logs', `${name}.log`),

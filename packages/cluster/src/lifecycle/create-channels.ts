@@ -19,6 +19,7 @@ import { readFileOrFail } from '@cairn/toolkit';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readChannelFiles } from '../directory/channel-file.ts';
 import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
+import { recordConsent } from '../directory/consent.ts';
 import {
   invalidDefinition,
   isRemovedHere,
@@ -46,7 +47,11 @@ export async function createChannel(
     const kept = existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null;
     const keep = (genesis: Uint8Array) => writeFile(path, genesis);
     const ports = { ...connection.patient, crypto: nodeCrypto, kept, keep };
-    return await foundChannel({ ...spec, policies }, ports);
+    const report = await foundChannel({ ...spec, policies }, ports);
+    const { block, config } = report.genesis;
+    const members = config.members.map(({ name }) => name);
+    if (report.outcome !== 'existed') recordConsent(clusterDir, spec.channel, block.bytes, members);
+    return report;
   } catch (error) {
     throw error instanceof LedgerError ? invalidDefinition(spec.channel, error.message) : error;
   }

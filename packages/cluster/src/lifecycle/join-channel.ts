@@ -26,11 +26,20 @@ import { readFileOrFail, refused, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
 import { noAnswerError, requestFrom } from '../channels/administration.ts';
 import { isForeignOrderer } from '../channels/members.ts';
+import {
+  describeStaleView,
+  ELECTION_WAIT_MS,
+  readChannelState,
+  readConfirmedState,
+} from '../channels/state.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, setChannelListed } from '../directory/cluster-file.ts';
+import { forgetConsent, recordConsent } from '../directory/consent.ts';
 import { invalidDefinition, readGenesisConfig } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { knownOrganizations, ownerOf } from '../directory/organizations.ts';
+
+export { applyWithdrawal, planWithdrawal } from './withdraw.ts';
 
 type Answers = ReadonlyMap<string, JoinReply | null>;
 
@@ -122,6 +131,12 @@ export async function describePendingChannel(channel: string, connection: Connec
   return own == null || isStarted ? null : describeWait(answers, channel, own.channelId!);
 }
 
+interface JoinProposal {
+  readonly config: ChannelConfig;
+  /** Explains why the settings may be out of date. */
+  readonly caveat?: string;
+}
+
 export interface JoinReport {
   readonly channel: string;
   readonly channelId: string;
@@ -134,11 +149,38 @@ export interface JoinReport {
   readonly reason?: string;
 }
 
+/**
+ * Returns the settings to which the owner consents. Resuming a copy needs no leader, because the
+ * channel may be unable to elect one without that copy.
+ */
+async function readSettings(
+  { block, config }: Genesis,
+  hasCopy: boolean,
+  connection: Connection,
+): Promise<JoinProposal> {
+  const [{ channel }, channelId] = [config, toHex(block.hash)];
+  const state = hasCopy
+    ? await readChannelState(channel, connection, { channelId, waitMs: ELECTION_WAIT_MS })
+    : await readConfirmedState(channel, connection, { channelId });
+  switch (state.kind) {
+    case 'confirmed':
+      return { config: state.config };
+    case 'stale':
+      return { config: state.config, caveat: describeStaleView(state) };
+    case 'unknown':
+      if (!state.error.retryable) throw state.error;
+      return {
+        config,
+        caveat: `No member of ${channel} responded, so these are its initial settings.`,
+      };
+  }
+}
+
 /** Joins this directory's orderers to a channel. `consent` sees the settings before any change. */
 export async function joinChannel(
   genesis: Genesis,
   connection: Connection,
-  consent: (config: ChannelConfig, orderers: readonly string[]) => Promise<void>,
+  consent: (proposal: JoinProposal, orderers: readonly string[]) => Promise<void>,
 ): Promise<JoinReport> {
   const { clusterDir, client, patient } = connection;
   const { channel, members, nodes } = genesis.config;
@@ -170,10 +212,15 @@ export async function joinChannel(
     });
   }
   const isRunning = isStarted || isLost || founders.length === 0;
-  const { config } = isRunning
-    ? await client.channel(channel, { genesis: bytes }).configuration()
+  const hasCopy = (name: string) => before.get(name)?.channelId === channelId;
+  const proposal: JoinProposal = isRunning
+    ? await readSettings(genesis, own.some(hasCopy), connection)
     : genesis;
-  const orderers = namesOf(config.members).filter((name) => own.includes(name));
+  // Without confirmed settings, only the orderers that have already consented once take part.
+  const isMember = (name: string) => namesOf(proposal.config.members).includes(name);
+  const orderers = own.filter(
+    (name) => before.get(name)?.withdrawn || (proposal.caveat ? hasCopy(name) : isMember(name)),
+  );
   if (orderers.length === 0) {
     throw refused(
       `None of your orderers is a member of ${channel}. Its administrators must first add one with "cairn member add".`,
@@ -181,15 +228,19 @@ export async function joinChannel(
   }
   const silent = orderers.find((name) => before.get(name) === null);
   if (silent !== undefined) throw noAnswerError(silent);
-  await consent(config, orderers);
+  await consent(proposal, orderers);
 
+  // An orderer does not start if it holds one genesis block, and its configuration pins another.
+  if (!isSaved) forgetConsent(clusterDir, channel);
   const send = (name: string, step: object) => requestFrom(name, 'join', step, patient);
   for (const name of orderers) {
-    const instead = before.get(name)!.channelId;
+    const { channelId: instead, withdrawn } = before.get(name)!;
     if (!isRunning) await send(name, { step: 'prepare', genesis: toBase64(bytes), instead });
-    else if (instead !== channelId) await send(name, { step: 'expect', channel, channelId });
+    else if (instead !== channelId || withdrawn)
+      await send(name, { step: 'expect', channel, channelId });
   }
   writeFile(path, bytes);
+  recordConsent(clusterDir, channel, bytes, orderers);
   await setChannelListed(clusterDir, channel, true);
   const report = { channel, channelId, orderers };
   // Asking after preparing ensures that one of two concurrent joins sees both.

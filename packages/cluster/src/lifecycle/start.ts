@@ -1,7 +1,7 @@
 /** Starts the processes of a local cluster and waits until they are ready. */
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ChannelAnswers, canFormQuorum, channelStatus } from '@cairn/client';
+import { type ChannelAnswers, canFormQuorum, channelStatus, remedies } from '@cairn/client';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';
@@ -31,7 +31,7 @@ import { cairnExecutable, environmentWithoutSettings } from '../directory/progra
 import { natsServerEnvironment } from './nats-server.ts';
 import { fetchReadiness, firstProblem, isOpen } from './readiness.ts';
 import { refreshPids } from './stop.ts';
-import { catchUpProgress, surveyAllChannels } from './survey.ts';
+import { catchUpProgress, describeMissingConsent, surveyAllChannels } from './survey.ts';
 
 const NATS_READY_TIMEOUT_MS = 15_000;
 const CONSOLE_READY_TIMEOUT_MS = 30_000;
@@ -196,7 +196,7 @@ export interface CatchUpResult {
    * A suffix for the status sentence that describes any orderers and channels that are not ready.
    */
   readonly standing: string;
-  /** Messages about stale channel copies. */
+  /** Messages about stale channel copies and missing consent. */
   readonly stale: readonly string[];
 }
 
@@ -233,8 +233,9 @@ export const waitForCatchUp = (
       const channels = await surveyAllChannels(connection);
       const waiting = channels.filter((asked) => isWaitingIn(asked, name));
       if (waiting.length > 0) {
-        const hasAnswered = waiting.every(({ answers }) =>
-          answers.some((answer) => answer.orderer === name),
+        const hasAnswered = waiting.every(
+          ({ answers, namesakes }) =>
+            namesakes?.includes(name) || answers.some((answer) => answer.orderer === name),
         );
         const isOverdue = hasAnswered && performance.now() > electionDeadlineMs;
         const why = isOverdue ? await explainMissingLeader(clusterDir, name, waiting) : null;
@@ -249,9 +250,10 @@ export const waitForCatchUp = (
       }
       if (stopped[0] !== undefined) return { problem: stopped[0].problem };
       const share = catchUpProgress(channels, name);
-      if (share === null) return { result: { standing: '; it has no channel', stale: [] } };
+      const stale = describeMissingConsent(clusterDir, channels, name);
+      if (share === null) return { result: { standing: '; it has no channel', stale } };
       const lacking = share.lacking.join('; ');
-      if (lacking === '') return { result: { standing: '', stale: [] } };
+      if (lacking === '') return { result: { standing: '', stale } };
       if (lacking !== reported && performance.now() > reportAtMs) {
         progress(`${name} is catching up on ${lacking}`);
         reported = lacking;
@@ -278,11 +280,12 @@ function stoppedIn({ channel, answers }: ChannelAnswers, name: string) {
 }
 
 /**
- * Returns whether the orderer is unresponsive in the channel, or considers itself a member but
- * knows of no leader.
+ * Returns whether the orderer is unresponsive in the channel, holds another ledger with its name, or
+ * considers itself a member but knows of no leader.
  */
 export function isWaitingIn(asked: ChannelAnswers, name: string): boolean {
   const own = asked.answers.find(({ orderer }) => orderer === name)?.info;
+  if (asked.namesakes?.includes(name)) return true;
   if (own === undefined) {
     return channelStatus(asked).members.some((each) => each.name === name && each.state === 'down');
   }
@@ -306,6 +309,11 @@ export async function explainMissingLeader(
       return `${orderer} holds a stale copy of the blocks of ${channel}. ${remedy}.`;
     });
     return { standing: '; it holds a stale copy of a channel', stale: sentences };
+  }
+  const clash = channels.find(({ namesakes }) => namesakes?.includes(orderer));
+  if (clash !== undefined) {
+    const sentence = `${orderer} holds another ledger named ${clash.channel}. ${remedies.CHANNEL_ID_DIFFERS}`;
+    return { standing: '', stale: [sentence] };
   }
   const short = channels.find((asked) => !canFormQuorum(asked));
   if (short === undefined) return null;

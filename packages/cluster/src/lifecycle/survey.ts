@@ -1,14 +1,20 @@
 /** Collects channel status from the local orderers. The client library interprets the responses. */
+import { existsSync } from 'node:fs';
 import {
+  awaitsConsent,
   type ChannelAnswers,
+  type ChannelStatus,
   channelStatus,
   discoverChannels,
+  hasReported,
   hasVote,
   isNeeded,
   surveyChannel,
 } from '@cairn/client';
 import { BEHIND_MAX } from '@cairn/transport';
 import { type Connection, withClusterUser } from '../connection.ts';
+import { readClusterFile } from '../directory/cluster-file.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 
 export async function surveyAllChannels(connection: Connection): Promise<ChannelAnswers[]> {
@@ -17,6 +23,32 @@ export async function surveyAllChannels(connection: Connection): Promise<Channel
   const all = new Set([...channels, ...(await discoverChannels(connection))]);
   return Promise.all([...all].sort().map((name) => surveyChannel(connection, name, names)));
 }
+
+/**
+ * Returns whether the channel concerns only other organizations: this one has not joined it, and none
+ * of its orderers takes part. Such a channel is reported, but never fails a check.
+ */
+export function isForeignStatus(clusterDir: ClusterDirectory, status: ChannelStatus): boolean {
+  const cluster = organizationOf(clusterDir) === null ? null : readClusterFile(clusterDir);
+  if (cluster === null || cluster.channels.includes(status.channel)) return false;
+  const own = cluster.orderers.map(({ name }) => name);
+  return status.members.every((member) => !own.includes(member.name) || awaitsConsent(member));
+}
+
+/** Returns a sentence for each channel that the orderer receives only after `cairn channel join`. */
+export const describeMissingConsent = (
+  clusterDir: ClusterDirectory,
+  channels: readonly ChannelAnswers[],
+  orderer: string,
+): string[] =>
+  channels
+    .map(channelStatus)
+    .filter(({ members }) => members.some((it) => it.name === orderer && it.state === 'unjoined'))
+    .map(({ channel }) => {
+      const saved = clusterDir.genesis(channel);
+      const file = existsSync(saved) ? saved : `${channel}.genesis`;
+      return `${orderer} is waiting for your consent to ${channel}. Run "cairn channel join -f ${file}".`;
+    });
 
 /**
  * Explains why stopping the orderer would break a quorum, or returns null if it is safe to stop. An
@@ -43,11 +75,11 @@ export function catchUpProgress(channels: readonly ChannelAnswers[], orderer: st
   const shares = channels.flatMap((asked) => {
     const { channel, height, members } = channelStatus(asked);
     const member = members.find(({ name }) => name === orderer);
-    if (member === undefined) return [];
-    const { role, state, lag } = member;
+    if (member === undefined || member.leaving || awaitsConsent(member)) return [];
+    const { role, lag } = member;
     const votes = hasVote(asked, orderer);
     // For an unresponsive member, `height` is only the last value that the leader saw.
-    const here = state === 'down' || state === 'lost' ? 0 : (member.height ?? 0);
+    const here = hasReported(member) ? (member.height ?? 0) : 0;
     const vote = role === 'voter' && !votes ? ', no vote yet' : '';
     const isWell = vote === '' && lag !== null && lag <= BEHIND_MAX;
     const lacking = isWell ? [] : [`${channel}: ${here} of ${height} blocks${vote}`];

@@ -43,7 +43,7 @@ import {
   startOrderer,
 } from './start.ts';
 import { guardCluster, refreshPids, stopCluster } from './stop.ts';
-import { surveyAllChannels } from './survey.ts';
+import { describeMissingConsent, surveyAllChannels } from './survey.ts';
 
 export interface UpSpec extends ClusterSpec {
   /**
@@ -158,8 +158,7 @@ async function startConsoleIfNeeded(
  */
 async function assessJoinedChannels(
   clusterDir: ClusterDirectory,
-  { channels }: ClusterFile,
-  empty: readonly string[],
+  { channels, orderers }: ClusterFile,
 ) {
   let joined: ChannelAnswers[] = [];
   await withClusterUser(clusterDir, clientName, (connection) =>
@@ -168,11 +167,7 @@ async function assessJoinedChannels(
       return joined.every(canFormQuorum) ? true : null;
     }),
   );
-  const problems = joined.map(channelStatus).flatMap(({ channel, members }) => {
-    const remedy = `To fetch it, run "cairn channel join -f ${clusterDir.genesis(channel)}".`;
-    const lacking = members.filter(({ name }) => empty.includes(name));
-    return lacking.map(({ name }) => `${name} has no data for ${channel}. ${remedy}`);
-  });
+  const problems = orderers.flatMap(({ name }) => describeMissingConsent(clusterDir, joined, name));
   return { able: joined.filter(canFormQuorum).map(({ channel }) => channel), problems };
 }
 
@@ -197,7 +192,7 @@ async function startAll(
   const created =
     organizationOf(clusterDir) === null
       ? await createChannels(clusterDir, cluster, spec, empty, progress)
-      : await assessJoinedChannels(clusterDir, cluster, empty);
+      : await assessJoinedChannels(clusterDir, cluster);
   if (created.able.length > 0) progress(`waiting for leaders of ${created.able.join(', ')}`);
   const { leaders, ...led } = await waitForLeaders(clusterDir, created.able);
   const now = requireClusterFile(clusterDir);

@@ -37,6 +37,7 @@ import {
 } from '@cairn/transport';
 import { z } from 'zod';
 import { noDataMessage, type StepOutcome } from '../joining/bootstrap.ts';
+import type { Consent } from '../joining/consent.ts';
 import { recover } from '../joining/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import type { Peers } from '../peers/peers.ts';
@@ -50,6 +51,7 @@ interface AdminContext {
   readonly orderer: OrdererRecord;
   readonly operators: Operators | undefined;
   readonly peers: Peers;
+  readonly consent: Consent;
   /** Copies the data directory. Undefined if backups are not supported. */
   readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
   readonly transfers: {
@@ -88,7 +90,7 @@ const joinSchema = z.discriminatedUnion('step', [
     instead: channelIdSchema.nullable(),
   }),
   z.strictObject({
-    step: z.enum(['begin', 'expect']),
+    step: z.enum(['begin', 'expect', 'withdraw']),
     channel: nameSchema,
     channelId: channelIdSchema,
   }),
@@ -108,7 +110,7 @@ const recoverSchema = z.strictObject({
 const transferSchema = z.strictObject({ channel: nameSchema, to: nameSchema.nullable() });
 
 const usage = {
-  join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, {"step": "begin", "channel", "channelId"} or {"step": "expect", "channel", "channelId"}.',
+  join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, or {"step", "channel", "channelId"} with the step "begin", "expect" or "withdraw".',
   leave:
     'leave takes JSON {"channel"}, and {"ended": {"channelId", "approvals"}} for a ledger that its members have removed.',
   recover:
@@ -142,7 +144,10 @@ export function serveOrderer(admin: AdminContext): Subscription {
   const answerInfo = (request: ServiceRequest): void => {
     const [, channel = ''] = request.subject.split('.');
     if (admin.registry.answerInfo(channel, request)) return;
-    refuse(request, 'NOT_FOUNDED', noDataMessage(orderer, channel));
+    const state = admin.consent.stateOf(channel);
+    if (state === null) return refuse(request, 'NOT_FOUNDED', noDataMessage(orderer, channel));
+    const message = `${orderer} does not serve channel ${channel} until its owner runs "cairn channel join".`;
+    respondRefusal(request, {}, 'NOT_FOUNDED', { message }, { [headerNames.consent]: state });
   };
   const drain = (isDrained: boolean) => (request: ServiceRequest) =>
     respond(request, admin.transfers.drain(isDrained));

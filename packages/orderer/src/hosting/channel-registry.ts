@@ -63,14 +63,15 @@ export class ChannelRegistry {
     });
   }
 
-  /** Opens a stored channel. If its data is damaged, only this channel stays closed. */
+  /** Opens a stored channel, unless it is withdrawn. Damage keeps only this channel closed. */
   open(channelId: Uint8Array): void {
     const { store, logOf } = this.#orderer;
+    const place = store.channels().find((each) => equalBytes(each.channelId, channelId))!;
+    if (store.isWithdrawn(place)) return;
     try {
       this.#start(store.channel(channelId));
     } catch (error) {
       if (error instanceof StartError && error.code !== 'DATA_DAMAGED') throw error;
-      const place = store.channels().find((each) => equalBytes(each.channelId, channelId))!;
       const problem = problemOf(error);
       logOf(place.name).error({ code: problem.code }, problem.message);
       this.unopened.add(place, problem);
@@ -95,10 +96,10 @@ export class ChannelRegistry {
    * Closes a channel. Calls `done` after its last write completes, unless the process stops first.
    */
   close(name: string, done: () => void): void {
-    if (this.unopened.remove(name)) return done();
+    const hosted = this.#open.get(name);
+    if (this.unopened.remove(name) || hosted === undefined) return done();
     const { ports, turns, telemetry } = this.#orderer;
     const { peers, ticker, pruner } = this.#shared;
-    const hosted = this.#open.get(name)!;
     const { channel } = hosted;
     hosted.end();
     this.#open.delete(name);

@@ -82,6 +82,8 @@ export class ChannelBootstrap {
   /** Maps each channel with a step in progress to the steps queued behind it. */
   readonly #busy = new Map<string, (() => void)[]>();
   readonly #invited: InvitedChannels;
+  /** The copies that are closed, but whose withdrawal is not durable yet. */
+  readonly #withdrawing = new Set<ChannelPlace>();
 
   constructor(needs: ChannelBootstrapNeeds) {
     this.#needs = needs;
@@ -113,7 +115,8 @@ export class ChannelBootstrap {
     if (active !== undefined) {
       const genesis = unlessDamaged(() => store.channel(active.channelId).block(0));
       const height = open?.height ?? null;
-      return { ...known, state: 'active', height, ...identityOf(active.channelId, genesis) };
+      const copy = { height, ...(store.isWithdrawn(active) && { withdrawn: true }) };
+      return { ...known, state: 'active', ...copy, ...identityOf(active.channelId, genesis) };
     }
     const prepared = store.prepared().get(channel);
     if (prepared === undefined) {
@@ -172,16 +175,17 @@ export class ChannelBootstrap {
 
   /** Deletes the local copy of a channel, unless the channel still needs this orderer's blocks. */
   leave(name: string, ended: EndedLedger | null, done: (outcome: StepOutcome) => void): void {
-    const { store, end: stop } = this.#needs;
+    const { store, consent, end: stop } = this.#needs;
     this.step(name, done, (end) => {
       const prepared = store.prepared().get(name);
       // A channel that is only prepared has cast no vote here, so no member depends on it.
       if (prepared !== undefined && toHex(prepared.channelId) === ended?.channelId) {
-        return store.withdrawChannel(name, () => end(this.#statusOf(name)));
+        consent.revoke(name, ended.channelId);
+        return store.discardPrepared(name, () => end(this.#statusOf(name)));
       }
       const held = store.channels().find((place) => place.name === name);
       if (held === undefined) return end(this.#statusOf(name));
-      const message = whyNeeded(this.#needs, name, ended);
+      const message = whyNeeded(this.#needs, held, ended);
       if (message !== null) return end({ code: 'STILL_A_MEMBER', message });
       stop(name, () => store.leaveChannel(held.channelId, () => end(this.#statusOf(name))));
     });
@@ -291,11 +295,65 @@ export class ChannelBootstrap {
 
   /**
    * Records that an administrator is adding this orderer to a channel, so an invitation will
-   * follow.
+   * follow. A withdrawn copy resumes instead, like a member that was down.
    */
   expect(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
-    this.#invited.expect(channelId);
-    this.ask(channel, done);
+    const { store, consent, open } = this.#needs;
+    const withdrawn = () => consent.withdrawn.find((place) => isLedger(place, channel, channelId));
+    // An invitation that is being verified needs the announcement before its step ends.
+    if (withdrawn() === undefined) consent.announce(channel, channelId);
+    this.step(channel, done, (end) => {
+      const held = withdrawn();
+      if (held === undefined) return end(this.#statusOf(channel));
+      store.setWithdrawn(held, false, () => {
+        open(held.channelId);
+        end(this.#statusOf(channel));
+      });
+    });
+  }
+
+  /** Stops serving a channel until `expect` is called. Needs no leader, and deletes no block. */
+  withdraw(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
+    const { store, consent, identity, hasOperators, problemOf, end: stop } = this.#needs;
+    // Otherwise, any administrator login could stop a channel without the channel's approvals.
+    if (!hasOperators) {
+      const message = `${identity.ordererName} has no "operators" setting, so it cannot withdraw from ${channel}. Use "cairn member remove" or "cairn channel remove".`;
+      return done({ code: 'NOT_ALLOWED', message });
+    }
+    this.step(channel, done, (end) => {
+      const answer = (): void => end(this.#statusOf(channel));
+      const { state, channelId: heldId } = this.#statusOf(channel);
+      if (heldId !== null && heldId !== channelId) return answer();
+      consent.revoke(channel, channelId);
+      if (state === 'prepared') return store.discardPrepared(channel, answer);
+      const held = store.channels().find(({ name }) => name === channel);
+      if (held === undefined || store.isWithdrawn(held)) return answer();
+      if (problemOf(channel) === 'DATA_OLDER_THAN_ACKNOWLEDGED') this.#voidVotes(held);
+      this.#withdrawing.add(held);
+      stop(channel, () =>
+        store.setWithdrawn(held, true, () => {
+          this.#withdrawing.delete(held);
+          answer();
+        }),
+      );
+    });
+  }
+
+  /**
+   * Called when the data directory is proven stale. A withdrawn copy is not open, so it cannot be
+   * stopped like the other channels, and would later resume with votes that it has forgotten.
+   */
+  voidWithdrawnVotes(): void {
+    for (const held of [...this.#needs.consent.withdrawn, ...this.#withdrawing])
+      this.#voidVotes(held);
+  }
+
+  #voidVotes(held: ChannelPlace): void {
+    this.step<void>(held.name, ignore, (finish) => {
+      // An earlier step may have renumbered or deleted the copy.
+      if (!this.#needs.store.channels().includes(held)) return finish();
+      this.renumber(held.name, held.channelId, null, () => finish());
+    });
   }
 
   /**
@@ -303,11 +361,11 @@ export class ChannelBootstrap {
    * true if no local information suggests that the sender is not `orderer`.
    */
   invited(orderer: string, channel: string, channelId: Uint8Array, isCredible: boolean): void {
-    const { store, begin } = this.#needs;
-    if (!this.#invited.hasRoomFor(orderer) || !this.#invited.mayJoin(channel, channelId)) return;
+    const { store, consent, begin } = this.#needs;
+    if (!this.#invited.hasRoomFor(orderer)) return;
     const isHeld =
       store.prepared().has(channel) || store.channels().some(({ name }) => name === channel);
-    if (isHeld || this.#busy.has(channel)) return;
+    if (isHeld || this.#busy.has(channel) || !consent.admit(channel, channelId)) return;
     this.step<void>(channel, ignore, (finish) =>
       this.#invited.verify({ orderer, channel, channelId, isCredible }, (genesis) =>
         genesis === null ? finish() : begin(genesis, finish),
@@ -349,12 +407,18 @@ export class ChannelBootstrap {
  */
 const EARLY_BLOCK = 128;
 
+const WITHDRAWN =
+  'This orderer has withdrawn from the channel, so it is not known whether the other members still need its data. To delete the data anyway, run "cairn member leave" with --force.';
+
 const UNOPENED =
   'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Keep its data directory, and read CairnDataDamaged in docs/operations/alerts.md.';
 
 export function toCreate({ block, config }: Genesis): ChannelToCreate {
   return { name: config.channel, channelId: block.hash, genesis: block.bytes };
 }
+
+const isLedger = (place: ChannelPlace, name: string, channelId: string): boolean =>
+  place.name === name && toHex(place.channelId) === channelId;
 
 const identityOf = (channelId: Uint8Array, genesis: Uint8Array | null) => ({
   channelId: toHex(channelId),
@@ -406,7 +470,15 @@ function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal 
  * removal requires. If a majority of voters is still responding, the channel has not been removed.
  * An operator needs no approvals, because they would also be valid for removing the real channel.
  */
-function whyNeeded(needs: InvitedNeeds, name: string, ended: EndedLedger | null): string | null {
+function whyNeeded(
+  needs: InvitedNeeds,
+  held: ChannelPlace,
+  ended: EndedLedger | null,
+): string | null {
+  const { name } = held;
+  if (needs.store.isWithdrawn(held)) {
+    return needs.hasOperators && ended?.channelId === toHex(held.channelId) ? null : WITHDRAWN;
+  }
   const channel = needs.channel(name);
   if (channel === undefined) return UNOPENED;
   const { identity, channelId, quorum, configAt, membership } = channel;

@@ -5,8 +5,7 @@
  * voter lists this orderer as a member. A credible sender needs no confirmation if the data
  * directory is new or has held the channel before.
  *
- * Only the announcement can be authenticated, so an orderer with `operators` joins only with their
- * consent: an announcement, a pin in its configuration, or a damaged copy that it is replacing.
+ * The consent of an operator (`consent.ts`) also counts as confirmation.
  */
 
 import {
@@ -26,21 +25,20 @@ import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import { askInTurn, type Fetch } from '../fetch-result.ts';
 import type { Identity } from '../state/channel-record.ts';
+import type { Consent } from './consent.ts';
 
 /**
  * The maximum number of pending invitations from any one orderer. An invitation is pending until
  * the channel's configuration lists this data directory.
  */
 export const INVITED_MAX = 16;
-const EXPECTED_MAX = 1_000;
 
 export interface InvitedNeeds {
   readonly store: Store;
   readonly crypto: Crypto;
   readonly identity: Identity;
   readonly hasOperators: boolean;
-  /** Returns the id with which the orderer's configuration lists a channel, if it does. */
-  readonly pinnedId: (name: string) => Uint8Array | undefined;
+  readonly consent: Consent;
   readonly channel: (name: string) => Channel | undefined;
   readonly fetch: Fetch;
 }
@@ -58,16 +56,9 @@ export class InvitedChannels {
   readonly #needs: InvitedNeeds;
   /** Maps each channel to the orderer whose invitation is being checked or was accepted. */
   readonly #invitedBy = new Map<string, string>();
-  /** Hex ids of the channels that administrators have announced. */
-  readonly #expected = new Set<string>();
 
   constructor(needs: InvitedNeeds) {
     this.#needs = needs;
-  }
-
-  expect(channelId: string): void {
-    if (this.#expected.size === EXPECTED_MAX) this.#expected.clear();
-    this.#expected.add(channelId);
   }
 
   /** Returns whether `orderer` has fewer than `INVITED_MAX` pending invitations. */
@@ -81,19 +72,10 @@ export class InvitedChannels {
     return count < INVITED_MAX;
   }
 
-  /** Returns whether the orderer's owner allows it to join this channel. Call before `verify`. */
-  mayJoin(channel: string, channelId: Uint8Array): boolean {
-    const { store, hasOperators, pinnedId } = this.#needs;
-    if (this.#expected.has(toHex(channelId)) || store.isReplacing(channelId)) return true;
-    const pinned = pinnedId(channel);
-    if (pinned === undefined || store.hasLeft(pinned)) return !hasOperators;
-    return equalBytes(pinned, channelId);
-  }
-
   /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */
   verify(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
     const { orderer, channel, channelId, isCredible } = invitation;
-    const { store, crypto, hasOperators, fetch } = this.#needs;
+    const { store, crypto, hasOperators, consent, fetch } = this.#needs;
     const reject = (): void => {
       this.#invitedBy.delete(channel);
       done(null);
@@ -105,7 +87,7 @@ export class InvitedChannels {
       const { hash } = genesis.block;
       if (!equalBytes(hash, channelId)) return reject();
       const isEnough = hasOperators || (isCredible && (store.created || store.hasLeft(hash)));
-      if (this.#expected.delete(toHex(hash)) || isEnough) return done(genesis);
+      if (consent.takeAnnouncement(toHex(hash)) || isEnough) return done(genesis);
       this.#confirm(invitation, () => done(genesis), reject);
     });
   }

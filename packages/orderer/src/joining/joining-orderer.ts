@@ -15,7 +15,8 @@
  *            | channel starts                               | `bootstrap.ts`
  *
  * Only a voter votes. Without a quorum there is no leader to invite anyone, so an administrator
- * chooses the new voters instead (`recovery.ts`).
+ * chooses the new voters instead (`recovery.ts`). An absent directory may also be waiting for its
+ * owner's consent, and the owner can withdraw that consent in any state (`consent.ts`).
  */
 import type { Crypto, Signer } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';

@@ -104,6 +104,7 @@ export class LostData {
   #failAll(why: string): void {
     const problem = { code: 'DATA_OLDER_THAN_ACKNOWLEDGED', message: `${why} ${REMEDY}.` };
     for (const channel of this.#orderer.channels()) channel.fail(problem);
+    this.#orderer.bootstrap.voidWithdrawnVotes();
   }
 }
 

@@ -417,6 +417,10 @@ export const metricTable = {
     ({ channel }) => states[channel.state],
     states.failed,
   ),
+  cairn_channel_awaiting_consent: once(
+    'Number of channels whose leaders are inviting this orderer, but that its owner has not joined.',
+    ({ orderer }) => orderer.consent.awaited.length,
+  ),
   cairn_channel_info: perChannelAnd(
     'ledger',
     'Always 1. The ledger label holds the first 16 digits of the channel id, which distinguishes channels with the same name in different clusters.',

@@ -83,7 +83,8 @@ export class NewerConfigs {
     const channels = this.#orderer.channels();
     const open = channels.filter(({ leaderName, problem }) => leaderName === null || problem);
     const names = new Set(channels.map(({ name }) => name));
-    const unopened = this.#orderer.store.channels().filter(({ name }) => !names.has(name));
+    const { store } = this.#orderer;
+    const unopened = store.channels().filter((it) => !names.has(it.name) && !store.isWithdrawn(it));
     return [...open, ...unopened];
   }
 

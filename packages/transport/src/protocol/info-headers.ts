@@ -10,6 +10,17 @@ export const clockIn = (reply: BusMessage): number | undefined =>
 export const isDrainedIn = (reply: BusMessage): boolean =>
   reply.header(headerNames.drained) !== undefined;
 
+/**
+ * The states in which an orderer waits for its owner's consent. An `unjoined` orderer has no copy of
+ * the channel. A `withdrawn` orderer keeps its copy, but does not serve it.
+ */
+export const consentStates = ['unjoined', 'withdrawn'] as const;
+export type ConsentState = (typeof consentStates)[number];
+
+/** Reads a `NOT_FOUNDED` reply. Returns undefined if the orderer would accept an invitation. */
+export const consentStateIn = (reply: BusMessage): ConsentState | undefined =>
+  consentStates.find((state) => state === reply.header(headerNames.consent));
+
 /** A warning is raised if a disk will be full in fewer days than this. */
 export const DISK_DAYS_WANTED = 14;
 

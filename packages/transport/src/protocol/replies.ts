@@ -428,6 +428,8 @@ export interface JoinReply {
   readonly site?: string;
   /** Present and true if the orderer has the `operators` setting. */
   readonly hasOperators?: boolean;
+  /** Present and true if the orderer keeps its copy, but its owner has withdrawn its consent. */
+  readonly withdrawn?: boolean;
   readonly height: number | null;
   readonly channelId: string | null;
   /** The genesis block in base64, or null if the orderer has none. */
@@ -449,6 +451,7 @@ export const joinReplyShape = object<JoinReply>({
   storedHeight: count.optional(),
   site: text.optional(),
   hasOperators: boolean.optional(),
+  withdrawn: boolean.optional(),
   height: count.nullable().unchecked(),
   channelId: hash.nullable(),
   genesis: text.nullable(),

@@ -50,6 +50,7 @@ export const headerNames = {
   refusal: 'Cairn-Refusal',
   timeMs: 'Cairn-Time-Ms',
   drained: 'Cairn-Drained',
+  consent: 'Cairn-Consent',
   /** In `info` replies, how long the orderer has known the current leader. */
   leaderForMs: 'Cairn-Leader-For-Ms',
   /** In `info` replies, the number of blocks in the orderer's log, committed or not. */

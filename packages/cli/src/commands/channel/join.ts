@@ -1,11 +1,13 @@
-/** `cairn channel join`: consents to a channel for the orderers of this cluster directory. */
-import { joinChannel, knownOrganizations } from '@cairn/cluster';
+/** `cairn channel join` and `withdraw`: give and withdraw consent for this directory's orderers. */
+import { applyWithdrawal, joinChannel, knownOrganizations, planWithdrawal } from '@cairn/cluster';
 import type { CommandSession, Result } from '@cairn/command';
 import { confirm } from '@cairn/command/confirm';
 import { type ConnectionInput, withAdministration } from '@cairn/command/connection';
 import { describeProposal } from '@cairn/command/create-channels';
 import { readGenesis } from '@cairn/command/given-file';
 import { tick } from '@cairn/command/present';
+import { warningLine } from '@cairn/command/terminal';
+import { quotedCommand } from '@cairn/command/typed-commands';
 import { decodeGenesis, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError } from '@cairn/transport';
@@ -18,8 +20,9 @@ export async function join(
   const genesis = orThrow(decodeGenesis(nodeCrypto, bytes));
   const organizations = knownOrganizations(session.clusterDir);
   const report = await withAdministration(input, session, (connection) =>
-    joinChannel(genesis, connection, (config, orderers) => {
+    joinChannel(genesis, connection, ({ config, caveat }, orderers) => {
       session.terminal.note(describeProposal(organizations, channelId, config));
+      if (caveat !== undefined) session.terminal.note(warningLine(caveat));
       const loss = `${orderers.join(', ')} will store and serve ${channel} with these settings.`;
       return confirm(session, { loss, word: 'yes', yes: input.yes });
     }),
@@ -35,3 +38,26 @@ export async function join(
       : `${tick} Prepared ${names}. ${report.reason} If it does not start once all have joined, repeat this command.`;
   return { json: report, text };
 }
+
+export const withdraw = (
+  input: ConnectionInput & {
+    readonly channel: string;
+    readonly yes: boolean;
+    readonly dryRun: boolean;
+  },
+  session: CommandSession,
+): Promise<Result> =>
+  withAdministration(input, session, async (connection) => {
+    const { channel, yes, dryRun } = input;
+    const plan = await planWithdrawal(channel, connection);
+    const { channelId, holders, effect } = plan;
+    const json = { channel, channelId, dryRun, keptOn: holders };
+    const kept = holders.length === 0 ? '' : ` Its blocks stay on ${holders.join(', ')}.`;
+    const loss = `Your orderers would stop serving ${channel}.${kept} ${effect}`;
+    if (dryRun) return { json, text: loss };
+    await confirm(session, { loss, word: channel, yes });
+    const genesis = await applyWithdrawal(plan, connection);
+    const resume = quotedCommand(session.terminal, `cairn channel join -f ${genesis}`);
+    const text = `${tick} Withdrew from ${channel}.${kept} To resume, run ${resume}.`;
+    return { json: { ...json, genesis }, text, notes: [effect] };
+  });

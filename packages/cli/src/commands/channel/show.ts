@@ -56,13 +56,23 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
         describeNode(nodeOf(config, member.name)),
         paint('dim', member.key),
       ]);
+      // A node that was removed or has lost its disk votes until its replacement is ready.
+      const leaving = config.nodes
+        .filter((node) => node.votes || config.outgoing.includes(node.id))
+        .filter((node) => !config.members.some(({ name }) => nodeOf(config, name) === node))
+        .map(({ name, id, key }) => [
+          `  ${name}`,
+          'leaving',
+          `still votes as node ${id}`,
+          paint('dim', key),
+        ]);
       const facts = factTable([
         ['channel id', channelId],
         ['configuration', `block ${block}`],
         ['certified', certificate],
         ...factsOf(config),
       ]);
-      const view = `${paint('bold', name)}\n${facts}\n\n${columns(members)}`;
+      const view = `${paint('bold', name)}\n${facts}\n\n${columns([...members, ...leaving])}`;
       return {
         json: { channel: name, channelId, block, config, certified, problem },
         text: withTypedCommands(session.terminal, view),
@@ -110,6 +120,6 @@ export async function showPolicy(input: ChannelInput, session: Session): Promise
 }
 
 function describeNode(node: Node | undefined): string {
-  if (node === undefined) return 'has not responded yet';
+  if (node === undefined) return 'has not joined yet';
   return node.votes ? `votes as node ${node.id}` : `node ${node.id}`;
 }
