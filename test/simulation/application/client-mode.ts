@@ -1,10 +1,11 @@
 /**
  * The `client` profile: applications call the library concurrently while a fault plan runs. A call
  * may fail with an outage, but must never return a wrong result. After the faults heal, every call
- * must end, and new calls must succeed. Some seeds then lose their majority, briefly or for good.
+ * must end, and new calls must succeed. Some seeds then lose their majority, briefly or permanently.
  */
 import { ok } from 'node:assert';
 import { administer, type CairnError } from '@cairn/client';
+import { type Approval, approveRecovery, asHash, fromHex } from '@cairn/ledger';
 import { jsonIn, type RecoverReply } from '@cairn/transport';
 import { repeat } from '../clients/repeat.ts';
 import { ExitChecker } from '../faults/exit-checker.ts';
@@ -41,10 +42,16 @@ export function runClientMode(options: RunOptions): Promise<RunResult> {
   const rng = createRng(seed, 'client');
   const profile = profileOf('light', seed);
   const { orderers, raft } = profile;
-  const run = new ApplicationRun(options, { orderers, raft, hasWriters: rng.happens(0.2) });
+  const ending = rng.pick([null, followThroughOutage, recoverFrom]);
+  // Clients follow only an approved recovery. The changes in a fault plan have no approvals.
+  const policies = { hasWriters: rng.happens(0.2), hasAdministrator: ending === recoverFrom };
+  const run = new ApplicationRun(options, { orderers, raft, ...policies });
   const { cluster, workload } = run;
   const { world } = cluster;
-  const { actions } = planOf(profile, seed, safetyMs);
+  // Tiny blocks would reject every atomic batch. The applications change the limits themselves.
+  const actions = planOf(profile, seed, safetyMs).actions.filter(
+    ([, { kind }]) => kind !== 'batch',
+  );
   const budget = new FaultBudget(
     orderers,
     actions.some(([, { kind }]) => kind === 'member'),
@@ -68,7 +75,7 @@ export function runClientMode(options: RunOptions): Promise<RunResult> {
     await workload.drain(Promise.resolve());
     await requireSuccess(run);
     const survivor = votersOf(run).find((node) => node !== run.leader);
-    const ending = rng.pick([null, followThroughOutage, recoverFrom]);
+
     workload.isExcused = isOutage;
     if (survivor !== undefined) await ending?.(run, survivor, rng);
     await run.judge(nemesis.core);
@@ -177,8 +184,9 @@ async function recoverFrom(run: ApplicationRun, survivor: SimulatedNode, rng: Rn
   await world.sleep(SETTLE_MS);
   history.tip = tip;
   history.receipts.length = keptReceipts;
+  // Positions may be gone, and proofs need a new trusted state from an administrator.
   workload.isExcused = (error, operation) =>
-    isOutage(error, operation) || hasCode(error, 'CHANNEL_MISMATCH');
+    isOutage(error, operation) || hasCode(error, 'CHANNEL_MISMATCH', 'PIN_NEEDED');
   await requestRecovery(run, survivor);
   await workload.drain(callRandomly(run, rng, 2_000));
 }
@@ -187,9 +195,15 @@ async function requestRecovery({ cluster, observer }: ApplicationRun, { name }: 
   observer.acted(`the channel is recovered from ${name}`);
   const clock = clockOf(cluster.world, { rate: 1, wallAheadMs: 0 }, (run) => run());
   const ports = { bus: cluster.connectClient('administrator'), subjects, clock, timeoutMs: 5_000 };
-  const request = async (hash: string | null) => {
-    const body = { channel: cluster.channels[0], hash, approvals: [] };
+  const request = async (hash: string | null, approvals: readonly Approval[]) => {
+    const body = { channel: cluster.channels[0], hash, approvals };
     return jsonIn((await administer(name, 'recover', body, ports))!) as RecoverReply;
   };
-  await request((await request(null)).hash);
+  const { hash } = await request(null, []);
+  const place = {
+    channelId: cluster.genesis[0]!.hash,
+    previousHash: asHash(fromHex(hash)),
+    orderer: name,
+  };
+  await request(hash, [approveRecovery(cluster.administrator!, place)]);
 }

@@ -13,8 +13,8 @@ import type { Application } from './application.ts';
 import { ApplicationRun } from './application-run.ts';
 import type { LedgerModel } from './ledger-model.ts';
 import { concurrently, type Operation } from './operation.ts';
-import { type FinishedCall, pickOperation } from './workload.ts';
-import { fillBlock, updateManyKeys } from './writes.ts';
+import { type FinishedCall, operations, pickOperation } from './workload.ts';
+import { contendedUpdate, fillBlock, updateManyKeys } from './writes.ts';
 
 const ROUND_TRIPS_MS = [2, 2, 30, 110, 300, 500];
 /** 1 Mbit/s. */
@@ -148,11 +148,8 @@ class LivenessMode {
     const { world } = cluster;
     const { link, rng } = application;
     const untilMs = world.nowMs + this.#durationMs;
-    for (
-      let operation = opening ?? pickOperation(rng);
-      world.nowMs < untilMs;
-      operation = pickOperation(rng)
-    ) {
+    const pick = () => pickOperation(rng, [...operations, contendedUpdate]);
+    for (let operation = opening ?? pick(); world.nowMs < untilMs; operation = pick()) {
       const before = link.bytes;
       const call = await workload.perform(application, operation);
       // Replies to abandoned requests count for the call that sent those requests.

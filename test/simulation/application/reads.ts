@@ -208,8 +208,8 @@ async function readCheckpoint(call: Call): Promise<void> {
 async function synchronizeLightClient(call: Call): Promise<void> {
   const { state } = await call.channel.findState();
   const light = await call.channel.light({ state });
-  // Freshness is judged by the application's clock, which is wrong on purpose.
-  const { height, channelId } = await light.update({ maxAgeMs: Number.MAX_SAFE_INTEGER });
+
+  const { height, channelId } = await light.update();
   call.expect((ledger) => {
     ledger.checkPlace({ number: 0, hash: channelId });
     ledger.checkHeight(height, 1);

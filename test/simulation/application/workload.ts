@@ -13,8 +13,8 @@ import { submit, writes } from './writes.ts';
 
 export const operations = [...writes, ...reads, ...streams];
 
-/** How long a call may outlive its timeout or its signal. */
-const GRACE_MS = 50;
+/** How long a call may outlive its limit, so that the error of its last request can arrive. */
+const GRACE_MS = 100;
 /** A call that is still running this long after the workload has stopped is stuck. */
 const DRAIN_MS = 60_000;
 
@@ -133,9 +133,9 @@ export class Workload {
   }
 }
 
-export function pickOperation(rng: Rng): Operation {
-  let left = rng.real() * operations.reduce((sum, { weight = 1 }) => sum + weight, 0);
-  for (const operation of operations) {
+export function pickOperation(rng: Rng, choices: readonly Operation[] = operations): Operation {
+  let left = rng.real() * choices.reduce((sum, { weight = 1 }) => sum + weight, 0);
+  for (const operation of choices) {
     left -= operation.weight ?? 1;
     if (left < 0) return operation;
   }

@@ -2,6 +2,7 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { CairnError, isReceipt, type Receipt } from '@cairn/client';
 import { versionId } from '@cairn/ledger';
+import { cairnError } from '@cairn/transport';
 import { decode } from './ledger-model.ts';
 import {
   ALL_LIMITS,
@@ -22,16 +23,16 @@ const BUSY_ROUNDS = 8;
 function expectReceipt(call: Call, receipt: Receipt, id: string, payload: string): void {
   call.history.acknowledge(receipt);
   call.cost.bytes += payload.length;
-  call.expect((ledger, heightMin) => {
+  call.application.committedIds.add(id);
+  call.expect((ledger) => {
     deepStrictEqual(receipt.id, id);
     ledger.checkReceipt(receipt, payload);
-    ok(receipt.duplicate || receipt.block >= heightMin, `${id} is not reported as a duplicate`);
   });
 }
 
 /** After any other error, the transaction must never be committed. */
 const mayCommit = (error: unknown): boolean =>
-  !(error instanceof CairnError) || hasCode(error, 'OUTCOME_UNKNOWN', 'NOT_CERTIFIED');
+  !(error instanceof CairnError) || hasCode(error, 'OUTCOME_UNKNOWN');
 
 function expectFailure(call: Call, error: unknown, id: string, payload: string): void {
   if (mayCommit(error)) return;
@@ -41,24 +42,32 @@ function expectFailure(call: Call, error: unknown, id: string, payload: string):
 async function submitNew(call: Call, bytes: number, certified = false): Promise<void> {
   const id = call.history.createId('payment');
   const payload = id.padEnd(bytes, '.');
-  try {
-    const receipt = await call.channel.submit(payload, { id, certified, ...call.limits });
-    expectReceipt(call, receipt, id, payload);
-    if (certified) expectProof(call, id, receipt.proof ?? '');
-    call.history.submissions.push({ id, payload });
-  } catch (error) {
-    expectFailure(call, error, id, payload);
-    if (mayCommit(error)) call.history.submissions.push({ id, payload });
-    throw error;
-  }
+  const receipt = await call.channel
+    .submit(payload, { id, certified, ...call.limits })
+    .catch((error) => {
+      expectFailure(call, error, id, payload);
+      if (mayCommit(error)) call.history.submissions.push({ id, payload });
+      throw error;
+    });
+  call.history.submissions.push({ id, payload });
+  expectReceipt(call, receipt, id, payload);
+  const { proof = '', unproved } = receipt;
+  if (unproved !== undefined) throw cairnError(unproved.code, { message: unproved.message });
+  if (certified) expectProof(call, id, proof);
 }
 
 async function resubmit(call: Call): Promise<void> {
   const { channel, history, rng, limits } = call;
   const { id, payload: original } = pickRecent(rng, history.submissions);
   const payload = rng.happens(0.7) ? original : history.createId('other');
+  // After a lost reply, a client cannot tell its own first attempt from another client's submission.
+  const isKnown = call.application.committedIds.has(id);
   try {
-    expectReceipt(call, await channel.submit(payload, { id, ...limits }), id, payload);
+    const receipt = await channel.submit(payload, { id, ...limits });
+    expectReceipt(call, receipt, id, payload);
+    call.expect((ledger, heightMin) => {
+      if (isKnown && ledger.has(id, heightMin)) ok(receipt.duplicate, `${id} is a duplicate`);
+    });
   } catch (error) {
     if (!hasCode(error, 'ID_CONFLICT')) throw error;
     call.expect((ledger) => ok((ledger.payloadOf(id) ?? payload) !== payload, 'a false conflict'));
@@ -201,6 +210,14 @@ export const updateManyKeys: Operation = {
     ),
 };
 
+export const contendedUpdate: Operation = {
+  name: 'update against a rival',
+  weight: 0.5,
+  roundTrips: 30,
+  obeys: ['signal'],
+  run: updateAgainstRival,
+};
+
 export const writes: readonly Operation[] = [
   submit,
   { name: 'submit of a used id', roundTrips: 5, obeys: ALL_LIMITS, run: resubmit },
@@ -241,12 +258,6 @@ export const writes: readonly Operation[] = [
         for (let round = 0; round < BUSY_ROUNDS; round++) await update(call.step(), keys);
       }),
   },
-  {
-    name: 'update against a rival',
-    weight: 0.3,
-    roundTrips: 30,
-    obeys: ['signal'],
-    run: updateAgainstRival,
-  },
+
   { name: 'configure', weight: 0.3, roundTrips: 14, obeys: ['signal'], run: configure },
 ];

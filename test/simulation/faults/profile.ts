@@ -90,8 +90,6 @@ export interface Profile {
   readonly hasLateWords: boolean;
   readonly frameBytesMax: number;
   readonly realSignatures: boolean;
-  /** Whether a client follows each channel's stream. */
-  readonly isFollowed: boolean;
   /** Whether the channels are restricted to one writer, whose key the valid clients use. */
   readonly hasWriters?: boolean;
   /** Whether additional clients submit atomic batches. */
@@ -226,7 +224,6 @@ export function profileOf(name: string, seed: number): Profile {
     hasLateWords: rare.happens(0.2),
     frameBytesMax: rng.pick([1024 * 1024, 1024 * 1024, 8 * 1024, 1_500]),
     realSignatures: rng.happens(0.01),
-    isFollowed: rare.happens(0.5),
     ...(name === 'writers' && { hasWriters: true }),
     ...(name === 'atomic' && withAtomicBatches(createRng(seed, 'atomic'))),
     ...(name === 'releases' && { hasNeighbours: true }),
@@ -341,6 +338,5 @@ function measuredProfile(name: MeasuredProfile): Profile {
     hasLateWords: false,
     frameBytesMax: 1024 * 1024,
     realSignatures: false,
-    isFollowed: false,
   };
 }

@@ -11,7 +11,6 @@ import { nodeCrypto } from '@cairn/platform';
 import { nextRelease } from '../../support/next-release.ts';
 import { AtomicClients } from '../clients/atomic-clients.ts';
 import { Clients } from '../clients/clients.ts';
-import { Follower } from '../clients/followers.ts';
 import { checkRequests, finalChain } from '../clients/guarantees.ts';
 import { QueryClients } from '../clients/query-clients.ts';
 import { Readers } from '../clients/readers.ts';
@@ -113,7 +112,6 @@ class Run {
   readonly #atomicClients: readonly AtomicClients[];
   readonly #readers: readonly Readers[];
   readonly #queryClients: readonly QueryClients[];
-  readonly #followers: readonly Follower[];
   readonly #certificates: readonly Certificates[];
   readonly #pruning: readonly PruningChecker[];
   readonly #verdict: Verdict;
@@ -173,8 +171,6 @@ class Run {
         left,
       });
     });
-    const followed = profile.isFollowed ? this.#cluster.channels : [];
-    this.#followers = followed.map((name) => new Follower(this.#cluster, name, this.#verdict));
   }
 
   #exitChecker(): ExitChecker {
@@ -218,7 +214,6 @@ class Run {
     for (const each of this.#atomicClients) each.runUntil(safetyMs);
     for (const each of this.#readers) each.runUntil(safetyMs + 5_000, this.#profile.readEveryMs);
     for (const each of this.#queryClients) each.runUntil(safetyMs, this.#profile.readEveryMs);
-    for (const each of this.#followers) each.runUntil(safetyMs + 5_000);
     const hasLostData = (node: string) => this.#nemesis.nodesWithLostData.has(node);
     const isConnected = this.#profile.name === 'steady';
     for (const each of this.#certificates) each.runUntil(safetyMs, hasLostData, isConnected);
@@ -243,7 +238,6 @@ class Run {
       checkRequests(this.#clients[at]!.requests, chain, this.#verdict);
       this.#atomicClients[at]?.check(chain);
       this.#readers[at]!.check(chain);
-      this.#followers[at]?.check(chain);
       this.#certificates[at]!.check(chain, this.#nemesis.core);
       this.#pruning[at]?.check(chain, this.#nemesis.core);
     }

@@ -31,9 +31,10 @@ import { World } from './world.ts';
 
 export const subjects = subjectsOf('cairn');
 
-/** Key seeds for transaction authors, distinct from those of the orderers. */
+/** Key seeds for authors and administrators, distinct from those of the orderers. */
 const WRITER = 200;
 export const STRANGER = 201;
+const ADMINISTRATOR = 202;
 
 export interface ClusterOptions {
   readonly seed: number;
@@ -47,6 +48,8 @@ export interface ClusterOptions {
   readonly raft?: RaftConfig;
   /** Restricts the channels to one writer, `Cluster.writer`. */
   readonly hasWriters?: boolean;
+  /** Requires the approval of `Cluster.administrator` for changes and recoveries. */
+  readonly hasAdministrator?: boolean;
   /** The `operators` setting of every orderer. */
   readonly operators?: readonly string[];
   readonly limits?: OrdererOptions['limits'];
@@ -87,6 +90,7 @@ export class Cluster {
   readonly crypto: Crypto;
   /** The only authorized writer, or null if anyone may write. */
   readonly writer: Signer | null;
+  readonly administrator: Signer | undefined;
   readonly archives: Archives | null;
   /** Whether the next release has a stricter rule than the current one. */
   readonly hasNewRule: boolean;
@@ -99,6 +103,8 @@ export class Cluster {
     this.crypto = options.crypto ?? keyedHashCrypto;
     this.channels = options.channels ?? ['mychannel'];
     this.writer = options.hasWriters === true ? signerOf(this.crypto, WRITER) : null;
+    if (options.hasAdministrator === true)
+      this.administrator = signerOf(this.crypto, ADMINISTRATOR);
     const { archives = 0 } = options;
     this.archives =
       archives === 0 ? null : new Archives(this.world, createRng(seed, 'archives'), archives);
@@ -189,9 +195,12 @@ export class Cluster {
       })),
       ...(batch !== undefined && { batch }),
       ...(raft !== undefined && { raft }),
-      ...(this.writer !== null && {
-        policies: { writers: { keys: [encodeKey(this.writer.publicKey)] } },
-      }),
+      policies: {
+        ...(this.writer && { writers: { keys: [encodeKey(this.writer.publicKey)] } }),
+        ...(this.administrator && {
+          admins: { keys: [encodeKey(this.administrator.publicKey)], required: 1 },
+        }),
+      },
     };
     return genesisBlock(initialConfig(definition, firstDirectoryOf), this.crypto);
   }
