@@ -313,7 +313,7 @@ const rest: Section = {
     stat({
       title: 'Access problems',
       description:
-        'Access log lines that were dropped in the last hour, and identity providers whose keys cannot be refreshed.',
+        'Access log lines that were dropped in the last hour, identity providers whose keys cannot be refreshed, and REST APIs that reject every request because of an unusable token file.',
       width: 4,
       unit: 'short',
       decimals: 0,
@@ -323,6 +323,7 @@ const rest: Section = {
           'dropped lines',
         ],
         [failingIssuers, 'failing issuers'],
+        [`sum(${ofHttp('cairn_http_auth_unavailable')})`, 'closed APIs'],
       ],
       shows: 'both',
       thresholds: [

@@ -182,7 +182,7 @@ test('1,000 unknown key ids cause at most one fetch in 30 s', async () => {
   const token = await tokenOf('billing');
   const [fetches, startedMs] = [provider.keyFetches(), performance.now()];
   for (let kid = 0; kid < 1_000; kid++) {
-    expect(await submit(withPart(token, 0, { alg: 'RS256', kid: `${kid}` }))).toBe(401);
+    expect(await submit(withPart(token, 0, { alg: 'RS256', kid: `${kid}` }))).toBeOneOf([401, 503]);
   }
   const periods = Math.ceil((performance.now() - startedMs) / 30_000);
   expect(provider.keyFetches() - fetches).toBeLessThanOrEqual(periods);
@@ -202,7 +202,7 @@ test('an outage interrupts nobody, and an expiring token ends only its own strea
   provider.close();
   const unknown = withPart(billing!, 0, { alg: 'RS256', kid: 'unknown' });
   const hasFailed = async () => {
-    expect([await submit(unknown), await submit(billing!)]).toEqual([401, 200]);
+    expect([await submit(unknown), await submit(billing!)]).toEqual([503, 200]);
     await sleep(500);
     return (await failingIssuers()) === 1;
   };

@@ -158,7 +158,11 @@ const sections: readonly Section[] = [
           ],
           [
             'MEMORY_BYTES_MAX',
-            'Maximum memory for HTTP request bodies and unread responses. One IP address can use at most half.',
+            'Maximum memory for HTTP request bodies, unread responses and event streams. One IP address can use at most half.',
+          ],
+          [
+            'REQUEST_HEADER_BYTES_MAX',
+            'Maximum size of the URL and headers of an HTTP request, including its token. Larger requests get 431.',
           ],
           [
             'PIPELINED_MAX',

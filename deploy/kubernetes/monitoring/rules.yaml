@@ -324,6 +324,15 @@ spec:
             summary: The HTTPS certificate of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
             description: After the certificate expires, browsers and applications cannot connect to the REST API of {{ $labels.instance }}.
             runbook_url: docs/operations/alerts.md#cairnhttpscertificateexpires
+        - alert: CairnRestApiClosed
+          expr: cairn_http_auth_unavailable > 0
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: The REST API of {{ $labels.instance }} rejects every request
+            description: "{{ $labels.instance }} cannot use its users file or access file, and answers with 503. Ordering is not affected."
+            runbook_url: docs/operations/alerts.md#cairnrestapiclosed
         - alert: CairnKeyRefreshFailing
           expr: cairn_http_failing_issuers > 0
           for: 10m

@@ -176,6 +176,8 @@ tests:
       - eval_time: 50m
         alertname: CairnHttpsCertificateExpires
       - eval_time: 50m
+        alertname: CairnRestApiClosed
+      - eval_time: 50m
         alertname: CairnKeyRefreshFailing
       - eval_time: 50m
         alertname: CairnAccessLogDropping
@@ -1416,3 +1418,22 @@ tests:
               summary: "gateway1 is dropping lines of its access log"
               runbook_url: docs/operations/alerts.md#cairnaccesslogdropping
               description: "gateway1 still serves requests, but its access log is incomplete."
+  - name: a token file stays unusable on one gateway, and is being copied on another
+    interval: 1m
+    input_series:
+      - series: 'cairn_http_auth_unavailable{job="cairn",instance="gateway1"}'
+        values: "1x5"
+      - series: 'cairn_http_auth_unavailable{job="cairn",instance="copying"}'
+        values: "0 0 1 0 0 0"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CairnRestApiClosed
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: gateway1
+              severity: critical
+            exp_annotations:
+              summary: "The REST API of gateway1 rejects every request"
+              runbook_url: docs/operations/alerts.md#cairnrestapiclosed
+              description: "gateway1 cannot use its users file or access file, and answers with 503. Ordering is not affected."

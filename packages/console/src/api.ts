@@ -220,7 +220,8 @@ export async function localCluster(): Promise<LocalCluster | null> {
     return await askLocal('', 'GET');
   } catch (error) {
     // The key is invalid or belongs to another cluster.
-    const isRefused = error instanceof ApiError && !['SLOW', 'UNREACHABLE'].includes(error.code);
+    const transient = ['SLOW', 'UNREACHABLE', 'AUTH_UNAVAILABLE', 'ISSUER_UNAVAILABLE'];
+    const isRefused = error instanceof ApiError && !transient.includes(error.code);
     if (isRefused) forget(CONTROLS);
     return null;
   }

@@ -193,7 +193,7 @@ const ordererFields = z.strictObject({
       accessLog: z
         .strictObject({
           file: path().describe(
-            'Path of the access log, which records submissions and denied requests. SIGHUP reopens the file. Without `http.accessLog`, there is no access log.',
+            'Path of the access log, which records submissions and denied requests, or `-` for standard output. SIGHUP reopens the file. Without `http.accessLog`, there is no access log.',
           ),
           reads: z.boolean().optional().describe('Also record reads in the access log.'),
         })

@@ -162,7 +162,7 @@ export async function runOrderer(
     operationsPort: operations!.port,
     reopenLog: () => {
       log.reopen();
-      gateway.reopenAccessLog();
+      gateway.reloadFiles();
     },
     stop: () => (stopped ??= stop()),
   };

@@ -1,6 +1,7 @@
 /** Reads and parses the JSON body of the routes that submit several transactions. */
 import { type CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
+import { findRepeatedField, type RepeatedField } from './repeated-field.ts';
 import type { RouteRequest } from './route.ts';
 import { named } from './schemas.ts';
 
@@ -78,37 +79,16 @@ export async function readBody(request: RouteRequest): Promise<Uint8Array> {
   return body;
 }
 
-const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
-/** Matches a field name with its value if that is a scalar, any other string, or a brace. */
-const TOKENS = new RegExp(String.raw`(${STRING})\s*:\s*(${STRING}|[\w.+-]+)?|${STRING}|[{}]`, 'g');
 /** Without repeated names, a valid batch has at most 8 values per transaction. */
 const VALUES_MAX = 10 * COUNT_MAX;
 /** zod describes every fault, which is slow, so validation stops after the first faulty chunk. */
 const CHUNK_ITEMS = 50;
 
-/**
- * Describes a field that is repeated with another value, of which `JSON.parse` keeps only the last.
- * `text` must be a batch that has passed validation.
- */
-function describeRepeatedField(text: string, source: string): string | null {
-  const open: Map<string, string | undefined>[] = [];
-  let item = -1;
-  for (const [token, quoted, value] of text.matchAll(TOKENS)) {
-    if (token === '{' && open.length === 1) item++;
-    if (token === '{') open.push(new Map());
-    if (token === '}') open.pop();
-    if (quoted === undefined) continue;
-    const name: string = JSON.parse(quoted);
-    const fields = open.at(-1)!;
-    if (fields.has(name) && (value === undefined || fields.get(name) !== value)) {
-      const fault = `repeats the field ${JSON.stringify(name.slice(0, FAULT_LENGTH_MAX))}`;
-      return open.length === 1
-        ? `${source} ${fault}. Put all transactions in one array.`
-        : `transactions.${item}: ${fault}. Specify each field once, and give each transaction its own braces.`;
-    }
-    fields.set(name, value);
-  }
-  return null;
+function describeRepeatedField({ name, item }: RepeatedField, source: string): string {
+  const fault = `repeats the field ${JSON.stringify(name.slice(0, FAULT_LENGTH_MAX))}`;
+  return item === null
+    ? `${source} ${fault}. Put all transactions in one array.`
+    : `transactions.${item}: ${fault}. Specify each field once, and give each transaction its own braces.`;
 }
 
 /**
@@ -184,7 +164,7 @@ export function parseBody<Item>(
     }
     valid.push(...read.data.transactions);
   } while (valid.length < length);
-  const repeated = describeRepeatedField(text, source);
-  if (repeated !== null) throw malformed(repeated);
+  const repeated = findRepeatedField(text);
+  if (repeated !== null) throw malformed(describeRepeatedField(repeated, source));
   return { transactions: valid };
 }

@@ -79,7 +79,7 @@ export const routes: readonly Route[] = [
   whoamiRoute,
 ];
 
-const SURVEY_TIMEOUT_MS = 1_000;
+const SURVEY_TIMEOUT_MS = 2_000;
 
 /**
  * The maximum time for which a removed user or an expired token keeps receiving events. New
@@ -101,9 +101,10 @@ export class Gateway {
       changed: () => this.#endStreams(),
       unusable: (reason, file) =>
         log.error(
-          { code: 'NOT_AUTHENTICATED', file },
+          { code: 'AUTH_UNAVAILABLE', file },
           `REST API: rejecting all requests because the ${file === usersFile ? 'users' : 'access'} file is unusable: ${reason}`,
         ),
+      recovered: () => log.info({}, 'REST API: the token files are usable again'),
       keysUnavailable: (issuer, reason) =>
         log.error(
           { code: 'ISSUER_UNAVAILABLE', issuer },
@@ -132,6 +133,10 @@ export class Gateway {
   /** The number of identity providers whose latest key refresh failed. */
   get failingKeyRefreshes(): number {
     return this.#users.failingKeyRefreshes;
+  }
+
+  get isAuthUnavailable(): boolean {
+    return this.#users.isClosed;
   }
 
   close(): void {
@@ -182,7 +187,12 @@ function createApp(
   const disconnected = () => (context.client.connected ? null : 'There is no connection to NATS.');
   // Health checks work without a token or a NATS connection.
   app.get('/livez', () => json(200, { live: true }));
-  app.get('/healthz', () => healthResponse((problem ?? disconnected)()));
+  app.get('/healthz', () => {
+    context.users.refresh();
+    if (!context.users.isClosed) return healthResponse((problem ?? disconnected)());
+    const { code, message } = refusal('AUTH_UNAVAILABLE').error;
+    return json(503, { healthy: false, problem: message, code });
+  });
   const served = local === undefined ? routes : [...routes, ...localRoutes(local)];
   for (const route of served) addRoute(app, route, context, recorder);
   const openapi = openapiOf(served, version);

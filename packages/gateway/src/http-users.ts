@@ -4,26 +4,49 @@
  * rights.
  *
  * Both files are checked for changes after each request has arrived, so removing a user takes effect
- * immediately. While either file is unusable, every request is rejected.
+ * immediately. While either file is unusable, every request gets a retryable error. An earlier
+ * version is never used instead, because the new one may revoke a token.
  */
 import { createHash } from 'node:crypto';
 import { dirname } from 'node:path';
-import { fullAccess, type Refusal } from '@cairn/transport';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { WatchedFile } from '@cairn/http';
+import { parseEditedJson } from '@cairn/platform/edited-json';
+import { describeIssues, validateSettings } from '@cairn/settings';
+import { fullAccess, type Refusal, refusal } from '@cairn/transport';
+import type { z } from 'zod';
 import { expired, type Identity, unauthenticated } from './identity.ts';
 import { Issuers } from './issuers.ts';
 import { accessFileBeside, type HttpToken, httpAccessSchema, httpUsersSchema } from './settings.ts';
-import { WatchedFile } from './watched-file.ts';
 
 export interface HttpUsersEvents {
   readonly changed: () => void;
   /** Called when a file becomes unusable. All requests are rejected until it is fixed. */
   readonly unusable: (reason: string, file: string) => void;
+  readonly recovered?: () => void;
   readonly keysUnavailable: (issuer: string, reason: string) => void;
 }
 
+/** Tools such as `tar` and `install` delete a file before they write its replacement. */
+const REPLACEMENT_WAIT_MS = 2_000;
+const REPLACEMENT_POLL_MS = 50;
+
+const watchJson = <Schema extends z.ZodType>(path: string, schema: Schema) =>
+  new WatchedFile(path, (text): z.output<Schema> => {
+    let value: unknown;
+    try {
+      value = parseEditedJson(text);
+    } catch (error) {
+      throw new Error(`${path} ${(error as SyntaxError).message}.`);
+    }
+    const parsed = validateSettings(schema, value);
+    if (!parsed.success) throw new Error(describeIssues(path, parsed.error.issues));
+    return parsed.data;
+  });
+
 const watchFiles = (path: string) => ({
-  users: new WatchedFile(path, httpUsersSchema),
-  access: new WatchedFile(accessFileBeside(path), httpAccessSchema),
+  users: watchJson(path, httpUsersSchema),
+  access: watchJson(accessFileBeside(path), httpAccessSchema),
 });
 
 type Files = ReturnType<typeof watchFiles>;
@@ -31,8 +54,6 @@ type Files = ReturnType<typeof watchFiles>;
 const anonymous: Identity = { principal: null, access: fullAccess, expiresAtMs: null };
 
 const NO_TOKEN = 'This API requires a token: send "Authorization: Bearer TOKEN".';
-const CLOSED =
-  'This API rejects all requests, because its users file or access file is unusable. The log of the server has the cause.';
 
 export class HttpUsers {
   readonly #files: Files | null;
@@ -42,6 +63,9 @@ export class HttpUsers {
   #checkedAtMs = 0;
   #byToken: ReadonlyMap<string, Identity> | 'open' | 'closed' = 'open';
   #hasIssuers = false;
+  #hasAccessFile = false;
+  /** Until this time, an access file that has disappeared may be in the middle of a replacement. */
+  #replacementDueAtMs = 0;
 
   constructor(path: string | null, events: HttpUsersEvents) {
     this.#files = path === null ? null : watchFiles(path);
@@ -63,6 +87,11 @@ export class HttpUsers {
     return problems;
   }
 
+  /** True if a file was unusable at the last check. */
+  get isClosed(): boolean {
+    return this.#byToken === 'closed';
+  }
+
   /** The number of issuers whose latest key refresh failed. */
   get failingKeyRefreshes(): number {
     return this.#issuers.failingCount;
@@ -71,7 +100,12 @@ export class HttpUsers {
   /** Call this regularly. It also refreshes the keys of issuers when they are due. */
   poll(): void {
     this.refresh();
+    if (this.#files?.access.isMissing && !this.#awaitsReplacement) this.#issuers.configure([], '');
     void this.#issuers.refreshIfDue();
+  }
+
+  get #awaitsReplacement(): boolean {
+    return !this.#hasAccessFile && performance.now() < this.#replacementDueAtMs;
   }
 
   refresh(): void {
@@ -81,7 +115,14 @@ export class HttpUsers {
     // Reading in the opposite order therefore never misses the token.
     const isUsersChanged = this.#files.users.refresh();
     if (!this.#files.access.refresh() && !isUsersChanged) return;
+    const { isMissing } = this.#files.access;
+    if (isMissing && this.#hasAccessFile) {
+      this.#replacementDueAtMs = this.#checkedAtMs + REPLACEMENT_WAIT_MS;
+    }
+    this.#hasAccessFile = !isMissing;
+    const wasClosed = this.isClosed;
     this.#byToken = this.#load(this.#files);
+    if (wasClosed && !this.isClosed) this.#events.recovered?.();
     this.#events.changed();
   }
 
@@ -97,7 +138,8 @@ export class HttpUsers {
       const reason = `${access.path} exists, but "tokensRequired" is false in ${users.path}. Set it to true, or delete the access file to open the API to everyone.`;
       return close(reason, access.path);
     }
-    this.#issuers.configure(added.issuers, dirname(access.path));
+    // The cached keys outlast a replacement of the file, because the provider may be down.
+    if (!access.isMissing) this.#issuers.configure(added.issuers, dirname(access.path));
     this.#hasIssuers = added.issuers.length > 0;
     if (!users.content.tokensRequired) return 'open';
     // For a token in both files, the users file takes precedence, as it would after a rollback.
@@ -109,7 +151,8 @@ export class HttpUsers {
    * A check costs system calls, so requests that arrived before a check began share its result.
    * That check has seen every change that was complete when those requests were sent.
    *
-   * The result is a promise only if a signature must be verified. The promise never rejects.
+   * The result is a promise only if a signature must be verified, or if the access file has just
+   * disappeared. The promise never rejects.
    */
   identify(
     authorization: string | undefined,
@@ -117,7 +160,7 @@ export class HttpUsers {
   ): Identity | Refusal | Promise<Identity | Refusal> {
     if (arrivedAtMs >= this.#checkedAtMs) this.refresh();
     if (this.#byToken === 'open') return anonymous;
-    if (this.#byToken === 'closed') return unauthenticated(CLOSED);
+    if (this.#byToken === 'closed') return refusal('AUTH_UNAVAILABLE');
     const token = /^Bearer +([\w.~+/=-]+) *$/i.exec(authorization ?? '')?.[1];
     if (token === undefined) return unauthenticated(NO_TOKEN);
     const hash = createHash('sha256').update(token).digest('hex');
@@ -127,7 +170,9 @@ export class HttpUsers {
       return expiresAtMs !== null && Date.now() >= expiresAtMs ? expired(expiresAtMs) : user;
     }
     if (!this.#hasIssuers || !token.includes('.')) {
-      return unauthenticated('The token does not belong to any user.');
+      return this.#awaitsReplacement
+        ? sleep(REPLACEMENT_POLL_MS).then(() => this.identify(authorization))
+        : unauthenticated('The token does not belong to any user.');
     }
     return this.#issuers.cached(hash) ?? this.#verify(token, hash);
   }
@@ -135,7 +180,7 @@ export class HttpUsers {
   async #verify(token: string, hash: string): Promise<Identity | Refusal> {
     const result = await this.#issuers.verify(token, hash);
     // The files may have changed while the keys were being fetched.
-    if (result !== null && this.#byToken !== 'closed') return result;
+    if (result !== null && this.#hasIssuers && !this.isClosed) return result;
     return await this.identify(`Bearer ${token}`);
   }
 }

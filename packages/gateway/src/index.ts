@@ -6,3 +6,4 @@ export { historySchema, keyReceiptSchema } from './key-routes.ts';
 export type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from './local-routes.ts';
 export * as schemas from './schemas.ts';
 export { type RunningGateway, serveGateway } from './serve.ts';
+export { findTokenWarnings } from './token-warnings.ts';

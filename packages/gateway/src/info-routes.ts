@@ -16,7 +16,7 @@ import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { channelsSchema, clusterSchema, infoSchema, transactionReplySchema } from './schemas.ts';
 
 /** If the leader does not respond within this time, the response omits its view of the members. */
-const LEADER_TIMEOUT_MS = 1_000;
+const LEADER_TIMEOUT_MS = 2_000;
 
 /** A lookup holds one block, and the response with its payload. */
 const LOOKUP_BYTES = 2 * BLOCK_BYTES_MAX;

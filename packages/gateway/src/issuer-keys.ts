@@ -2,9 +2,9 @@
  * The public keys of one identity provider. The last keys stay in use during an outage, and callers
  * cannot make the gateway flood the provider. `createRemoteJWKSet` of jose guarantees neither.
  */
-import { readAtMost, readTextFile } from '@cairn/platform';
-import { parseEditedJson } from '@cairn/platform/edited-json';
-import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose';
+import { WatchedFile } from '@cairn/http';
+import { getOrCreate, readAtMost } from '@cairn/platform';
+import { findKeySetDefect, type KeySet, parseKeySet } from './key-set.ts';
 
 const REFRESH_EVERY_MS = 5 * 60_000;
 /** The pause after a failed refresh, and after a refresh that a caller's token caused. */
@@ -12,42 +12,63 @@ const COOLDOWN_MS = 30_000;
 const KEYS_KEPT_MS = 24 * 3_600_000;
 const FETCH_TIMEOUT_MS = 5_000;
 const KEY_SET_BYTES_MAX = 1024 * 1024;
+const UNMATCHED_TOKENS_MAX = 10_000;
 
 export type KeySource = { readonly uri: string } | { readonly file: string };
 
 export class IssuerKeys {
-  readonly #source: KeySource;
+  /** A URL or a file. Checking a file is cheap, so a file is always due and has no cooldown. */
+  readonly #source: string | WatchedFile<string>;
   readonly #failed: (reason: string) => void;
-  #keys: { readonly text: string; readonly find: JWTVerifyGetKey } | null = null;
+  #keys: { readonly text: string; readonly set: KeySet } | null = null;
   #loadedAtMs = 0;
   #dueAtMs = 0;
   #cooldownEndsAtMs = 0;
   #refreshing: Promise<void> | null = null;
-  /** True if the latest refresh failed. */
-  isFailing = false;
+  #failure: string | null = null;
+  /** Loads are numbered in the order in which they start. */
+  #lastStartedLoad = 0;
+  #lastCompletedLoad = 0;
+  /** For each token without a key, by hash, the last load that had started when it first arrived. */
+  readonly #unmatched = new Map<string, number>();
 
   constructor(source: KeySource, failed: (reason: string) => void) {
-    this.#source = source;
+    this.#source = 'uri' in source ? source.uri : new WatchedFile(source.file, (text) => text);
     this.#failed = failed;
   }
 
-  /** Null without usable keys. The function stays the same for as long as the keys do. */
-  get current(): JWTVerifyGetKey | null {
-    const isUsable = performance.now() - this.#loadedAtMs < KEYS_KEPT_MS;
-    return isUsable ? (this.#keys?.find ?? null) : null;
+  /** True if the latest refresh failed, or returned a defective key set. */
+  get isFailing(): boolean {
+    return this.#failure !== null;
+  }
+
+  /** Null without keys. The array stays the same for as long as the keys do. */
+  get current(): KeySet | null {
+    const isFresh = performance.now() - this.#loadedAtMs < KEYS_KEPT_MS;
+    return isFresh && this.#keys?.set.length ? this.#keys.set : null;
   }
 
   async refreshIfDue(): Promise<void> {
-    if (performance.now() >= this.#dueAtMs) await this.#refresh();
+    if (this.#hasReached(this.#dueAtMs)) await this.#refresh();
   }
 
-  /** Looks for a key that the provider has added since the last refresh. Never rejects. */
-  async refreshOnDemand(): Promise<void> {
-    if (this.#refreshing === null && performance.now() >= this.#cooldownEndsAtMs) {
+  /**
+   * Looks for a key that the provider has added since the last refresh. Returns true if the current
+   * keys are newer than the token. Only then does a missing key prove that the token is invalid.
+   */
+  async refreshFor(tokenHash: string): Promise<boolean> {
+    const lastStarted = () => this.#lastStartedLoad;
+    const arrivedAfter = getOrCreate(this.#unmatched, tokenHash, lastStarted, UNMATCHED_TOKENS_MAX);
+    if (this.#refreshing === null && this.#hasReached(this.#cooldownEndsAtMs)) {
       this.#cooldownEndsAtMs = performance.now() + COOLDOWN_MS;
       void this.#refresh();
     }
     await this.#refreshing;
+    return this.#lastCompletedLoad > arrivedAfter;
+  }
+
+  #hasReached(atMs: number): boolean {
+    return this.#source instanceof WatchedFile || performance.now() >= atMs;
   }
 
   #refresh(): Promise<void> {
@@ -59,21 +80,34 @@ export class IssuerKeys {
 
   async #load(): Promise<void> {
     const source = this.#source;
+    const isRemote = typeof source === 'string';
+    const load = ++this.#lastStartedLoad;
+    let failure: string | null;
     try {
-      const text = 'uri' in source ? await download(source.uri) : readTextFile(source.file);
-      if (text !== this.#keys?.text) this.#keys = { text, find: await parseKeySet(text) };
+      const text = isRemote ? await download(source) : readKeyFile(source);
+      // Even an empty set replaces the last keys, because it withdraws them.
+      if (text !== this.#keys?.text) this.#keys = { text, set: parseKeySet(text) };
       this.#loadedAtMs = performance.now();
-      this.#dueAtMs = this.#loadedAtMs + REFRESH_EVERY_MS;
-      this.isFailing = false;
+      if (this.#keys.set.length > 0) this.#lastCompletedLoad = load;
+      failure = findKeySetDefect(this.#keys.set);
     } catch (error) {
-      this.#dueAtMs = this.#cooldownEndsAtMs = performance.now() + COOLDOWN_MS;
-      this.isFailing = true;
       // `fetch` reports the network error only as the cause.
       const { message, cause } = error as Error;
-      const reason = 'uri' in source && cause instanceof Error ? cause.message : '';
-      this.#failed(`${'uri' in source ? source.uri : source.file}: ${reason || message}`);
+      failure = (isRemote && cause instanceof Error && cause.message) || message;
     }
+    if (failure === null) this.#dueAtMs = this.#loadedAtMs + REFRESH_EVERY_MS;
+    else {
+      this.#dueAtMs = this.#cooldownEndsAtMs = performance.now() + COOLDOWN_MS;
+      if (failure !== this.#failure) this.#failed(`${isRemote ? source : source.path}: ${failure}`);
+    }
+    this.#failure = failure;
   }
+}
+
+function readKeyFile(file: WatchedFile<string>): string {
+  file.refresh();
+  if (file.content instanceof Error) throw file.content;
+  return file.content;
 }
 
 async function download(uri: string): Promise<string> {
@@ -87,21 +121,4 @@ async function download(uri: string): Promise<string> {
   const bytes = body === null ? '' : await readAtMost(body, KEY_SET_BYTES_MAX);
   if (bytes === null) throw new Error('the response is larger than 1 MiB');
   return bytes.toString();
-}
-
-async function parseKeySet(text: string): Promise<JWTVerifyGetKey> {
-  // Most gateways have no issuer, so jose is not loaded at startup.
-  const { createLocalJWKSet } = await import('jose');
-  let keySet: JSONWebKeySet;
-  let find: JWTVerifyGetKey;
-  try {
-    keySet = parseEditedJson(text) as JSONWebKeySet;
-    find = createLocalJWKSet(keySet);
-  } catch (error) {
-    const fault = error instanceof SyntaxError ? error.message : 'has no "keys" list';
-    throw new Error(`expected a JSON Web Key Set, but the content ${fault}`);
-  }
-  // jose would reject such a key only when a token uses it, as if the token were invalid.
-  if (keySet.keys.every(({ d }) => d === undefined)) return find;
-  throw new Error('the key set contains a private key (field "d"). List only public keys');
 }

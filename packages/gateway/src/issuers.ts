@@ -1,12 +1,14 @@
 /** Verifies JWT access tokens from OIDC providers, and derives permissions from their claims. */
 import { resolve } from 'node:path';
 import { type Refusal, refusal, type UserAccess } from '@cairn/transport';
-import type { JWTPayload, JWTVerifyGetKey } from 'jose';
+import type { JWTPayload } from 'jose';
 import { expired, type Identity, unauthenticated } from './identity.ts';
 import { IssuerKeys } from './issuer-keys.ts';
+import { ALGORITHMS, type KeySet } from './key-set.ts';
 import { ALL_CHANNELS, type IssuerSettings } from './settings.ts';
 
-const ALGORITHMS = ['RS256', 'PS256', 'ES256'];
+/** The only claims that are defined as lists separated by spaces. Microsoft Entra ID uses `scp`. */
+const SCOPE_CLAIMS = ['scope', 'scp'];
 const CLOCK_SKEW_MS = 30_000;
 const CACHED_TOKENS_MAX = 10_000;
 /** RFC 9068 requires `at+jwt`, but most providers send `JWT`. */
@@ -23,7 +25,7 @@ interface Issuer {
 interface Verified {
   readonly identity: Identity & { readonly expiresAtMs: number };
   readonly keys: IssuerKeys;
-  readonly verifiedWith: JWTVerifyGetKey;
+  readonly verifiedWith: KeySet;
 }
 
 export class Issuers {
@@ -77,7 +79,7 @@ export class Issuers {
   /** Returns null if the configuration changed meanwhile, in which case the caller starts over. */
   async verify(token: string, hash: string): Promise<Identity | Refusal | null> {
     const configured = this.#byName;
-    const result = await verifyToken(token, configured).catch((error: Error) =>
+    const result = await verifyToken(token, hash, configured).catch((error: Error) =>
       unauthenticated(`The token is not valid: ${error.message.slice(0, 200)}.`),
     );
     if (configured !== this.#byName) return null;
@@ -90,51 +92,83 @@ export class Issuers {
   }
 }
 
+/** Throws if the token is invalid. */
 async function verifyToken(
   token: string,
+  hash: string,
   issuers: ReadonlyMap<string, Issuer>,
 ): Promise<Verified | Refusal> {
-  const { decodeJwt, errors, jwtVerify } = await import('jose');
+  // Most gateways have no issuer, so jose is not loaded at startup.
+  const { decodeJwt } = await import('jose');
   // The unverified claim only selects the keys.
-  const found = issuers.get(decodeJwt(token).iss ?? '');
-  if (found === undefined) throw new Error('its issuer is not listed in http-access.json');
-  const { keys, settings } = found;
-  const { issuer, audience, grants } = settings;
-  const check = async (verifiedWith: JWTVerifyGetKey | null): Promise<Verified | Refusal> => {
-    if (verifiedWith === null) return refusal('ISSUER_UNAVAILABLE');
-    const { payload, protectedHeader } = await jwtVerify(token, verifiedWith, {
-      issuer,
-      audience,
-      algorithms: ALGORITHMS,
-      requiredClaims: ['sub', 'exp'],
-      clockTolerance: CLOCK_SKEW_MS / 1_000,
-    });
-    const { sub: subject, exp = 0 } = payload;
-    if (typeof subject !== 'string' || subject === '') throw new Error('it has no subject');
-    if (!ACCESS_TOKEN_TYPE.test(protectedHeader.typ ?? 'JWT')) {
-      throw new Error('its "typ" header is not that of an access token');
-    }
-    const access = grantedAccess(grants, payload);
-    const expiresAtMs = Math.min(Math.floor(exp * 1_000), TIME_MAX_MS);
-    const identity = { principal: { issuer, subject }, access, expiresAtMs };
-    return { identity, keys, verifiedWith };
-  };
-  try {
-    if (keys.current === null) await keys.refreshOnDemand();
-    return await check(keys.current).catch(async (error) => {
-      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-      await keys.refreshOnDemand();
-      return await check(keys.current);
-    });
-  } catch (error) {
-    if (error instanceof errors.JWTExpired) return expired((error.payload.exp ?? 0) * 1_000);
-    throw error;
+  const issuer = issuers.get(decodeJwt(token).iss ?? '');
+  if (issuer === undefined) throw new Error('its issuer is not listed in http-access.json');
+  const first = await verifyWithCurrentKeys(token, issuer);
+  if (typeof first === 'object') return first;
+  const areKeysNewer = await issuer.keys.refreshFor(hash);
+  const second = await verifyWithCurrentKeys(token, issuer);
+  if (typeof second === 'object') return second;
+  if (second === 'unavailable') return refusal('ISSUER_UNAVAILABLE');
+  if (areKeysNewer) throw new Error('it is not signed by any key of its issuer');
+  const message =
+    "The token's signing key is unknown, and the identity provider's keys have not been refreshed yet. Retry later.";
+  return refusal('ISSUER_UNAVAILABLE', { message });
+}
+
+/** Tries every key that fits the token's header, because key ids are optional and can repeat. */
+async function verifyWithCurrentKeys(
+  token: string,
+  { keys, settings }: Issuer,
+): Promise<Verified | Refusal | 'unknownKey' | 'unavailable'> {
+  const { decodeProtectedHeader, errors, jwtVerify } = await import('jose');
+  const { alg = '', kid, typ } = decodeProtectedHeader(token);
+  if (!ALGORITHMS.includes(alg))
+    throw new Error(`its algorithm is not one of ${ALGORITHMS.join(', ')}`);
+  if (!ACCESS_TOKEN_TYPE.test(typ ?? 'JWT')) {
+    throw new Error('its "typ" header is not that of an access token');
   }
+  const verifiedWith = keys.current;
+  if (verifiedWith === null) return 'unavailable';
+  const candidates = verifiedWith.filter(
+    ({ id, algorithms }) => (kid ?? id) === id && algorithms.includes(alg),
+  );
+  for (const publicKey of candidates.flatMap((key) => key.publicKey ?? [])) {
+    try {
+      const { payload } = await jwtVerify(token, publicKey, {
+        issuer: settings.issuer,
+        audience: settings.audience,
+        algorithms: ALGORITHMS,
+        requiredClaims: ['sub', 'exp'],
+        clockTolerance: CLOCK_SKEW_MS / 1_000,
+      });
+      return { identity: identityOf(payload, settings), keys, verifiedWith };
+    } catch (error) {
+      if (error instanceof errors.JWTExpired) return expired((error.payload.exp ?? 0) * 1_000);
+      if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
+    }
+  }
+  if (candidates.some(({ publicKey }) => publicKey === null)) return 'unavailable';
+  if (kid === undefined || candidates.length === 0) return 'unknownKey';
+  throw new Error('signature verification failed');
+}
+
+function identityOf(claims: JWTPayload, { issuer, grants }: IssuerSettings): Verified['identity'] {
+  const { sub: subject, exp = 0 } = claims;
+  if (typeof subject !== 'string' || subject === '') throw new Error('it has no subject');
+  const expiresAtMs = Math.min(Math.floor(exp * 1_000), TIME_MAX_MS);
+  return { principal: { issuer, subject }, access: grantedAccess(grants, claims), expiresAtMs };
+}
+
+/** Includes the whole text of a list of scopes, which a grant written for release 0.8 may specify. */
+function valuesOf(claims: JWTPayload, path: readonly string[]): readonly unknown[] {
+  const value = path.reduce(memberOf, claims);
+  const isScope = path.length === 1 && SCOPE_CLAIMS.includes(path[0]!);
+  return isScope && typeof value === 'string' ? [value, ...value.split(' ')] : [value].flat();
 }
 
 function grantedAccess(grants: IssuerSettings['grants'], claims: JWTPayload): UserAccess {
   const matching = grants.filter(({ claim, value }) =>
-    [[claim].flat().reduce(memberOf, claims)].flat().includes(value),
+    valuesOf(claims, [claim].flat()).includes(value),
   );
   const channelsTo = (right: 'write' | 'read'): string[] | null => {
     const names = new Set(matching.flatMap((grant) => grant[right] ?? []));

@@ -18,7 +18,9 @@ const OTHER = 'other';
 export const CALLER_GONE = 499;
 /** These series start at zero, because `rate` cannot see the events that create a series. */
 const EXPECTED_STATUSES = [200, 401, 403, 429, 503];
-const DENIED_STATUSES = [401, 403, 421];
+/** An oversized token is the usual cause of 431. */
+const DENIED_STATUSES = [401, 403, 421, 431];
+const UNCHECKED_TOKEN_CODES: readonly unknown[] = ['AUTH_UNAVAILABLE', 'ISSUER_UNAVAILABLE'];
 /** Longer than any valid id or path. */
 const ID_LENGTH_MAX = 128;
 const PATH_LENGTH_MAX = 512;
@@ -118,10 +120,13 @@ export class RequestRecorder {
     counts.set(status, (counts.get(status) ?? 0) + 1);
     if (this.#file === null) return;
     const isWanted = this.#logsReads || incoming?.method === 'POST';
-    if (isWanted || DENIED_STATUSES.includes(status))
+    if (isWanted || isDenied(status, (answered.reply as Reply | undefined)?.error))
       this.#file.append(lineOf(answered, operation));
   }
 }
+
+const isDenied = (status: number, error: Result['error']): boolean =>
+  DENIED_STATUSES.includes(status) || UNCHECKED_TOKEN_CODES.includes(error?.code);
 
 /** Returns the ids in the request, for a reply that does not list them. */
 function idsOf({ route, request }: AnsweredRequest): readonly string[] {
@@ -176,7 +181,7 @@ function lineOf(answered: AnsweredRequest, operation: string): string {
 
 function outcomeOf({ duplicate, error }: Result, status: number, isWrite: boolean): string {
   if (isWrite && duplicate !== undefined) return duplicate ? 'duplicate' : 'committed';
-  if (DENIED_STATUSES.includes(status)) return 'denied';
+  if (isDenied(status, error)) return 'denied';
   const isInterrupted = status === CALLER_GONE || error?.code === 'INTERNAL';
   if (error?.code === 'OUTCOME_UNKNOWN' || (isWrite && isInterrupted)) return 'unknown';
   return error === undefined && status < 400 ? 'served' : 'rejected';

@@ -2,6 +2,7 @@
 import {
   Certificate,
   type CertificateFiles,
+  type RenewalEvents,
   type RunningServer,
   type ServerOptions,
   startServer,
@@ -41,14 +42,22 @@ export async function serveGateway(
     await close();
     throw error;
   });
-  const stopWatching = certificate?.watch(
-    () => {
+  const warnOfDefects = (): void => {
+    for (const { reason } of certificate?.defects ?? []) {
+      log.warn({ code: 'CONFIG_INVALID' }, `REST API: ${tls?.certFile} ${reason}.`);
+    }
+  };
+  const renewalEvents: RenewalEvents = {
+    renewed: () => {
       server.renew();
       log.info({ file: tls?.certFile }, 'REST API: serving the renewed certificate');
+      warnOfDefects();
     },
-    (reason) =>
+    rejected: (reason) =>
       log.warn({ code: 'CONFIG_INVALID' }, `REST API: keeping the previous certificate. ${reason}`),
-  );
+  };
+  const stopWatching = certificate?.watch(renewalEvents);
+  warnOfDefects();
   if (certificate !== undefined) {
     const ending = { what: 'The HTTPS certificate', remedy: `Renew ${tls?.certFile}.` };
     warnOfEndings(
@@ -64,8 +73,14 @@ export async function serveGateway(
       certificateExpiresMs: certificate?.expiresMs,
       droppedLogLines: file?.droppedLines,
       failingKeyRefreshes: gateway.failingKeyRefreshes,
+      isAuthUnavailable: gateway.isAuthUnavailable,
+      isConnected: options.bus.connected,
     }),
-    reopenAccessLog: () => file?.reopen(),
+    /** Reopens the access log, and reads the certificate without waiting for the next check. */
+    reloadFiles: () => {
+      file?.reopen();
+      certificate?.reload(renewalEvents);
+    },
     close: () => {
       stopWatching?.();
       return close(server);

@@ -31,7 +31,14 @@ const grantSchema = z
   .strictObject({
     /** The name of a claim, or the path to a nested claim. */
     claim: z.union([text, z.array(text).min(1)]),
-    value: text,
+    value: z
+      .string({
+        error: ({ input }) =>
+          typeof input === 'boolean'
+            ? 'cannot match a boolean claim: use a claim that is a string or a list of strings'
+            : undefined,
+      })
+      .min(1),
     write: grantedChannels,
     read: grantedChannels,
   })

@@ -47,7 +47,7 @@ test('a missing, damaged or replaced file takes effect on the next request', () 
     const access = users.identify(header);
     return 'error' in access ? access.error.code : 'allowed';
   };
-  expect(answer('Bearer secret')).toBe('NOT_AUTHENTICATED');
+  expect(answer('Bearer secret')).toBe('AUTH_UNAVAILABLE');
   writeFileSync(path, JSON.stringify({ tokensRequired: false, users: [] }));
   expect(answer()).toBe('allowed');
   writeFileSync(path, JSON.stringify({ tokensRequired: true, users: [web] }));
@@ -58,7 +58,7 @@ test('a missing, damaged or replaced file takes effect on the next request', () 
     expect(answer(header), header).toBe('NOT_AUTHENTICATED');
   }
   writeFileSync(path, '{"tokensRequired": false');
-  expect(answer()).toBe('NOT_AUTHENTICATED');
+  expect(answer()).toBe('AUTH_UNAVAILABLE');
   expect(reasons).toHaveLength(2);
 });
 

@@ -169,7 +169,7 @@ test('unknown key ids cause at most one fetch in 30 s, even while fetches fail',
     fetched.mockClear();
     for (let kid = 0; kid < 100; kid++) {
       const header = Buffer.from(`{"alg":"RS256","kid":"${kid}"}`).toString('base64url');
-      expect(await statusOf(`${header}.${payload}.${signature}`)).toBe(401);
+      expect(await statusOf(`${header}.${payload}.${signature}`)).toBeOneOf([401, 503]);
       vi.advanceTimersByTime(300);
       if (kid % 10 === 0) users.poll();
     }
@@ -239,12 +239,13 @@ test.each([
   [{ issuers: [trusted, trusted] }, 'each issuer only once'],
   [{ users: [{ ...web, expiresAt: '01/02/2030' }] }, 'must be a time such as'],
   [{ users: [{ ...web, expiry: '2030-01-31T12:00:00Z' }] }, 'unknown key "users.0.expiry"'],
+  [{ issuers: [{ ...trusted, grants: [{ ...grants[1], value: true }] }] }, 'a boolean claim'],
   ['', 'is empty'],
 ])('a wrong access file closes the API and names the cause: %#', async (access, cause) => {
   const { statusOf, write, reasons, folder } = usersWith({});
   write('http-users.json', { tokensRequired: true, users: [web] });
   write('http-access.json', access);
-  expect(await statusOf('secret')).toBe(401);
+  expect(await statusOf('secret')).toBe(503);
   expect(reasons).toEqual([expect.stringContaining(cause)]);
   rmSync(join(folder, 'http-access.json'));
   expect(await statusOf('secret')).toBe(200);
@@ -253,7 +254,7 @@ test.each([
 test('an access file closes an API that requires no tokens', async () => {
   const { statusOf, write, reasons } = usersWith({ issuers: [trusted] });
   write('http-users.json', { tokensRequired: false, users: [] });
-  expect(await statusOf(await sign())).toBe(401);
+  expect(await statusOf(await sign())).toBe(503);
   expect(reasons).toEqual([expect.stringContaining('"tokensRequired" is false')]);
 });
 
@@ -281,4 +282,78 @@ test('an expiring token ends its own event stream, and no other', async () => {
   expect(await (await ask('secret', 'whoami')).text()).toContain(`expired at ${expiresAt}`);
   vi.setSystemTime(Date.parse(expiresAt) + 3 * 86_400_000);
   await expect.poll(() => ended, { timeout: 10_000 }).toEqual(['web', 'ada']);
+});
+
+test.each([
+  ['scope', 'profile ledger:write email', 'ledger:write', true],
+  ['scp', 'profile ledger:write', 'ledger:write', true],
+  ['scp', ['profile', 'ledger:write'], 'ledger:write', true],
+  ['scope', 'profile email', 'profile email', true],
+  ['scope', 'profile ledger:write-drafts', 'ledger:write', false],
+  ['groups', 'former admins', 'admins', false],
+  ['sub', 'not ada', 'ada', false],
+])('the claim %s with %j matches a grant on %j: %s', async (claim, given, value, maySubmit) => {
+  const { users } = usersWith({
+    issuers: [{ ...trusted, grants: [{ claim, value, write: ['*'] }] }],
+  });
+  const token = await sign({ [claim]: given });
+  expect(await users.identify(`Bearer ${token}`)).toMatchObject({ access: { maySubmit } });
+});
+
+test('an unknown key gets 401 only after a refresh that is newer than the token', async () => {
+  fakeClocks();
+  let respond = () => new Response(keySet('rsa'));
+  const fetched = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => respond());
+  onTestFinished(() => fetched.mockRestore());
+  const remote = { ...trusted, jwksFile: undefined, jwksUri: 'https://id.test/keys' };
+  const { statusOf } = usersWith({ issuers: [remote] });
+  const tokens = [await sign(), await signWithEc(), await sign({}, { kid: 'foreign' })];
+  const statuses = () => Promise.all(tokens.map(statusOf));
+  expect(await statusOf(tokens[0]!)).toBe(200);
+  respond = () => new Response('', { status: 503 });
+  expect(await statuses()).toEqual([200, 503, 503]);
+  respond = () => new Response(keySet('rsa', 'ec'));
+  expect(await statuses()).toEqual([200, 503, 503]);
+  vi.advanceTimersByTime(30_000);
+  expect(await statuses()).toEqual([200, 200, 401]);
+  expect(await statusOf(await sign({}, { kid: 'added during the cooldown' }))).toBe(503);
+});
+
+const jwk = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'rsa' };
+const otherJwk = { ...jwk, n: `____${jwk.n!.slice(4)}` };
+
+test.each([
+  ['a repeated key id', [otherJwk, jwk, jwk], 200, /^$/],
+  ['keys for other purposes', [{ ...otherJwk, use: 'enc' }, { kty: 'OKP' }, jwk], 200, /^$/],
+  ['certificate fields', [{ ...jwk, use: 'sig', x5t: 'a', x5c: ['a'], issuer }], 200, /^$/],
+  ['no keys', [], 503, /no signing key/],
+  ['only another algorithm', [{ ...jwk, alg: 'RS512' }], 503, /no signing key/],
+  ['only an encryption key', [{ ...jwk, key_ops: ['encrypt'] }], 503, /no signing key/],
+  ['a truncated key', [{ ...jwk, n: jwk.n!.slice(0, 100) }], 503, /"rsa" is damaged/],
+])('a key set with %s replaces the earlier keys', async (_, keys, status, problem) => {
+  const { statusOf, users, write, usersFile } = usersWith({ issuers: [trusted] });
+  const token = await sign();
+  expect(await statusOf(token)).toBe(200);
+  write('keys.json', { keys });
+  users.poll();
+  expect(await statusOf(token)).toBe(status);
+  expect(await statusOf(await sign({}, { kid: undefined }))).toBe(status);
+  expect((await HttpUsers.problemsOf(usersFile)).join()).toMatch(problem);
+});
+
+test('deleting the access file revokes its tokens, but replacing it in two steps does not', async () => {
+  fakeClocks();
+  const access = { issuers: [trusted], users: [web] };
+  const { statusOf, write, folder } = usersWith(access);
+  const tokens = ['secret', await sign()];
+  const statusesAfterDeletion = (next: () => void) => {
+    rmSync(join(folder, 'http-access.json'));
+    const statuses = Promise.all(tokens.map(statusOf));
+    next();
+    return statuses;
+  };
+  // Only the cached keys are left, as during an outage of the provider.
+  rmSync(join(folder, 'keys.json'));
+  expect(await statusesAfterDeletion(() => write('http-access.json', access))).toEqual([200, 200]);
+  expect(await statusesAfterDeletion(() => vi.advanceTimersByTime(2_000))).toEqual([401, 401]);
 });

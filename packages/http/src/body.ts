@@ -4,7 +4,7 @@
  */
 import { CairnError, cairnError } from '@cairn/transport';
 import { throttled } from './callers.ts';
-import { checkContentDigest } from './content-digest.ts';
+import { checkDigest } from './content-digest.ts';
 import type { ServerEnvironment } from './server.ts';
 
 /**
@@ -31,8 +31,9 @@ export async function readBody(
     throw cairnError('BODY_MISMATCH', { message });
   }
   for (const fields of [incoming.headers, incoming.trailers]) {
-    const digests = fields['content-digest'];
-    if (digests !== undefined) checkContentDigest(String(digests), body);
+    const { 'content-digest': content, 'repr-digest': representation } = fields;
+    if (content !== undefined) checkDigest('Content-Digest', String(content), body);
+    if (representation !== undefined) checkDigest('Repr-Digest', String(representation), body);
   }
   return body;
 }

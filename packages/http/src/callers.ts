@@ -9,6 +9,8 @@ import { type Refusal, refusal } from '@cairn/transport';
 export const CONNECTIONS_MAX = 4_096;
 export const REQUESTS_MAX = 4_096;
 export const MEMORY_BYTES_MAX = 128 * 1024 * 1024;
+export const REQUEST_HEADER_BYTES_MAX = 16 * 1024;
+
 export interface CallerLimits {
   readonly connections: number;
   readonly requests: number;

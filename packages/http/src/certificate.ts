@@ -5,8 +5,10 @@
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { readTextFile, TextError } from '@cairn/platform';
+import { TextError } from '@cairn/platform';
 import { certificatesExpireMs, exitCodes } from '@cairn/transport';
+import { type Chain, type ChainDefect, findChainDefects } from './certificate-chain.ts';
+import { WatchedFile } from './watched-file.ts';
 
 const REREAD_EVERY_MS = 10_000;
 
@@ -20,7 +22,16 @@ interface PemPair {
   readonly key: string;
 }
 
-type ParsedPair = PemPair & { readonly chain: readonly X509Certificate[] };
+type ParsedPair = PemPair & { readonly chain: Chain };
+
+type PemFiles = Readonly<Record<keyof PemPair, WatchedFile<readonly string[]>>>;
+
+export interface RenewalEvents {
+  /** Check `defects` for warnings about the new chain. */
+  readonly renewed: () => void;
+  /** Called once for each new reason. */
+  readonly rejected: (reason: string) => void;
+}
 
 export class CertificateError extends Error {
   override readonly name = 'CertificateError';
@@ -29,13 +40,20 @@ export class CertificateError extends Error {
 }
 
 export class Certificate {
-  readonly #files: CertificateFiles;
+  readonly #files: PemFiles;
   #pair: ParsedPair;
+  #lastRejection = '';
+  /** The defects that the chain in use had when it was loaded. */
+  defects: readonly ChainDefect[];
 
-  /** Throws `CONFIG_INVALID`. Accepts an expired certificate, so that an orderer can still start. */
-  constructor(files: CertificateFiles) {
-    this.#files = files;
-    this.#pair = readPair(files);
+  /** Throws `CONFIG_INVALID`. Accepts a chain with defects, so that an orderer can still start. */
+  constructor({ certFile, keyFile }: CertificateFiles) {
+    this.#files = {
+      cert: new WatchedFile(certFile, (text) => parsePem(text, 'CERTIFICATE')),
+      key: new WatchedFile(keyFile, (text) => parsePem(text, 'PRIVATE KEY')),
+    };
+    this.#pair = readPair(this.#files);
+    this.defects = findChainDefects(this.#pair.chain);
   }
 
   get pair(): PemPair {
@@ -47,44 +65,40 @@ export class Certificate {
     return certificatesExpireMs(this.#pair.cert);
   }
 
-  /** Reports each renewal, and each new reason for rejecting one. Returns a function that stops. */
-  watch(renewed: () => void, rejected: (reason: string) => void): () => void {
-    let lastReason = '';
-    const timer = setInterval(() => {
-      try {
-        if (this.#reread()) renewed();
-        lastReason = '';
-      } catch (error) {
-        const { message } = error as Error;
-        if (message !== lastReason) rejected(message);
-        lastReason = message;
-      }
-    }, REREAD_EVERY_MS).unref();
+  /** Reloads the files periodically. Returns a function that stops. */
+  watch(events: RenewalEvents): () => void {
+    const timer = setInterval(() => this.reload(events), REREAD_EVERY_MS).unref();
     return () => clearInterval(timer);
   }
 
-  #reread(): boolean {
+  reload({ renewed, rejected }: RenewalEvents): void {
+    try {
+      if (this.#replacePair()) renewed();
+      this.#lastRejection = '';
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#lastRejection) rejected(message);
+      this.#lastRejection = message;
+    }
+  }
+
+  /** Judges unchanged files again, because a rejected certificate may have become valid. */
+  #replacePair(): boolean {
     const pair = readPair(this.#files);
     if (pair.cert === this.#pair.cert) return false;
-    const { certFile } = this.#files;
-    const [own, ...issuers] = pair.chain;
-    const { validFrom, validTo } = own!;
-    if (Date.now() < Date.parse(validFrom) || Date.now() > Date.parse(validTo)) {
-      throw new CertificateError(`${certFile} is valid only from ${validFrom} to ${validTo}.`);
-    }
-    const isNeeded = (each: X509Certificate) => own!.checkIssued(each) && !each.checkIssued(each);
-    if (issuers.length === 0 && this.#pair.chain.some(isNeeded)) {
-      throw new CertificateError(`${certFile} lacks the intermediate certificate of its issuer.`);
-    }
+    const defects = findChainDefects(pair.chain, this.#pair.chain);
+    const fatal = defects.find(({ isBroken }) => isBroken);
+    if (fatal) throw new CertificateError(`${this.#files.cert.path} ${fatal.reason}.`);
+    this.defects = defects;
     this.#pair = pair;
     return true;
   }
 }
 
 /** Node.js accepts an empty file or a key of another type, and then fails every handshake. */
-function readPair({ certFile, keyFile }: CertificateFiles): ParsedPair {
-  const blocks = readPem(certFile, 'CERTIFICATE');
-  const [key] = readPem(keyFile, 'PRIVATE KEY');
+function readPair(files: PemFiles): ParsedPair {
+  const blocks = readBlocks(files.cert);
+  const [key] = readBlocks(files.key);
   const pair = { cert: blocks.join(''), key: key! };
   try {
     const privateKey = createPrivateKey(pair.key);
@@ -96,31 +110,34 @@ function readPair({ certFile, keyFile }: CertificateFiles): ParsedPair {
       throw new Error("no certificate in the chain issued the server's certificate");
     }
     createSecureContext(pair);
-    return { ...pair, chain };
+    return { ...pair, chain: [chain[0]!, ...chain.slice(1)] };
   } catch (error) {
     const reason = (error as Error).message;
-    throw new CertificateError(`Cannot use ${certFile} with ${keyFile} for HTTPS: ${reason}.`);
+    throw new CertificateError(
+      `Cannot use ${files.cert.path} with ${files.key.path} for HTTPS: ${reason}.`,
+    );
   }
 }
 
+function readBlocks(file: WatchedFile<readonly string[]>): readonly string[] {
+  file.refresh();
+  const { path, content } = file;
+  if (!(content instanceof Error)) return content;
+  const hint = content instanceof TextError ? ' Convert a DER or PKCS #12 file to PEM.' : '';
+  const reason = content.message.replace(/\.?$/, '.');
+  throw new CertificateError(`Cannot use ${path} for HTTPS: ${reason}${hint}`);
+}
+
 /** Rewrites the blocks of one kind, because OpenSSL rejects indented or joined lines. */
-function readPem(path: string, kind: 'CERTIFICATE' | 'PRIVATE KEY'): string[] {
-  const fail = (reason: string) => new CertificateError(`Cannot use ${path} for HTTPS: ${reason}`);
-  let text: string;
-  try {
-    text = readTextFile(path);
-  } catch (error) {
-    const hint = error instanceof TextError ? ' Convert a DER or PKCS #12 file to PEM.' : '';
-    throw fail(`${(error as Error).message.replace(/\.?$/, '.')}${hint}`);
-  }
+function parsePem(text: string, kind: 'CERTIFICATE' | 'PRIVATE KEY'): string[] {
   if (kind === 'PRIVATE KEY' && /BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text)) {
-    throw fail('the key is encrypted. Remove its passphrase with "openssl pkey".');
+    throw new Error('the key is encrypted. Remove its passphrase with "openssl pkey".');
   }
   const pattern = `-----BEGIN ((?:RSA |EC )?${kind})-----(?:([\\w\\s+/=]+)-----END \\1-----)?`;
   const blocks = [...text.matchAll(new RegExp(pattern, 'g'))];
-  if (blocks.length === 0) throw fail(`it has no PEM block "-----BEGIN ${kind}-----".`);
+  if (blocks.length === 0) throw new Error(`it has no PEM block "-----BEGIN ${kind}-----".`);
   return blocks.map(([, label, body]) => {
-    if (body === undefined) throw fail(`a ${label} block is incomplete or damaged.`);
+    if (body === undefined) throw new Error(`a ${label} block is incomplete or damaged.`);
     const lines = body.replace(/\s/g, '').replace(/.{1,64}/g, '$&\n');
     return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
   });

@@ -8,13 +8,14 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
-import { CairnError, HardQuota, type Refusal } from '@cairn/transport';
+import { CairnError, HardQuota, type Refusal, refusal } from '@cairn/transport';
 import {
   type Caller,
   type CallerLimits,
   callerName,
   limitsDefault,
   PIPELINED_MAX,
+  REQUEST_HEADER_BYTES_MAX,
   throttled,
 } from './callers.ts';
 import { MemoryQuota } from './memory-quota.ts';
@@ -129,7 +130,8 @@ export class Connections {
     const hasStarted = responses.some(({ headersSent, req }) => headersSent || req.readableEnded);
     if (socket.writable && !hasStarted) {
       const status = statusLines[code] ?? '400 Bad Request';
-      socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`);
+      const rest = code === 'HPE_HEADER_OVERFLOW' ? describeOverflow() : '\r\n';
+      socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n${rest}`);
       // The application reports the requests that it has received. A reset is not a request.
       if (responses.length === 0 && (code in statusLines || code.startsWith('HPE_'))) {
         const address = connection?.address ?? '';
@@ -223,6 +225,13 @@ function closeUnlessUsed(socket: Socket, idleTimeoutMs: number): void {
     if (socket.bytesRead === 0) socket.destroy();
   }, idleTimeoutMs).unref();
   socket.once('close', () => clearTimeout(timer));
+}
+
+/** Returns the last headers and the body of a 431 response. */
+function describeOverflow(): string {
+  const message = `The request headers exceed ${REQUEST_HEADER_BYTES_MAX} bytes. If the token is large, request one with fewer claims.`;
+  const body = JSON.stringify({ ...refusal('BAD_HEADER', { message }), status: 431 });
+  return `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 
 const statusLines: Readonly<Record<string, string>> = {

@@ -1,4 +1,4 @@
-/** Checks a request body against its Content-Digest field (RFC 9530). */
+/** Checks a request body against its Content-Digest and Repr-Digest fields (RFC 9530). */
 import { createHash } from 'node:crypto';
 import { cairnError } from '@cairn/transport';
 
@@ -13,25 +13,36 @@ const hashNames = new Map([
 /** A dictionary member whose value is a byte sequence (RFC 8941). Parameters have no meaning. */
 const MEMBER = /^([a-z*][a-z0-9_.*-]*)=:([A-Za-z0-9+/]*={0,2}):(?:;.*)?$/i;
 
+/** Strings occur only in parameters, and can contain commas. */
+const QUOTED = /"(?:[^"\\]|\\.)*"?/g;
+
 /**
- * Throws `BODY_MISMATCH` unless every digest with a known algorithm matches. Throws `BAD_HEADER` if
- * the field is malformed or has no such digest, because the sender relies on the check.
+ * Throws `BODY_MISMATCH` unless every digest with a known algorithm matches. Both fields cover the
+ * same bytes, because encoded and partial bodies are rejected.
+ *
+ * Throws `BAD_HEADER` if Content-Digest is malformed or has no such digest, because the sender
+ * relies on the check. Release 0.8 accepted any Repr-Digest, so only a mismatch rejects that field.
  */
-export function checkContentDigest(field: string, body: Uint8Array): void {
+export function checkDigest(
+  title: 'Content-Digest' | 'Repr-Digest',
+  field: string,
+  body: Uint8Array,
+): void {
+  const isStrict = title === 'Content-Digest';
   // Each hash is computed once, even if the field repeats its algorithm.
   const computed = new Map<string, Buffer>();
-  for (const member of field.split(',')) {
-    const [, name, base64 = ''] = MEMBER.exec(member.trim()) ?? [];
-    if (name === undefined) throw unusable('is malformed');
+  for (const member of field.replace(QUOTED, '""').split(',')) {
+    const [, name = '', base64 = ''] = MEMBER.exec(member.trim()) ?? [];
+    if (name === '' && isStrict) throw unusable('is malformed');
     const hashName = hashNames.get(name.toLowerCase());
     if (hashName === undefined) continue;
     const digest = computed.get(hashName) ?? createHash(hashName).update(body).digest();
     computed.set(hashName, digest);
     if (digest.equals(Buffer.from(base64, 'base64'))) continue;
-    const message = `The ${body.length} bytes received do not match Content-Digest: their digest is ${name}=:${digest.toString('base64')}:. Check that the digest is in base64 and covers the exact body, and send the request again.`;
+    const message = `The ${body.length} bytes received do not match ${title}: their digest is ${name}=:${digest.toString('base64')}:. Check that the digest is in base64 and covers the exact body, and send the request again.`;
     throw cairnError('BODY_MISMATCH', { message });
   }
-  if (computed.size === 0) throw unusable('has no supported algorithm');
+  if (computed.size === 0 && isStrict) throw unusable('has no supported algorithm');
 }
 
 function unusable(fault: string): Error {

@@ -11,3 +11,4 @@ export * from './methods.ts';
 export * from './operations.ts';
 export * from './replies.ts';
 export * from './server.ts';
+export * from './watched-file.ts';

@@ -19,7 +19,7 @@ import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { applyIfMatch } from './caching.ts';
-import type { Caller } from './callers.ts';
+import { type Caller, REQUEST_HEADER_BYTES_MAX } from './callers.ts';
 import type { Certificate } from './certificate.ts';
 import { type ConnectionOptions, Connections, type EarlyRejection } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
@@ -41,7 +41,6 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
-const HEADER_BYTES_MAX = 16 * 1024;
 const TIMEOUTS_CHECKED_EVERY_MS = 2_000;
 
 /** These headers disable content sniffing and cross-origin embedding in browsers. */
@@ -74,7 +73,7 @@ export async function startServer(
   const { hosts, certificate, onRejected = () => {}, idleTimeoutMs = IDLE_TIMEOUT_MS } = options;
   const { headersTimeoutMs = HEADERS_TIMEOUT_MS, bodyTimeoutMs = BODY_TIMEOUT_MS } = options;
   const limits = {
-    maxHeaderSize: HEADER_BYTES_MAX,
+    maxHeaderSize: REQUEST_HEADER_BYTES_MAX,
     headersTimeout: headersTimeoutMs,
     requestTimeout: headersTimeoutMs + bodyTimeoutMs,
     keepAliveTimeout: idleTimeoutMs,

@@ -77,7 +77,7 @@ describe('certificate files', () => {
     certify('alone', '');
     vi.useFakeTimers();
     const rejected = vi.fn();
-    certificate.watch(() => {}, rejected);
+    certificate.watch({ renewed: () => {}, rejected });
     vi.advanceTimersByTime(10_000);
     expect(rejected).toHaveBeenCalledWith(expect.stringContaining('lacks the intermediate'));
     expect(certificate.pair).toEqual(before);
@@ -88,10 +88,10 @@ describe('certificate files', () => {
     save(second);
     const certificate = new Certificate(files);
     const events: string[] = [];
-    certificate.watch(
-      () => events.push('renewed'),
-      (reason) => events.push(reason),
-    );
+    certificate.watch({
+      renewed: () => events.push('renewed'),
+      rejected: (reason) => events.push(reason),
+    });
     const eventsAfter = (change: () => void) => {
       change();
       vi.advanceTimersByTime(30_000);

@@ -15,7 +15,7 @@ const parts = new RegExp(
 const extraCommas = /"(?:[^"\\\n]|\\.)*"|,(?=\s*[\]}])/g;
 
 /** Converts to standard JSON, preserving line breaks so that error positions match the file. */
-function toStandardJson(text: string): string {
+export function toStandardJson(text: string): string {
   const plain = text.replace(parts, (part, quoted?: string) => {
     if (part.startsWith('"')) return part;
     return quoted === undefined ? part.replace(/[^\n]/g, ' ') : JSON.stringify(quoted);

@@ -2,7 +2,7 @@
  * `cairn gateway`: runs the REST API as a standalone process for any cluster reachable over NATS.
  *
  * The gateway is stateless, so any number can run side by side. SIGTERM and SIGINT close its event
- * streams and stop it. SIGHUP reopens the access log.
+ * streams and stop it. SIGHUP reopens the access log and reloads the certificate.
  */
 import type { Connection } from '@cairn/cluster';
 import { defineCommand, type Result, type Session } from '@cairn/command';
@@ -52,7 +52,7 @@ const schema = z.object({
   ),
   httpsKeyFile: text('Private key for --https-cert-file (PEM file)', variable('TLS_KEY_FILE')),
   accessLog: text(
-    'Log submissions and denied requests to this file; SIGHUP reopens it',
+    'Log submissions and denied requests to this file, or - for standard output; SIGHUP reopens it',
     variable('ACCESS_LOG_FILE'),
   ),
   accessLogReads: toggle('Also log reads to --access-log', variable('ACCESS_LOG_READS')),
@@ -108,8 +108,8 @@ async function serve(input: Input, session: Session): Promise<Result> {
     };
     const listen = { host, port, idleTimeoutMs, setting: '--', hosts: new AllowedHosts(hosts) };
     const gateway = await serveGateway(options, { ...listen, ...files });
-    // Without an access log, SIGHUP keeps its default effect and stops the process.
-    if (files.accessLog) process.on('SIGHUP', gateway.reopenAccessLog);
+    // With nothing to reload, SIGHUP keeps its default effect and stops the process.
+    if (files.accessLog || files.tls) process.on('SIGHUP', gateway.reloadFiles);
     try {
       const operations = await startOperations(input, gateway, bus);
       if (operations !== null) {

@@ -5,6 +5,7 @@
 import { constants } from 'node:fs';
 import { get as getHttp } from 'node:http';
 import { get as getHttps } from 'node:https';
+import { json } from 'node:stream/consumers';
 import {
   fetchReadiness,
   publicKeyOf,
@@ -69,12 +70,17 @@ export function examineCertificate(name: string, tls: OrdererConfig['http']['tls
   if (tls === undefined) return [];
   const remedy = 'Replace the files in "http.tls". A running orderer reads them within 10 seconds.';
   try {
-    const { expiresMs } = new Certificate(tls);
+    const { expiresMs, defects } = new Certificate(tls);
     const what = `The HTTPS certificate ${tls.certFile}`;
     const [warning] = endingSoon([{ what, expiresMs, remedy: '' }], Date.now());
-    if (warning === undefined) return [finding('keys', name, 'ok', `${what} matches its key.`)];
-    const severity = expiresMs <= Date.now() ? 'problem' : 'warning';
-    return [finding('keys', name, severity, warning.trim(), remedy)];
+    const found = defects.map(({ isBroken, reason }) =>
+      finding('keys', name, isBroken ? 'problem' : 'warning', `${what} ${reason}.`, remedy),
+    );
+    // The defects already report an expired certificate, if clients depend on it.
+    if (warning !== undefined && (expiresMs > Date.now() || found.length === 0)) {
+      found.push(finding('keys', name, 'warning', warning.trim(), remedy));
+    }
+    return found.length > 0 ? found : [finding('keys', name, 'ok', `${what} matches its key.`)];
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
     return [finding('keys', name, 'problem', error.message, remedy)];
@@ -83,11 +89,15 @@ export function examineCertificate(name: string, tls: OrdererConfig['http']['tls
 
 export async function examineTokens(name: string, usersFile?: string): Promise<Finding[]> {
   if (usersFile === undefined) return [];
-  const { HttpUsers } = await import('@cairn/gateway');
+  const { findTokenWarnings, HttpUsers } = await import('@cairn/gateway');
   const remedy =
     'See docs/operations/access.md. A running orderer reads the files again by itself.';
   const problems = await HttpUsers.problemsOf(usersFile);
-  return problems.map((message) => finding('configuration', name, 'problem', message, remedy));
+  const warnings = findTokenWarnings(usersFile);
+  return [
+    ...problems.map((message) => finding('configuration', name, 'problem', message, remedy)),
+    ...warnings.map((message) => finding('configuration', name, 'warning', message, remedy)),
+  ];
 }
 
 function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
@@ -247,25 +257,41 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
 }
 
 /** Accepts any certificate, because the request goes to a local address and carries no secret. */
-const isServed = (url: string): Promise<boolean> =>
+const probe = (url: string): Promise<{ status?: number | undefined; body?: unknown }> =>
   new Promise((resolve) => {
     const get = url.startsWith('https:') ? getHttps : getHttp;
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     get(url, { signal, agent: false, rejectUnauthorized: false }, (response) => {
-      resolve(response.resume().statusCode === 200);
-    }).on('error', () => resolve(false));
+      const status = response.statusCode;
+      json(response).then(
+        (body) => resolve({ status, body }),
+        () => resolve({ status }),
+      );
+    }).on('error', () => resolve({}));
   });
 
-/** Warns if other machines can use the REST API without a token. */
+const closedSchema = z.object({ code: z.literal('AUTH_UNAVAILABLE') });
+
+/**
+ * Reports a REST API that rejects everyone, or that other machines can use without a token. Asks the
+ * running orderer, whose user may be unable to read a file that this process can read.
+ */
 export async function examineAccess({
   name,
   http: { host, port },
 }: Pick<OrdererConfig, 'name' | 'http'>): Promise<Finding[]> {
-  if (/^(127\..*|::1|localhost)$/.test(host)) return [];
+  if (port === 0) return [];
   // The running orderer may have been started with other settings, so try both schemes.
   const urls = [false, true].map((isSecure) => urlOf(connectableHost(host), port, isSecure));
-  const answers = await Promise.all(urls.map((url) => isServed(`${url}/v1/channels`)));
-  if (!answers.includes(true)) return [];
+  const ask = (path: string) => Promise.all(urls.map((url) => probe(`${url}${path}`)));
+  if ((await ask('/healthz')).some(({ body }) => closedSchema.safeParse(body).success)) {
+    const text = 'Its REST API is closed, because it cannot use its users file or access file.';
+    const remedy =
+      "The orderer's log has the cause. Fix the content, owner or mode of the file. No restart is needed.";
+    return [finding('access', name, 'problem', text, remedy)];
+  }
+  if (/^(127\..*|::1|localhost)$/.test(host)) return [];
+  if (!(await ask('/v1/channels')).some(({ status }) => status === 200)) return [];
   const message = `The REST API listens on ${host} and needs no token, so every machine that reaches port ${port} can submit.`;
   const remedy =
     'Create a user with "cairn user add NAME --http", or set "http.host" to 127.0.0.1.';

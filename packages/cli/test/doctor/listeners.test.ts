@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -18,10 +18,12 @@ test.each([
   ['https', '0.0.0.0', 200, ['warning']],
   ['http', '0.0.0.0', 401, []],
   ['http', '127.0.0.1', 200, []],
+  ['https', '127.0.0.1', 503, ['problem']],
 ])(
   'an %s API on %s that answers %i to a request without a token is rated %j',
   async (scheme, host, status, states) => {
-    const answer: RequestListener = (_, response) => response.writeHead(status).end('{}');
+    const body = JSON.stringify(status === 503 ? { code: 'AUTH_UNAVAILABLE' } : {});
+    const answer: RequestListener = (_, response) => response.writeHead(status).end(body);
     const server = scheme === 'https' ? secureServer(answer) : createServer(answer);
     await new Promise<void>((resolve) => server.listen(0, host, resolve));
     onTestFinished(() => void server.close());
@@ -33,9 +35,13 @@ test.each([
   },
 );
 
-test('the HTTPS certificate is rated by its key and its expiry', () => {
-  const { certify } = makeAuthority(temporaryFolder());
+test('the HTTPS certificate is rated by its chain, its key and its expiry', () => {
+  const { certify, caFile } = makeAuthority(temporaryFolder());
   const [valid, expiring] = [certify('a', 'DNS:a', 90), certify('b', 'DNS:b', 5)];
+  expect(examineCertificate('orderer1', valid)).toMatchObject([
+    { state: 'warning', message: expect.stringContaining('does not include the issuer') },
+  ]);
+  for (const { certFile } of [valid, expiring]) appendFileSync(certFile, readFileSync(caFile));
   const all = [valid, expiring, { ...valid, keyFile: expiring.keyFile }, undefined];
   const states = all.map((tls) => examineCertificate('orderer1', tls)[0]?.state);
   expect(states).toEqual(['ok', 'warning', 'problem', undefined]);
@@ -46,6 +52,12 @@ const issuer = { issuer: 'https://id.invalid', audience: 'cairn-api', grants: []
 test.each([
   ['an empty access file', '{}', /^$/],
   ['a truncated access file', '{', /rejects every request/],
+  ['a repeated key', '{"issuers":[], /* new */ "issuers":[]}', /repeats the key "issuers"/],
+  [
+    'a path with dots',
+    { ...issuer, jwksFile: 'a', grants: [{ claim: 'realm.roles', value: 'a', read: ['*'] }] },
+    /Write \["realm","roles"\]/,
+  ],
   ['a missing key set', { ...issuer, jwksFile: 'missing.json' }, /Cannot load .*missing.json/],
   ['a password in a URL', { ...issuer, jwksUri: 'https://u:secret@127.0.0.1/keys' }, /password/],
 ])('the token check handles %s', async (_, content, expected) => {

@@ -243,8 +243,8 @@ test('gateway uses --hosts, --idle-timeout-ms, --users-file and --log-level', as
     '--hosts ledger.example --idle-timeout-ms 7000 --users-file {table} --log-level error';
   const output = await start(`gateway --port ${port} ${options}`);
   const url = `http://127.0.0.1:${port}/v1/channels`;
-  expect(await statusOf(port, '/v1/channels', 'ledger.example')).toBe(401);
-  expect(await statusOf(port, '/v1/channels', 'other.example')).not.toBe(401);
+  expect(await statusOf(port, '/v1/channels', 'ledger.example')).toBe(503);
+  expect(await statusOf(port, '/v1/channels', 'other.example')).toBe(421);
   expect((await fetch(url)).headers.get('Keep-Alive')).toBe('timeout=7');
   expect(output()).not.toContain('Serving');
 });

@@ -7,6 +7,8 @@ export interface HttpReadings {
   readonly certificateExpiresMs: number | undefined;
   readonly droppedLogLines: number | undefined;
   readonly failingKeyRefreshes: number;
+  readonly isAuthUnavailable: boolean;
+  readonly isConnected: boolean;
 }
 
 const optional = (help: string, read: (http: HttpReadings) => number | undefined) => ({
@@ -41,5 +43,13 @@ export const httpMetricTable = {
   cairn_http_failing_issuers: optional(
     'Number of identity providers whose latest key refresh failed.',
     ({ failingKeyRefreshes }) => failingKeyRefreshes,
+  ),
+  cairn_http_auth_unavailable: optional(
+    '1 while the REST API rejects every request because a token file is unusable, and 0 otherwise.',
+    ({ isAuthUnavailable }) => Number(isAuthUnavailable),
+  ),
+  cairn_http_nats_connected: optional(
+    '1 while the REST API has a connection to NATS, and 0 otherwise.',
+    ({ isConnected }) => Number(isConnected),
   ),
 } as const;

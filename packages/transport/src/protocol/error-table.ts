@@ -398,6 +398,13 @@ const errorTable = {
     meaning: 'The connection to NATS is down.',
     whatToDo: 'Retry under the same id. The client reconnects automatically.',
   },
+  AUTH_UNAVAILABLE: {
+    status: 503,
+    retryAfterMs: 1000,
+    meaning: 'The REST API cannot check tokens, because its users file or access file is unusable.',
+    whatToDo:
+      'Retry later with the same token. If the error persists, run `cairn doctor` or check the log of the server.',
+  },
   ISSUER_UNAVAILABLE: {
     status: 503,
     retryAfterMs: 5000,
