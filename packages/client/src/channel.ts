@@ -5,15 +5,24 @@
  * id before they are returned, unless the application opts out.
  *
  * This class documents the API and selects the ledger for each call. The work is done in `submit/`,
- * `read/` and `administer/`.
+ * `keys/`, `read/`, `stream/` and `administer/`.
  */
 import { type ChannelSettings, type HeaderJson, shareClass, type Transaction } from '@cairn/ledger';
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
 import { type Configuration, configure, readConfiguration } from './administer/settings.ts';
-import { checkOptions, configureChecks, readChecks } from './checks.ts';
+import {
+  blockChecks,
+  type Checks,
+  checkOptions,
+  configureChecks,
+  proveChecks,
+  readChecks,
+  treeChecks,
+} from './checks.ts';
 import type { Decide, UpdateOptions, UpdateReceipt } from './keys/decision.ts';
 import { ChannelKey } from './keys/key.ts';
 import { Updates } from './keys/updates.ts';
+import { READ_WAIT_MS } from './limits.ts';
 import type {
   AtomicOptions,
   Author,
@@ -27,6 +36,7 @@ import type {
   SubmitManyOptions,
   SubmitOptions,
   Time,
+  TreeOptions,
 } from './options.ts';
 import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
@@ -34,6 +44,7 @@ import { type BlockName, ChannelReader } from './read/reader.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import type { AskingPorts } from './request/asking.ts';
 import { Deadline } from './request/deadline.ts';
+import { ChannelStreams } from './stream/channel-streams.ts';
 import {
   type BlockRange,
   firstBlockSince,
@@ -65,6 +76,7 @@ export interface ChannelOptions extends Omit<WriterOptions, 'openIds'> {
 interface Ledger {
   readonly pin: ChannelPin;
   readonly reader: ChannelReader;
+  readonly streams: ChannelStreams;
   readonly writer: ChannelWriter;
   readonly audit: ReceiptAudit;
   readonly updates: Updates;
@@ -90,7 +102,8 @@ export class ChannelClient {
     const audit = new ReceiptAudit(this.#ports.clock, reader.certified);
     const writer = new ChannelWriter(options, this.#ports, reader, audit);
     const updates = new Updates({ ports: this.#ports, pin, reader, writer });
-    return { pin, reader, writer, audit, updates };
+    const streams = new ChannelStreams(options, this.#ports, reader);
+    return { pin, reader, streams, writer, audit, updates };
   }
 
   /** The ledger for a new call. A call uses the same ledger until it finishes. */
@@ -103,6 +116,12 @@ export class ChannelClient {
 
   get #reader(): ChannelReader {
     return this.#current.reader;
+  }
+
+  /** Validates the options of a read, and starts its deadline. */
+  #begin<Options extends ReadOptions>(call: string, options: Options, checks: Checks<Options>) {
+    checkOptions(call, options, checks);
+    return Deadline.forRead(this.#ports, options);
   }
 
   /**
@@ -215,7 +234,9 @@ export class ChannelClient {
   async block(name: BlockName, options: BlockOptions = {}): Promise<VerifiedBlock> {
     const { audit, reader } = this.#current;
     audit.report();
-    return reader.block(name, options);
+    const deadline = this.#begin('block', options, blockChecks);
+    const { waitMs, certified } = options;
+    return reader.block(name, deadline, { waitMs, certified });
   }
 
   /**
@@ -226,13 +247,19 @@ export class ChannelClient {
    * @example
    * await writeFile('payment-17.tlog-proof', await payments.prove('payment-17'));
    */
-  prove(id: string, options: ProveOptions = {}): Promise<string> {
-    return this.#reader.prove(id, options);
+  async prove(id: string, options: ProveOptions = {}): Promise<string> {
+    return this.#reader.prove(id, this.#begin('prove', options, proveChecks), options.state);
   }
 
   /** Fetches one orderer's copy of a block, for audits. A divergent copy fails verification. */
-  blockOf(orderer: string, name: BlockName, options: BlockOptions = {}): Promise<VerifiedBlock> {
-    return this.#reader.block(name, options, orderer);
+  async blockOf(
+    orderer: string,
+    name: BlockName,
+    options: BlockOptions = {},
+  ): Promise<VerifiedBlock> {
+    const deadline = this.#begin('block', options, blockChecks);
+    const { waitMs, certified } = options;
+    return this.#reader.block(name, deadline, { waitMs, certified, orderer });
   }
 
   /**
@@ -261,8 +288,9 @@ export class ChannelClient {
    * Example requests are `checkpoint`, `update 17`, `proof 17 0` and `tile/0/000`. The result is
    * not verified, so pass it to a `LightClient` or to `verifyProof`.
    */
-  readTree(request: string, options: BlockOptions = {}): Promise<Uint8Array> {
-    return this.#reader.tree(request, options);
+  async readTree(request: string, options: BlockOptions = {}): Promise<Uint8Array> {
+    const deadline = this.#begin<TreeOptions>('readTree', options, treeChecks);
+    return this.#reader.tree(request, deadline, { waitMs: options.waitMs ?? READ_WAIT_MS });
   }
 
   /**
@@ -276,7 +304,7 @@ export class ChannelClient {
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);
    */
   blocks(options: BlocksOptions = {}): BlockRange {
-    return readBlocks(this.#reader, options);
+    return readBlocks(this.#current.streams, options);
   }
 
   /**
@@ -284,7 +312,7 @@ export class ChannelClient {
    * is no such block yet. Reads a logarithmic number of blocks; `timeoutMs` applies to each read.
    */
   firstBlockSince(since: Time, options: SearchOptions = {}): Promise<number | null> {
-    return firstBlockSince(this.#reader, since, options);
+    return firstBlockSince(this.#current.streams, since, options);
   }
 
   /**
@@ -298,7 +326,7 @@ export class ChannelClient {
    * }
    */
   follow(options: FollowOptions = {}): AsyncIterableIterator<VerifiedBlock> {
-    return followBlocks(this.#reader, options);
+    return followBlocks(this.#current.streams, options);
   }
 
   /**
@@ -315,22 +343,22 @@ export class ChannelClient {
   followTransactions(
     options: FollowTransactionsOptions = {},
   ): AsyncIterableIterator<TransactionGroup> {
-    return followTransactions(this.#reader, this.#ports.clock, options);
+    return followTransactions(this.#current.streams, options);
   }
 
   /**
    * Like `follow`, but yields headers. Checks the channel, order and hash chain, not signatures.
    */
   followHeaders(options: FollowOptions = {}): AsyncIterableIterator<HeaderJson> {
-    return followHeaders(this.#reader, options);
+    return followHeaders(this.#current.streams, options);
   }
 
   /**
    * Rejects with `BLOCK_NOT_FOUND` if the block does not exist. If the application has seen that
    * block before, the channel has been re-created. Rejects with `NO_LEADER` if no orderer can tell.
    */
-  requireBlock(number: number, options: ReadOptions = {}): Promise<void> {
-    return this.#reader.requireBlock(number, options);
+  async requireBlock(number: number, options: ReadOptions = {}): Promise<void> {
+    return this.#reader.requireBlock(number, this.#begin('requireBlock', options, readChecks));
   }
 
   /**
@@ -341,8 +369,8 @@ export class ChannelClient {
    * @example
    * const { height, leader } = await payments.info();
    */
-  info(options: ReadOptions = {}): Promise<InfoReply> {
-    return this.#reader.info(options);
+  async info(options: ReadOptions = {}): Promise<InfoReply> {
+    return this.#reader.info(this.#begin('info', options, readChecks));
   }
 
   /**
@@ -352,18 +380,18 @@ export class ChannelClient {
    * @example
    * const blocks = payments.follow({ from: await payments.height() });
    */
-  height(options: ReadOptions = {}): Promise<number> {
-    return this.#reader.height(options);
+  async height(options: ReadOptions = {}): Promise<number> {
+    return this.#reader.height(this.#begin('height', options, readChecks));
   }
 
   /** Returns one specific orderer's view of the channel, for audits. */
-  infoOf(orderer: string, options: ReadOptions = {}): Promise<InfoReply> {
-    return this.#reader.info(options, orderer);
+  async infoOf(orderer: string, options: ReadOptions = {}): Promise<InfoReply> {
+    return this.#reader.info(this.#begin('info', options, readChecks), orderer);
   }
 
   /** Returns the current settings and the members' nodes, read from a verified config block. */
-  configuration(options: ReadOptions = {}): Promise<Configuration> {
-    return readConfiguration(this.#ports, this.#reader, options);
+  async configuration(options: ReadOptions = {}): Promise<Configuration> {
+    return readConfiguration(this.#reader, this.#begin('configuration', options, readChecks));
   }
 
   /**
@@ -387,10 +415,10 @@ export class ChannelClient {
    * if (payment !== null) console.log(payment.timestamp, textOf(payment));
    */
   async lookup(id: string, options: ReadOptions = {}): Promise<CommittedTransaction | null> {
-    checkOptions('lookup', options, readChecks);
+    const deadline = this.#begin('lookup', options, readChecks);
     const { audit, reader } = this.#current;
     audit.report();
-    return createLookup(reader, Deadline.forRead(this.#ports, options))(id);
+    return createLookup(reader, deadline)(id);
   }
 
   /**
@@ -400,8 +428,8 @@ export class ChannelClient {
    * @example
    * const { state, block, timestampMs } = await payments.transaction('payment-17');
    */
-  transaction(id: string, options: ReadOptions = {}): Promise<TransactionReply> {
-    return this.#reader.transaction(id, options);
+  async transaction(id: string, options: ReadOptions = {}): Promise<TransactionReply> {
+    return this.#reader.transaction(id, this.#begin('transaction', options, readChecks));
   }
 
   /**

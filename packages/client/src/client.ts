@@ -16,7 +16,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { ChannelClient, type ChannelOptions } from './channel.ts';
-import { channelChecks, checkOptions, malformed } from './checks.ts';
+import { channelChecks, checkOptions, malformed, readChecks } from './checks.ts';
 import { connectChecks } from './connect/connect-checks.ts';
 import { connectTarget, permittedUser } from './connect/connect-target.ts';
 import { Connection } from './connect/connection.ts';
@@ -27,6 +27,7 @@ import { ChannelPin } from './pin.ts';
 import { ChannelReader } from './read/reader.ts';
 import type { AskingPorts } from './request/asking.ts';
 import { RetryBudget } from './request/budget.ts';
+import { Deadline } from './request/deadline.ts';
 import { ServerSearch } from './request/server-search.ts';
 import { withManyListeners } from './request/signals.ts';
 import { signerOf } from './submit/signing.ts';
@@ -100,7 +101,7 @@ export class Client {
     const { clock, random, timeoutMs } = ports;
     const closed = withManyListeners(this.#closed.signal);
     const search = pool && new ServerSearch({ ...ports, bus, pool, subjects, closed });
-    const connection = new Connection(bus, search);
+    const connection = new Connection(bus, clock, search);
     const budget = new RetryBudget(clock);
     this.#channelPorts = { bus, connection, budget, clock, random, timeoutMs, closed };
     this.#ids = new TransactionIds(clock, random);
@@ -136,7 +137,13 @@ export class Client {
   info(name: string, options: ReadOptions = {}): Promise<InfoReply> {
     checkChannelName(name);
     const reader = new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts);
-    return reader.info(options);
+    return this.#readInfo(reader, options);
+  }
+
+  /** Invalid options reject the call, whereas an invalid name throws. */
+  async #readInfo(reader: ChannelReader, options: ReadOptions): Promise<InfoReply> {
+    checkOptions('info', options, readChecks);
+    return reader.info(Deadline.forRead(this.#channelPorts, options));
   }
 
   /**

@@ -13,12 +13,6 @@ export const ATTEMPT_TIMEOUT_MS = 1_000;
 
 /** How long an orderer may wait for a block that it does not have yet before it returns 404. */
 export const READ_WAIT_MS = 1_000;
-/** The timeout of one read attempt. It must be longer than `READ_WAIT_MS`. */
-export const READ_ATTEMPT_TIMEOUT_MS = 2_000;
-/**
- * The initial timeout for a read that an orderer can answer immediately. It doubles on each retry.
- */
-export const READ_PROMPT_MS = 500;
 
 /** A request fails after this many replies that do not match it. */
 export const STRANGE_REPLIES_MAX = 3;

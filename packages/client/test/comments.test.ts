@@ -22,7 +22,7 @@ test.each([
   expect(names.filter((name) => !isShown(name))).toEqual([]);
 });
 
-test.each(['submit/frame-sender.ts', 'read/certified-height.ts'])(
+test.each(['submit/frame-sender.ts', 'verify/certified-height.ts'])(
   'the state table in %s names only functions that exist in the file',
   (file) => {
     const source = sourceOf(file);

@@ -43,12 +43,12 @@ describe('a reply to a different request', () => {
     expect(asked).toEqual(['0', '0', '0']);
   });
 
-  test('fails a read if it arrives three times in a row', async () => {
+  test('fails a read if it keeps arriving', async () => {
     const world = stage();
     const channel = sampleChannel();
     const { asked } = serveFetch(world, channel, () => new Uint8Array(audit.blocks[0]!.bytes));
     expect(await blockOf(world, channel.channelId)).toEqual({ code: 'CHANNEL_MISMATCH' });
-    expect(asked).toHaveLength(3);
+    expect(asked).toHaveLength(20);
   });
 
   test('is ignored even if it is a refusal', async () => {

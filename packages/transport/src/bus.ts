@@ -103,6 +103,8 @@ export interface Bus {
   readonly connected: boolean;
   /** A sentence that explains why the bus is disconnected, or null if the reason is unknown. */
   readonly problem?: string | null;
+  /** True while the bus is disconnected because the server rejects its login or certificate. */
+  readonly isLoginRejected?: boolean;
   /** The NATS server in use, or null while disconnected. The in-memory bus omits it. */
   readonly server?: BusServer | null;
   /** Set if the connection's owner lets the client library move it to another server. */
@@ -139,6 +141,11 @@ export interface Bus {
    * processing pass.
    */
   flush(): void;
+  /**
+   * Calls back after a round trip to the server, or when the connection is lost. The server has then
+   * read all earlier messages, and the messages that it had queued for this bus have arrived.
+   */
+  ping?(done: () => void): void;
   onConnectionChange(handle: (connected: boolean) => void): void;
   close(): Promise<void>;
 }

@@ -18,12 +18,11 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { type BusMessage, isReceipt, type Receipt, refusal } from '@cairn/transport';
-import { checkOptions, readChecks } from '../checks.ts';
-import type { Author, ConfigureOptions, ReadOptions } from '../options.ts';
+import type { Author, ConfigureOptions } from '../options.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
-import { type AskingPorts, ask, signalsOf } from '../request/asking.ts';
-import { countDown } from '../request/deadline.ts';
+import { type AskingPorts, ask } from '../request/asking.ts';
+import { Deadline } from '../request/deadline.ts';
 import { badReply, fieldsIn } from '../request/replies.ts';
 import { signerOf } from '../submit/signing.ts';
 
@@ -37,7 +36,7 @@ export interface Configuration {
 }
 
 /** Allows for a commit on a slow disk. A retry returns the outcome of the earlier attempt. */
-const ATTEMPT_TIMEOUT_MS = 5_000;
+const RESEND_MS = 5_000;
 
 /** The ledger whose settings are changed, and the administrator who changes them. */
 interface ChangeTarget extends Pick<ReaderOptions, 'subjects' | 'pin' | 'crypto'> {
@@ -46,17 +45,14 @@ interface ChangeTarget extends Pick<ReaderOptions, 'subjects' | 'pin' | 'crypto'
 }
 
 export async function readConfiguration(
-  { clock }: AskingPorts,
   reader: ChannelReader,
-  options: ReadOptions,
+  deadline: Deadline,
 ): Promise<Configuration> {
-  checkOptions('configuration', options, readChecks);
-  const limits = countDown(clock, options);
-  const { configNumber, settledBy, leader } = await reader.info(limits);
-  let found = await reader.configBlock(configNumber, limits);
+  const { configNumber, settledBy, leader } = await reader.info(deadline);
+  let found = await reader.configBlock(configNumber, deadline);
   // A lagging or dishonest orderer may report an older configuration than the certified one.
   const certified = reader.certified.height.head?.configNumber ?? 0;
-  if (certified > configNumber) found = await reader.configBlock(certified, limits);
+  if (certified > configNumber) found = await reader.configBlock(certified, deadline);
   const { block } = found;
   const { config } = orThrow(parseConfig(block.transactions[0]!.payload));
   // A forged reply could pair old settings with the current hash, so that a signed change would
@@ -76,36 +72,38 @@ export async function configure(
   settings: ChannelSettings,
   options: ConfigureOptions,
 ): Promise<Receipt | null> {
-  const { settledBy, dryRun = false, force = false, signal } = options;
-  const limits = countDown(ports.clock, options);
-  const approvals = options.approvals ?? (await approve(ports, target, settings, options));
+  const { settledBy, dryRun = false, force = false } = options;
+  const deadline = Deadline.forRead(ports, options);
+  const approvals = options.approvals ?? (await approve(target, settings, settledBy, deadline));
   const { subjects, pin } = target;
   const { channel } = pin;
   const request = { config: settingsOf(settings), approvals, settledBy, dryRun, force };
   const message = `Channel ${channel} has no leader to accept the change; see \`cairn status\`.`;
-  return await ask(ports, {
-    pin,
-    subject: subjects.configure(channel),
-    payload: utf8(JSON.stringify(request)),
-    unserved: () => refusal('NO_LEADER', { channel, leader: null, message }),
-    attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-    read: (reply) => outcomeIn(reply, pin),
-    timeoutMs: limits.timeoutMs,
-    signals: signalsOf(ports, signal),
-  });
+  return await ask(
+    ports,
+    {
+      pin,
+      subject: subjects.configure(channel),
+      payload: utf8(JSON.stringify(request)),
+      unserved: () => refusal('NO_LEADER', { channel, leader: null, message }),
+      resendMs: RESEND_MS,
+      read: (reply) => outcomeIn(reply, pin),
+    },
+    deadline,
+  );
 }
 
 /** Returns the approvals that the channel requires and this client can provide. */
 async function approve(
-  ports: AskingPorts,
   { reader, administrator, crypto }: ChangeTarget,
   settings: ChannelSettings,
-  { timeoutMs, signal, settledBy }: ConfigureOptions,
+  settledBy: string,
+  deadline: Deadline,
 ): Promise<Approval[]> {
   if (administrator === null) return [];
   const [{ config }, { channelId }] = await Promise.all([
-    readConfiguration(ports, reader, { timeoutMs, signal }),
-    reader.info({ timeoutMs, signal }),
+    readConfiguration(reader, deadline),
+    reader.info(deadline),
   ]);
   const approvers = approversOf(config, settings);
   if (approvers.length === 0) return [];

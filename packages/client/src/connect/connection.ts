@@ -1,23 +1,32 @@
 /**
- * Waits for the bus to be connected. Requests are held back while it is disconnected, which
+ * Tracks the state of the link to NATS. Requests are held back while it is disconnected, which
  * guarantees that they have not been ordered.
  */
 
-import type { Cancellable } from '@cairn/platform/clock';
+import type { Cancellable, Clock } from '@cairn/platform/clock';
 import type { Bus, ErrorCode } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
+import { SharedQuery } from '../shared-query.ts';
 
 interface ServerSearch {
   suspect(pin: ChannelPin): void;
 }
 
+/** Calls back once the messages that are now queued on the link have passed it. */
+export const afterQueuedMessages = (bus: Bus, done: () => void): void =>
+  bus.ping === undefined ? done() : bus.ping(done);
+
 export class Connection {
   readonly #bus: Bus;
+  readonly #clock: Clock;
+  readonly #ping: SharedQuery<void>;
   readonly #search: ServerSearch | undefined;
   readonly #waiting = new Set<() => void>();
   readonly #watching = new Set<(connected: boolean) => void>();
 
-  constructor(bus: Bus, search?: ServerSearch) {
+  constructor(bus: Bus, clock: Clock, search?: ServerSearch) {
+    this.#clock = clock;
+    this.#ping = new SharedQuery((done) => afterQueuedMessages(bus, done));
     this.#search = search;
     this.#bus = bus;
     bus.onConnectionChange((connected) => this.#changed(connected));
@@ -38,6 +47,28 @@ export class Connection {
     if (this.#bus.connected) callback();
     else this.#waiting.add(callback);
     return { cancel: () => this.#waiting.delete(callback) };
+  }
+
+  /**
+   * A timeout that does not mistake a slow link for a silent peer. After the delay, it waits for a
+   * ping, which queues behind every message in transit. A slow ping may also mean that the request
+   * has only just left, so the peer then gets more time. Cancel the timeout when the reply arrives.
+   */
+  afterSilence(delayMs: number, callback: () => void): Cancellable {
+    const clock = this.#clock;
+    let ping: Cancellable | undefined;
+    let timer = clock.after(delayMs, () => {
+      const pingedAtMs = clock.monotonicMs();
+      ping = this.#ping.ask(() => {
+        timer = clock.after(Math.min(delayMs, clock.monotonicMs() - pingedAtMs), callback);
+      });
+    });
+    return {
+      cancel: () => {
+        timer.cancel();
+        ping?.cancel();
+      },
+    };
   }
 
   /** Records a failed attempt. Some failures suggest that this server has lost a route. */

@@ -1,6 +1,5 @@
 /** Decodes the reply to a key request. `ChannelVerifier` then verifies each excerpt. */
 import {
-  type BlockHead,
   type Crypto,
   decodeBlockHead,
   decodeKey,
@@ -23,16 +22,7 @@ import {
 } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { badReply, fieldsIn, laggingError } from '../request/replies.ts';
-
-/** One transaction of a block, with the evidence that the block contains it. */
-export interface BlockExcerpt {
-  readonly head: BlockHead;
-  readonly index: number;
-  readonly transaction: Transaction;
-  /** The canonical encoding of `transaction`. */
-  readonly bytes: Uint8Array;
-  readonly path: readonly Uint8Array[];
-}
+import type { BlockExcerpt } from '../verify/verifier.ts';
 
 export interface KeyPage<Entry> {
   /** Consecutive versions. There is at least one if the page is truncated. */

@@ -1,10 +1,19 @@
 /**
- * Sends read requests (fetch, info, transaction) and retries them until the caller's deadline.
+ * The retry loop for all requests to a channel, other than submissions and streams.
  *
- * A non-retryable error fails the request immediately. A "no responders" error also does, unless
- * the orderers are still starting. A reply that does not match the request is retried immediately,
- * possibly on another orderer, and the third such reply fails the request.
+ *   event                                 | reaction
+ *   ------------------------------------- | ----------------------------------------------------
+ *   a valid reply to any attempt          | resolve
+ *   silence                               | send another attempt, and keep the earlier ones open
+ *   a retryable error, or an outage       | back off, and send another attempt
+ *   a reply that does not match           | retry immediately, a limited number of times
+ *   any failure of an attempt on a detour | retry immediately on any orderer
+ *   any other error, or the deadline      | reject with the latest failure
+ *
+ * Retries after silence or a backoff wait for the connection's budget. Attempts are never shared
+ * between calls, so a reply about the latest state is always newer than the call that receives it.
  */
+import { concatBytes } from '@cairn/ledger';
 import type { Cancellable, Clock, Random } from '@cairn/platform/clock';
 import {
   type Bus,
@@ -19,34 +28,41 @@ import {
   refusalIn,
 } from '@cairn/transport';
 import type { Connection } from '../connect/connection.ts';
-import {
-  READ_ATTEMPT_TIMEOUT_MS,
-  READ_PROMPT_MS,
-  STRANGE_REPLIES_MAX,
-  TIMEOUT_MS_DEFAULT,
-} from '../limits.ts';
+import { STRANGE_REPLIES_MAX } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { backoffMs } from './backoff.ts';
 import type { RetryBudget } from './budget.ts';
+import type { Deadline } from './deadline.ts';
 import { explainAbsence, noAnswer } from './presence.ts';
-import { throwIfAborted, untilDoneOrAborted } from './signals.ts';
+import type { ReadRoute } from './read-route.ts';
+import type { ReadWindow } from './read-window.ts';
+import { reasonOf, withManyListeners } from './signals.ts';
 
-export interface Question<T> {
+/** The bounds of the silence after which a prompt request is sent again. */
+const HEDGE_MS_MIN = 500;
+const HEDGE_MS_MAX = 2_000;
+/** Bounds the open attempts of a call that has no deadline. */
+const ATTEMPT_LIFETIME_MS = 120_000;
+/** If two ledgers share a name, NATS picks one at random for each attempt. */
+const OTHER_LEDGER_REPLIES_MAX = 20;
+
+export interface ChannelRequest<T> {
   readonly pin: ChannelPin;
   readonly id?: string;
   readonly subject: string;
   readonly payload: Uint8Array;
   readonly headers?: HeaderRecord;
-  readonly timeoutMs?: number | undefined;
-  readonly attemptTimeoutMs?: number;
-  /**
-   * Set if any orderer can reply immediately. Early attempts then time out sooner, in case the
-   * orderer hangs.
-   */
-  readonly isPrompt?: boolean;
+  /** The silence after which to resend. Omit it if any orderer can reply immediately. */
+  readonly resendMs?: number | undefined;
+  /** No attempt starts after this time, but a reply that is in transit still counts. */
+  readonly retryForMs?: number | undefined;
+  readonly window?: ReadWindow | undefined;
+  /** Set if the leader can answer the request by name, to avoid a slow member. */
+  readonly detour?: DetourOption | undefined;
   /** Parses the reply. Throws a `CairnError` if it does not match the request. */
-  readonly read: (message: BusMessage) => T;
+  readonly read: (message: BusMessage, isDetour: boolean) => T;
   readonly unserved: () => Refusal;
+  readonly onRetry?: (() => void) | undefined;
   /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
   readonly isNamed?: boolean;
   /** An error code that is not retried, even if it is normally retryable. */
@@ -56,8 +72,13 @@ export interface Question<T> {
    * the request is retried.
    */
   readonly isKnown?: boolean | undefined;
-  /** Any of these cancels the request. Combining them would cost an `AbortSignal` per request. */
-  readonly signals: readonly AbortSignal[];
+}
+
+export interface DetourOption {
+  readonly route: ReadRoute;
+  readonly subjectOf: (orderer: string) => string;
+  /** Precedes the payload of a request by name. */
+  readonly prefix?: Uint8Array;
 }
 
 export interface AskingPorts {
@@ -75,134 +96,251 @@ export interface AskingPorts {
 /** `isUnexpected` is set if the reply did not match the request. */
 type Attempt<T> = { readonly value: T } | { readonly why: Refusal; readonly isUnexpected?: true };
 
-/** Returns the signals that cancel a request: the client's, and the caller's if it has one. */
-export const signalsOf = (
-  { closed }: AskingPorts,
-  signal: AbortSignal | undefined,
-): AbortSignal[] => (signal === undefined ? [closed] : [closed, signal]);
-
-/** Rejects with a `CairnError`: either the orderer's error or the failure of the last attempt. */
-export async function ask<T>(ports: AskingPorts, question: Question<T>): Promise<T> {
-  const { clock, random, timeoutMs = TIMEOUT_MS_DEFAULT } = ports;
-  const deadlineMs = clock.monotonicMs() + (question.timeoutMs ?? timeoutMs);
-  const remainingMs = () => Math.max(1, deadlineMs - clock.monotonicMs());
-  let unexpectedReplies = 0;
-  for (let attempt = 1; ; attempt++) {
-    const longestMs = attemptTimeoutMs(question, attempt);
-    const result = await attemptOnce(ports, question, remainingMs, longestMs);
-    question.signals.forEach(throwIfAborted);
-    if ('value' in result) return result.value;
-    ports.connection.noteFailure(question.pin, result.why.error.code);
-    if (result.isUnexpected && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
-    const { error } = result.why;
-    const pauseMs = backoffMs(random, attempt, error.retryAfterMs ?? null);
-    const isLast = clock.monotonicMs() + pauseMs >= deadlineMs;
-    const isFinal = question.isNamed === true && error.code === 'DATA_DAMAGED';
-    const isBehind = question.isKnown === true && error.code === 'BLOCK_NOT_FOUND';
-    const isWanted = error.code !== question.finalCode;
-    const isRetried = isBehind || (error.retryable && !isFinal && isWanted);
-    if (!isRetried || isLast) {
-      if (error.code === 'CHANNEL_MISMATCH') question.pin.giveUpFor(result.why.channelId);
-      throw new CairnError(result.why);
-    }
-    await untilDoneOrAborted(question.signals, (done) => clock.after(pauseMs, done));
-    question.signals.forEach(throwIfAborted);
-  }
-}
-
-/** Doubles the timeout on each attempt, so that an orderer that is merely slow can still reply. */
-function attemptTimeoutMs(question: Question<unknown>, attempt: number): number {
-  const { attemptTimeoutMs: longestMs = READ_ATTEMPT_TIMEOUT_MS, isPrompt, isNamed } = question;
-  if (isPrompt !== true || isNamed === true) return longestMs;
-  return Math.min(longestMs, READ_PROMPT_MS * 2 ** (attempt - 1));
-}
-
-async function attemptOnce<T>(
+/** Rejects with the signal's reason or a `CairnError`. The request is one step of the deadline. */
+export function ask<T>(
   ports: AskingPorts,
-  question: Question<T>,
-  remainingMs: () => number,
-  longestMs: number,
-): Promise<Attempt<T>> {
-  const { bus, connection } = ports;
-  if (!connection.connected) await waitForConnection(ports, remainingMs(), question.signals);
-  if (!connection.connected) return { why: notConnected(connection) };
+  request: ChannelRequest<T>,
+  deadline: Deadline,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    new PendingRequest(ports, request, deadline.step(), { resolve, reject }).start();
+  });
+}
 
-  const { subject, payload, headers = {}, signals } = question;
-  const options = { timeoutMs: Math.min(longestMs, remainingMs()), headers };
-  let outcome = { kind: 'disconnected' } as RequestOutcome;
-  await untilDoneOrAborted(signals, (done) => {
+interface Caller<T> {
+  resolve(value: T): void;
+  reject(error: unknown): void;
+}
+
+class PendingRequest<T> {
+  readonly #ports: AskingPorts;
+  readonly #request: ChannelRequest<T>;
+  readonly #deadline: Deadline;
+  readonly #caller: Caller<T>;
+  readonly #signals: readonly AbortSignal[];
+  readonly #open = new Set<Cancellable>();
+  #expiry: Cancellable | null = null;
+  /** The wait that leads to the next attempt. */
+  #next: Cancellable | null = null;
+  #first: { readonly atMs: number; readonly target: string | null } | null = null;
+  #attempts = 0;
+  #unexpectedReplies = 0;
+  /** The latest failure, or null if that was silence. */
+  #failure: Refusal | null = null;
+
+  constructor(
+    ports: AskingPorts,
+    request: ChannelRequest<T>,
+    deadline: Deadline,
+    caller: Caller<T>,
+  ) {
+    this.#ports = ports;
+    this.#request = request;
+    this.#deadline = deadline;
+    this.#caller = caller;
+    this.#signals = deadline.signal
+      ? [ports.closed, withManyListeners(deadline.signal)]
+      : [ports.closed];
+  }
+
+  start(): void {
+    if (this.#rejectIfAborted()) return;
+    for (const signal of this.#signals) signal.addEventListener('abort', this.#rejectIfAborted);
+    // Node.js keeps one list of timers per duration, so whole milliseconds are cheaper.
+    const timeoutMs = Math.ceil(this.#deadline.remainingMs());
+    if (Number.isFinite(timeoutMs))
+      this.#expiry = this.#ports.clock.after(timeoutMs, () => this.#fail());
+    this.#enqueue();
+  }
+
+  #enqueue(): void {
+    const { window } = this.#request;
+    if (window === undefined) this.#send();
+    else window.enter(this.#send);
+  }
+
+  readonly #send = (): void => {
+    const { connection } = this.#ports;
+    // When a burst is aborted or expires, each read that leaves the window admits the next.
+    if (this.#rejectIfAborted()) return;
+    if (this.#deadline.hasExpired()) return this.#fail();
+    if (connection.connected) return this.#guard(() => this.#transmit());
+    this.#stopWaiting();
+    this.#request.onRetry?.();
+    this.#next = connection.whenConnected(() => this.#enqueue());
+  };
+
+  #transmit(): void {
+    const { bus, clock, connection } = this.#ports;
+    const { subject, payload, headers = {}, detour, resendMs, onRetry } = this.#request;
+    const atMs = clock.monotonicMs();
+    if (++this.#attempts > 1) onRetry?.();
+    const target = this.#attempts === 1 ? (detour?.route.target ?? null) : null;
+    this.#first ??= { atMs, target };
     flushSoon(bus);
-    return bus.request(subject, payload, options, (received) => {
-      outcome = received;
-      done();
-    });
-  });
-  if (outcome.kind === 'reply') return classifyReply(question, outcome.message);
-  if (outcome.kind === 'disconnected') return { why: notConnected(connection) };
-  if (outcome.kind === 'noResponders') {
-    return { why: await explainNoResponders(ports, question, remainingMs()) };
-  }
-  const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
-  return { why: refusal('NO_ANSWER', { message }) };
-}
-
-/**
- * Explains a subject without responders. A channel is not reported missing while orderers are
- * starting.
- */
-async function explainNoResponders(
-  ports: AskingPorts,
-  question: Question<unknown>,
-  timeoutMs: number,
-): Promise<Refusal> {
-  const { signals, pin } = question;
-  const unserved = question.unserved();
-  if (unserved.error.code !== 'CHANNEL_NOT_FOUND') return unserved;
-  let why = noAnswer(pin.channel);
-  await waitAtMost(ports.clock, timeoutMs, signals, (done) =>
-    explainAbsence(ports, pin.channel, (answer) => {
-      why = answer;
-      done();
-    }),
-  );
-  return why;
-}
-
-export function waitForConnection(
-  { clock, connection }: AskingPorts,
-  timeoutMs: number | null,
-  signals: readonly AbortSignal[],
-): Promise<void> {
-  return waitAtMost(clock, timeoutMs, signals, (done) => connection.whenConnected(done));
-}
-
-/** Resolves when `begin` calls `done`, or cancels it at a signal or the optional timeout. */
-function waitAtMost(
-  clock: Clock,
-  timeoutMs: number | null,
-  signals: readonly AbortSignal[],
-  begin: (done: () => void) => Cancellable,
-): Promise<void> {
-  if (timeoutMs === null) return untilDoneOrAborted(signals, begin);
-  return untilDoneOrAborted(signals, (done) => {
-    const timer = clock.after(timeoutMs, () => {
-      waiting.cancel();
-      done();
-    });
-    const waiting = begin(() => {
-      timer.cancel();
-      done();
-    });
-    return {
-      cancel: () => {
-        timer.cancel();
-        waiting.cancel();
+    const attempt = bus.request(
+      target === null ? subject : detour!.subjectOf(target),
+      target !== null && detour?.prefix ? concatBytes(detour.prefix, payload) : payload,
+      { timeoutMs: ATTEMPT_LIFETIME_MS, headers },
+      (outcome) => {
+        this.#open.delete(attempt);
+        this.#guard(() => this.#received(outcome, atMs, target !== null));
       },
-    };
-  });
+    );
+    this.#open.add(attempt);
+    const usualMs = Math.max(HEDGE_MS_MIN, 3 * (detour?.route.usualMs ?? 0));
+    const hedgeMs = Math.min(HEDGE_MS_MAX, usualMs * 2 ** (this.#open.size - 1));
+    this.#next = connection.afterSilence(resendMs ?? hedgeMs, () => this.#hedge());
+  }
+
+  #hedge(): void {
+    const { pin } = this.#request;
+    this.#failure = null;
+    this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
+    if (this.#mayRetryIn(0)) this.#retryIn(0);
+    else this.#fail();
+  }
+
+  #received(outcome: RequestOutcome, sentAtMs: number, isDetour: boolean): void {
+    switch (outcome.kind) {
+      case 'reply': {
+        const result = classifyReply(this.#request, outcome.message, isDetour);
+        if ('value' in result) return this.#succeed(result.value, sentAtMs);
+        if (isDetour) return this.#leaveDetour();
+        return this.#failed(result.why, result.isUnexpected);
+      }
+      case 'noResponders':
+        return isDetour ? this.#leaveDetour() : this.#explainNoResponders();
+      case 'disconnected':
+        return this.#failed(notConnected(this.#ports.connection));
+      case 'timeout':
+        return this.#open.size === 0 ? this.#hedge() : undefined;
+      default:
+        return outcome satisfies never;
+    }
+  }
+
+  #succeed(value: T, sentAtMs: number): void {
+    const { window, detour } = this.#request;
+    const { atMs, target } = this.#first!;
+    const nowMs = this.#ports.clock.monotonicMs();
+    window?.noteReply(nowMs - sentAtMs);
+    detour?.route.noteReply(target, nowMs - atMs);
+    if (sentAtMs > atMs) {
+      this.#ports.budget.reward();
+      if (target !== null) detour?.route.reset();
+    }
+    this.#release();
+    this.#caller.resolve(value);
+  }
+
+  /** An orderer that is asked by name speaks only for itself, so its errors decide nothing. */
+  #leaveDetour(): void {
+    this.#request.detour?.route.reset();
+    this.#stopWaiting();
+    this.#enqueue();
+  }
+
+  /** A channel is not reported missing while its orderers are starting. */
+  #explainNoResponders(): void {
+    const { pin, unserved } = this.#request;
+    const why = unserved();
+    if (why.error.code !== 'CHANNEL_NOT_FOUND') return this.#failed(why);
+    this.#stopWaiting();
+    this.#failure = noAnswer(pin.channel);
+    this.#next = explainAbsence(this.#ports, pin, (answer) => this.#failed(answer));
+  }
+
+  #failed(why: Refusal, isUnexpected = false): void {
+    const { connection, random } = this.#ports;
+    const { pin } = this.#request;
+    const { code, retryAfterMs = null } = why.error;
+    this.#stopWaiting();
+    connection.noteFailure(pin, code);
+    const isOtherLedger = code === 'CHANNEL_MISMATCH' && pin.isGiven;
+    const repliesMax = isOtherLedger ? OTHER_LEDGER_REPLIES_MAX : STRANGE_REPLIES_MAX;
+    this.#failure = why;
+    if ((isUnexpected || isOtherLedger) && ++this.#unexpectedReplies < repliesMax) {
+      return this.#enqueue();
+    }
+    if (!isRetried(this.#request, why)) return this.#fail();
+    const pauseMs = backoffMs(random, this.#attempts, retryAfterMs);
+    if (this.#mayRetryIn(pauseMs)) this.#retryIn(pauseMs);
+    else if (this.#open.size === 0 || this.#request.retryForMs !== undefined) this.#fail();
+  }
+
+  #mayRetryIn(pauseMs: number): boolean {
+    const lastAtMs = this.#first!.atMs + (this.#request.retryForMs ?? Number.POSITIVE_INFINITY);
+    return this.#ports.clock.monotonicMs() + pauseMs < Math.min(lastAtMs, this.#deadline.atMs);
+  }
+
+  #retryIn(pauseMs: number): void {
+    this.#stopWaiting();
+    this.#next = this.#ports.budget.after(this.#request.pin.channel, pauseMs, () =>
+      this.#enqueue(),
+    );
+  }
+
+  #fail(): void {
+    const { connection } = this.#ports;
+    const { pin, subject } = this.#request;
+    const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
+    const why = connection.connected
+      ? (this.#failure ?? refusal('NO_ANSWER', { message }))
+      : notConnected(connection);
+    connection.noteFailure(pin, why.error.code);
+    if (why.error.code === 'CHANNEL_MISMATCH') pin.giveUpFor(why.channelId);
+    this.#reject(new CairnError(why));
+  }
+
+  readonly #rejectIfAborted = (): boolean => {
+    const signal = this.#signals.find(({ aborted }) => aborted);
+    if (signal !== undefined) this.#reject(reasonOf(signal));
+    return signal !== undefined;
+  };
+
+  /** An exception must reach the caller, and not the timer or the bus that ran the step. */
+  #guard(step: () => void): void {
+    try {
+      step();
+    } catch (error) {
+      this.#reject(error);
+    }
+  }
+
+  #reject(error: unknown): void {
+    this.#release();
+    this.#caller.reject(error);
+  }
+
+  /** Also frees the read's place in the window, so that a pausing read delays no others. */
+  #stopWaiting(): void {
+    this.#next?.cancel();
+    this.#request.window?.leave(this.#send);
+  }
+
+  #release(): void {
+    for (const signal of this.#signals) signal.removeEventListener('abort', this.#rejectIfAborted);
+    for (const attempt of this.#open) attempt.cancel();
+    this.#expiry?.cancel();
+    this.#stopWaiting();
+  }
 }
 
-function classifyReply<T>({ pin, id, read }: Question<T>, message: BusMessage): Attempt<T> {
+function isRetried(
+  { isNamed, isKnown, finalCode }: ChannelRequest<unknown>,
+  { error }: Refusal,
+): boolean {
+  if (error.code === 'BLOCK_NOT_FOUND' && isKnown === true) return true;
+  if (error.code === 'DATA_DAMAGED' && isNamed === true) return false;
+  return error.retryable && error.code !== finalCode;
+}
+
+function classifyReply<T>(
+  { pin, id, read }: ChannelRequest<T>,
+  message: BusMessage,
+  isDetour: boolean,
+): Attempt<T> {
   const found = refusalIn(message);
   if (found !== null) {
     const { channel, channelId } = pin;
@@ -211,7 +349,7 @@ function classifyReply<T>({ pin, id, read }: Question<T>, message: BusMessage): 
     return { why: explainUnexpectedReply(pin, found), isUnexpected: true };
   }
   try {
-    return { value: read(message) };
+    return { value: read(message, isDetour) };
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     return { why: error.refusal, isUnexpected: true };

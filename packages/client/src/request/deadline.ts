@@ -21,11 +21,17 @@ export class Deadline {
   /** The end of the call on the monotonic clock. Infinite if only its steps are limited. */
   readonly atMs: number;
   readonly signal: AbortSignal | undefined;
-  readonly #clock: Clock;
-  readonly #stepMs: number;
+  readonly #ports: DeadlinePorts;
+  /** Null stands for the client's default timeout. */
+  readonly #stepMs: number | null;
 
-  private constructor(clock: Clock, atMs: number, stepMs: number, signal?: AbortSignal) {
-    this.#clock = clock;
+  private constructor(
+    ports: DeadlinePorts,
+    atMs: number,
+    stepMs: number | null,
+    signal?: AbortSignal,
+  ) {
+    this.#ports = ports;
     this.atMs = atMs;
     this.#stepMs = stepMs;
     this.signal = signal;
@@ -34,13 +40,12 @@ export class Deadline {
   /** The timeout applies to the entire call. It may be infinite. */
   static perCall(ports: DeadlinePorts, { timeoutMs, signal }: ReadOptions = {}): Deadline {
     const atMs = ports.clock.monotonicMs() + (timeoutMs ?? ports.timeoutMs ?? TIMEOUT_MS_DEFAULT);
-    return new Deadline(ports.clock, atMs, NEVER, signal);
+    return new Deadline(ports, atMs, NEVER, signal);
   }
 
   /** The timeout starts again for each step, such as a page of a history. */
   static perStep(ports: DeadlinePorts, { timeoutMs, signal }: ReadOptions = {}): Deadline {
-    const stepMs = timeoutMs ?? ports.timeoutMs ?? TIMEOUT_MS_DEFAULT;
-    return new Deadline(ports.clock, NEVER, stepMs, signal);
+    return new Deadline(ports, NEVER, timeoutMs ?? null, signal);
   }
 
   /** The rule of `ReadOptions`: the caller's timeout is per call, and the default is per step. */
@@ -52,70 +57,52 @@ export class Deadline {
 
   /** The time left for a step that starts now. At least 1, so that it is a valid timeout. */
   remainingMs(): number {
-    return Math.max(1, Math.min(this.#stepMs, this.atMs - this.#clock.monotonicMs()));
+    const stepMs = this.#stepMs ?? this.#ports.timeoutMs ?? TIMEOUT_MS_DEFAULT;
+    return Math.max(1, Math.min(stepMs, this.atMs - this.#ports.clock.monotonicMs()));
   }
 
   hasExpired(): boolean {
-    return this.#clock.monotonicMs() >= this.atMs;
+    return this.#ports.clock.monotonicMs() >= this.atMs;
   }
 
   /** Returns the fixed deadline of a step that starts now, and takes at most `longestMs`. */
   step(longestMs = NEVER): Deadline {
-    const atMs = this.#clock.monotonicMs() + Math.min(this.#stepMs, longestMs);
-    return new Deadline(this.#clock, Math.min(this.atMs, atMs), NEVER, this.signal);
+    const atMs = this.#ports.clock.monotonicMs() + Math.min(this.remainingMs(), longestMs);
+    return new Deadline(this.#ports, Math.min(this.atMs, atMs), NEVER, this.signal);
   }
 
-  /** See `waitWithin`. */
+  /**
+   * Waits for `work`, but rejects at the caller's signal or timeout. Use it for work that several
+   * calls share, such as fetching the genesis block, which one caller must not cancel for the
+   * others. The work continues, so it must not write anything.
+   */
   wait<T>(work: Promise<T>): Promise<T> {
-    const timeoutMs = this.atMs === NEVER ? undefined : this.remainingMs();
-    return waitWithin(this.#clock, { timeoutMs, signal: this.signal }, work);
+    const { signal } = this;
+    // The default timeout per step is enforced by each request of the work.
+    const isLimited = Math.min(this.atMs, this.#stepMs ?? NEVER) < NEVER;
+    if (!isLimited && signal === undefined) return work;
+    return new Promise((resolve, reject) => {
+      const release = () => {
+        timer?.cancel();
+        signal?.removeEventListener('abort', abort);
+      };
+      const fail = (error: unknown) => {
+        release();
+        reject(error);
+      };
+      const abort = () => fail(reasonOf(signal!));
+      const expire = () => fail(cairnError('NO_ANSWER', { message: TIMED_OUT }));
+      const timer = isLimited
+        ? this.#ports.clock.after(this.remainingMs() + GRACE_MS, expire)
+        : null;
+      work.then((value) => {
+        release();
+        resolve(value);
+      }, fail);
+      if (signal?.aborted) abort();
+      else if (signal !== undefined) withManyListeners(signal).addEventListener('abort', abort);
+    });
   }
-
-  /** Lets code that still takes `ReadOptions` accept a deadline. */
-  get timeoutMs(): number {
-    return this.remainingMs();
-  }
-}
-
-/** Returns options whose `timeoutMs` counts down, so that successive requests share a deadline. */
-export function countDown(clock: Clock, { timeoutMs, signal }: ReadOptions): ReadOptions {
-  if (timeoutMs === undefined) return { signal };
-  const deadlineMs = clock.monotonicMs() + timeoutMs;
-  return {
-    signal,
-    get timeoutMs() {
-      return Math.max(1, deadlineMs - clock.monotonicMs());
-    },
-  };
-}
-
-/**
- * Waits for `work`, but rejects at the caller's signal or timeout. Use it for work that several
- * calls share, such as fetching the genesis block, which one caller must not cancel for the others.
- * The work continues, so it must not write anything.
- */
-export function waitWithin<T>(clock: Clock, options: ReadOptions, work: Promise<T>): Promise<T> {
-  const { timeoutMs, signal } = options;
-  if (timeoutMs === undefined && signal === undefined) return work;
-  return new Promise((resolve, reject) => {
-    const release = () => {
-      timer?.cancel();
-      signal?.removeEventListener('abort', abort);
-    };
-    const fail = (error: unknown) => {
-      release();
-      reject(error);
-    };
-    const abort = () => fail(reasonOf(signal!));
-    const expire = () => fail(cairnError('NO_ANSWER', { message: TIMED_OUT }));
-    const timer = timeoutMs === undefined ? null : clock.after(timeoutMs + GRACE_MS, expire);
-    work.then((value) => {
-      release();
-      resolve(value);
-    }, fail);
-    if (signal?.aborted) abort();
-    else if (signal !== undefined) withManyListeners(signal).addEventListener('abort', abort);
-  });
 }
 
 const TIMED_OUT =

@@ -1,7 +1,24 @@
-/** Finds the running orderers and their channels through NATS service discovery (ADR-32). */
+/**
+ * Finds the running orderers and their channels through NATS service discovery (ADR-32).
+ *
+ * Every channel of every orderer replies, so all callers on a bus share one discovery at a time.
+ * The number of replies is unknown. A discovery therefore ends after a quiet period, which grows
+ * with the time that the first reply took.
+ */
 import { isName } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import type { Cancellable, Clock } from '@cairn/platform/clock';
-import { type Bus, jsonIn, type RequestOutcome, refusalIn, serviceName } from '@cairn/transport';
+import {
+  type Bus,
+  type HeaderRecord,
+  headerNames,
+  jsonIn,
+  type RequestOutcome,
+  refusalIn,
+  serviceName,
+} from '@cairn/transport';
+import { afterQueuedMessages } from '../connect/connection.ts';
+import { SharedQuery } from '../shared-query.ts';
 
 export interface DiscoveryPorts {
   readonly bus: Bus;
@@ -14,13 +31,28 @@ export interface DiscoveredService {
   readonly orderer: string;
 }
 
-/** Discovery ends after this time without a reply. */
-const QUIET_MS = 100;
-const DISCOVERY_MS_MAX = 500;
+interface Discovery {
+  readonly services: readonly DiscoveredService[];
+  /** False if replies may have been lost or cut off. */
+  readonly isComplete: boolean;
+}
+
+const QUIET_MS_MIN = 100;
+const FIRST_REPLY_MS = 2_000;
+/** The quiet period while an expected orderer is missing, which may be farther away than the rest. */
+const EXPECTED_QUIET_MS = 750;
+const DISCOVERY_MS_MAX = 15_000;
+/** Spaces out the discoveries of one bus, so that their load does not grow with the channels. */
+const REPLIES_PER_MS_MAX = 4;
+/** NATS reports a denial only to a request, so a request follows after this much silence. */
+const DENIAL_CHECK_MS = 500;
 const DENIAL_WAIT_MS = 2_000;
 /** Every orderer replies on this subject, regardless of its channels. */
-export const PING = `$SRV.PING.${serviceName}`;
+const PING = `$SRV.PING.${serviceName}`;
 const NOTHING = new Uint8Array(0);
+
+/** Makes an orderer answer `info` from its own state, without a quorum check. */
+export const HINT: HeaderRecord = { [headerNames.waitMs]: '0' };
 
 /** Sends an empty request immediately. */
 export function probe(
@@ -28,34 +60,98 @@ export function probe(
   subject: string,
   timeoutMs: number,
   done: (outcome: RequestOutcome) => void,
+  headers: HeaderRecord = {},
 ): Cancellable {
-  const request = bus.request(subject, NOTHING, { timeoutMs }, done);
+  const request = bus.request(subject, NOTHING, { timeoutMs, headers }, done);
   bus.flush();
   return request;
 }
 
-/** Returns every service that replies to `$SRV.PING`. */
-export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly DiscoveredService[]> {
+/** Returns every service that replies. Waits longer for the orderers in `expected`. */
+export function discover(
+  ports: DiscoveryPorts,
+  expected: readonly string[] = [],
+): Promise<readonly DiscoveredService[]> {
   return new Promise((resolve) => {
-    const places: DiscoveredService[] = [];
-    const inbox = bus.createInbox();
-    let quiet = clock.after(DISCOVERY_MS_MAX, finish);
-    const longest = clock.after(DISCOVERY_MS_MAX, finish);
-    const subscription = bus.subscribe(inbox, (message) => {
-      const place = parseServiceMetadata(jsonIn(message));
-      if (place !== null) places.push(place);
-      quiet.cancel();
-      quiet = clock.after(QUIET_MS, finish);
-    });
-    bus.publish(PING, NOTHING, { reply: inbox });
-    bus.flush();
-    function finish(): void {
-      quiet.cancel();
-      longest.cancel();
-      subscription.close();
-      resolve(places);
-    }
+    joinDiscovery(ports, expected, ({ services }) => resolve(services));
   });
+}
+
+const discoveries = new WeakMap<Bus, ReturnType<typeof createSharedDiscovery>>();
+
+/** Reports the result of a discovery that starts after this call. */
+export function joinDiscovery(
+  ports: DiscoveryPorts,
+  expected: readonly string[],
+  done: (discovery: Discovery) => void,
+): Cancellable {
+  const shared = getOrCreate(discoveries, ports.bus, () => createSharedDiscovery(ports));
+  shared.expected.push(...expected);
+  return shared.query.ask(done);
+}
+
+function createSharedDiscovery(ports: DiscoveryPorts) {
+  const { clock } = ports;
+  const expected: string[] = [];
+  let nextAtMs = 0;
+  const query = new SharedQuery<Discovery>((done) => {
+    const missing = new Set(expected.splice(0));
+    const start = () =>
+      collectReplies(ports, missing, (discovery) => {
+        nextAtMs = clock.monotonicMs() + Math.floor(discovery.services.length / REPLIES_PER_MS_MAX);
+        done(discovery);
+      });
+    const delayMs = nextAtMs - clock.monotonicMs();
+    if (delayMs > 0) clock.after(delayMs, start);
+    else start();
+  });
+  return { expected, query };
+}
+
+function collectReplies(
+  { bus, clock }: DiscoveryPorts,
+  missing: Set<string>,
+  done: (discovery: Discovery) => void,
+): void {
+  const services: DiscoveredService[] = [];
+  const startMs = clock.monotonicMs();
+  let quietMs: number | undefined;
+  let quiet: Cancellable | null = null;
+  const finish = (isComplete: boolean): void => {
+    for (const timer of [quiet, longest, denial]) timer?.cancel();
+    quiet = null;
+    subscription.close();
+    done({ services, isComplete });
+  };
+  const finishUnlessHeard = (withinMs: number): void => {
+    quiet?.cancel();
+    const timer = clock.after(withinMs, () =>
+      afterQueuedMessages(bus, () => {
+        if (quiet === timer) finish(bus.connected);
+      }),
+    );
+    quiet = timer;
+  };
+  const longest = clock.after(DISCOVERY_MS_MAX, () => finish(false));
+  let denial = clock.after(DENIAL_CHECK_MS, () => {
+    denial = probe(bus, PING, DENIAL_WAIT_MS, (outcome) => {
+      if (isDenied(outcome) || outcome.kind === 'disconnected') finish(false);
+    });
+  });
+  const inbox = bus.createInbox();
+  const subscription = bus.subscribe(inbox, (message) => {
+    denial.cancel();
+    quietMs ??= Math.max(QUIET_MS_MIN, clock.monotonicMs() - startMs);
+    const service = parseServiceMetadata(jsonIn(message));
+    if (message.header(headerNames.status) === '503') return finish(true);
+    if (service === null) return;
+    services.push(service);
+    missing.delete(service.orderer);
+    finishUnlessHeard(Math.max(quietMs, missing.size > 0 ? EXPECTED_QUIET_MS : 0));
+  });
+  finishUnlessHeard(FIRST_REPLY_MS);
+  bus.publish(PING, NOTHING, { reply: inbox });
+  bus.flush();
 }
 
 export const isDenied = (outcome: RequestOutcome): boolean =>
@@ -68,7 +164,9 @@ export const isDiscoveryDenied = ({ bus }: DiscoveryPorts): Promise<boolean> =>
 const isValidName = (name: unknown): name is string => typeof name === 'string' && isName(name);
 
 function parseServiceMetadata(value: unknown): DiscoveredService | null {
-  const { channel, orderer } = Object(Object(value).metadata);
-  if (!isValidName(orderer) || !isValidName(channel ?? orderer)) return null;
-  return channel === undefined ? { orderer } : { channel, orderer };
+  const { metadata }: Record<string, unknown> = Object(value);
+  const { channel, orderer }: Record<string, unknown> = Object(metadata);
+  if (!isValidName(orderer)) return null;
+  if (channel === undefined) return { orderer };
+  return isValidName(channel) ? { channel, orderer } : null;
 }

@@ -3,15 +3,17 @@
  * It sends an `info` request, which every orderer of the channel serves. Concurrent frames share
  * one request.
  *
- * A channel that has replied before is never reported as missing, because a client may reconnect to
+ * A channel whose id is known is never reported as missing, because a client may reconnect to
  * a restarted NATS server before the orderers do. A channel is also not reported as missing while
  * no orderer is running at all, because applications may start before the orderers.
  */
 import type { Cancellable } from '@cairn/platform/clock';
-import { type Refusal, refusal, type Subjects } from '@cairn/transport';
-import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
+import { type Refusal, type RequestOutcome, refusal, type Subjects } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
-import { type DiscoveryPorts, discover, isDenied, PING, probe } from './discovery.ts';
+import { type DiscoveryPorts, HINT, joinDiscovery, probe } from './discovery.ts';
+
+/** Only "no responders" is evidence, and NATS reports that within one round trip. */
+const PROBE_TIMEOUT_MS = 1_000;
 
 /**
  * Receives the error to report. `isSure` is false if the check was inconclusive, so that the
@@ -28,13 +30,14 @@ export function createPresenceCheck(ports: DiscoveryPorts, subjects: Subjects, p
   const answerAll: Answered = (answer, isSure) => {
     for (const done of waiting.splice(0)) done(answer, isSure);
   };
+  const probed = ({ kind }: RequestOutcome): void => {
+    const isGone = kind === 'noResponders';
+    if (!isGone || pin.served) answerAll(noLeader(pin.channel, isGone), true);
+    else explainAbsence(ports, pin, answerAll);
+  };
   return (done: Answered): void => {
     if (waiting.push(done) > 1) return;
-    probe(ports.bus, subjects.info(pin.channel), ATTEMPT_TIMEOUT_MS, ({ kind }) => {
-      const isGone = kind === 'noResponders';
-      if (!isGone || pin.served) answerAll(noLeader(pin.channel, isGone), true);
-      else explainAbsence(ports, pin.channel, answerAll);
-    });
+    probe(ports.bus, subjects.info(pin.channel), PROBE_TIMEOUT_MS, probed, HINT);
   };
 }
 
@@ -47,25 +50,19 @@ function noLeader(channel: string, isGone: boolean): Refusal {
 }
 
 /**
- * Determines why a channel has no responders. The channel is reported as missing, except in three
- * cases: no orderer is running, an orderer advertises the channel but does not serve it yet, or the
- * login may not use discovery to find out. The result is inconclusive if the request times out.
+ * Determines why a channel has no responders. The channel is missing only if its id is unknown, and
+ * a complete discovery finds orderers, none of which advertises it. Anything else is an outage.
  */
 export function explainAbsence(
   ports: DiscoveryPorts,
-  channel: string,
+  { channel, channelId }: ChannelPin,
   done: Answered,
 ): Cancellable {
-  const starting = () => done(noAnswer(channel), false);
-  const missing = (isSure: boolean) => done(noSuchChannel(channel), isSure);
-  return probe(ports.bus, PING, ATTEMPT_TIMEOUT_MS, (outcome) => {
-    if (outcome.kind === 'noResponders' || isDenied(outcome)) return starting();
-    if (outcome.kind !== 'reply') return missing(false);
-    discover(ports).then(
-      (found) => (found.some((each) => each.channel === channel) ? starting() : missing(true)),
-      // The connection was closed during discovery.
-      () => missing(false),
-    );
+  if (channelId !== null) return ports.clock.after(0, () => done(noAnswer(channel), false));
+  return joinDiscovery(ports, [], ({ services, isComplete }) => {
+    const isMissing =
+      isComplete && services.length > 0 && services.every((each) => each.channel !== channel);
+    done(isMissing ? noSuchChannel(channel) : noAnswer(channel), isMissing);
   });
 }
 

@@ -73,12 +73,13 @@ export function headerIn(payload: Uint8Array, pin: ChannelPin): HeaderJson | nul
 
 /**
  * Parses a `transaction` reply. Throws `BAD_REPLY`, `CHANNEL_MISMATCH`, or `NO_ANSWER` if the
- * orderer is lagging.
+ * orderer lacks blocks that were known when the call began.
  */
 export function transactionReplyIn(
   message: BusMessage,
   pin: ChannelPin,
   id: string,
+  knownHeight: number,
 ): TransactionReply {
   const reply = fieldsIn(message, pin);
   const isComplete =
@@ -87,7 +88,7 @@ export function transactionReplyIn(
     (reply.state !== 'committed' || (isCount(reply.block) && isCount(reply.index)));
   if (!isComplete) throw badReply('a field of the transaction reply is missing or malformed');
   const { state, height } = reply;
-  if (state === 'unknown' && height < pin.height) {
+  if (state === 'unknown' && height < Math.min(knownHeight, pin.height)) {
     throw laggingError(pin, height, `does not have transaction ${id}`, id);
   }
   pin.noteBlock(height - 1);

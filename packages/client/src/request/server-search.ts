@@ -20,7 +20,9 @@ import { infoIn } from './replies.ts';
 /** Longer than an election. */
 const FIRST_DELAY_MS = 2_000;
 const DELAY_MS_MAX = 30_000;
+/** The wait for a reply grows with each fruitless search, because the leader may be far away. */
 const REPLY_MS = 1_000;
+const REPLY_MS_MAX = 2_000;
 /** Only the channels with the latest failures are considered. */
 const CHANNELS_MAX = 32;
 /** A load balancer may send the connection back to the server that it has just left. */
@@ -129,7 +131,8 @@ export class ServerSearch {
       if (name !== null) asked.add(name);
       const subject =
         name === null ? subjects.info(pin.channel) : subjects.infoFrom(pin.channel, name);
-      const info = await askInfo(bus, subject, pin);
+      const timeoutMs = Math.min(REPLY_MS * (this.#searches + 1), REPLY_MS_MAX);
+      const info = await askInfo(bus, subject, pin, timeoutMs);
       // A login that may not ask has no evidence, so it stays.
       if (info === 'denied') hasLeader = true;
       if (info === null || info === 'denied') return;
@@ -150,8 +153,9 @@ async function askInfo(
   bus: Bus,
   subject: string,
   pin: ChannelPin,
+  timeoutMs: number,
 ): Promise<InfoReply | 'denied' | null> {
-  const outcome = await new Promise<RequestOutcome>((done) => probe(bus, subject, REPLY_MS, done));
+  const outcome = await new Promise<RequestOutcome>((done) => probe(bus, subject, timeoutMs, done));
   if (isDenied(outcome)) return 'denied';
   if (outcome.kind !== 'reply') return null;
   try {

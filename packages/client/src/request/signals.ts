@@ -25,14 +25,13 @@ export interface EitherSignal {
   release(): void;
 }
 
-/** Combines two signals. In Node.js 20, `AbortSignal.any` would leak 60 bytes per call. */
-export function eitherSignal(first: AbortSignal, second: AbortSignal | undefined): EitherSignal {
-  if (second === undefined) return { signal: first, release: () => {} };
+/** Combines signals. In Node.js 20, `AbortSignal.any` would leak 60 bytes per call. */
+export function eitherSignal(...signals: readonly (AbortSignal | undefined)[]): EitherSignal {
   const either = new AbortController();
-  const sources = [first, second];
+  const sources = signals.filter((signal) => signal !== undefined);
   const abort = (): void => either.abort(sources.find(({ aborted }) => aborted)?.reason);
   for (const source of sources) withManyListeners(source).addEventListener('abort', abort);
-  if (first.aborted || second.aborted) abort();
+  if (sources.some(({ aborted }) => aborted)) abort();
   return {
     signal: withManyListeners(either.signal),
     release: () => {
@@ -41,32 +40,29 @@ export function eitherSignal(first: AbortSignal, second: AbortSignal | undefined
   };
 }
 
-/** Iterates until `stop` is aborted, which ends the iteration without throwing. */
-export async function* endingWith<T>(
-  stop: AbortSignal,
-  signal: AbortSignal | undefined,
-  open: (either: AbortSignal) => AsyncIterable<T>,
-): AsyncGenerator<T, void, undefined> {
-  const either = eitherSignal(stop, signal);
-  try {
-    yield* open(either.signal);
-  } catch (error) {
-    if (!stop.aborted || error !== stop.reason) throw error;
-  } finally {
-    either.release();
-  }
-}
-
 /**
  * Makes `return` and `throw` cancel a pending `next`. A plain generator queues them behind that
- * call, which never settles on a quiet channel.
+ * call, which never settles on a quiet channel. `open` receives one signal for all causes: `return`
+ * and `until` end the iteration normally, whereas `signal` and `closed` throw their reason.
  */
 export function endingOnReturn<T>(
   signal: AbortSignal | undefined,
   open: (either: AbortSignal) => AsyncIterable<T>,
+  { until, closed }: Partial<Record<'until' | 'closed', AbortSignal | undefined>> = {},
 ): AsyncGenerator<T, void, undefined> {
   const stop = new AbortController();
-  const iterator = endingWith(stop.signal, signal, open);
+  async function* iterate(): AsyncGenerator<T, void, undefined> {
+    const ends = [stop.signal, until];
+    const either = eitherSignal(closed, ...ends, signal);
+    try {
+      yield* open(either.signal);
+    } catch (error) {
+      if (!ends.some((end) => end?.aborted && error === end.reason)) throw error;
+    } finally {
+      either.release();
+    }
+  }
+  const iterator = iterate();
   for (const name of ['return', 'throw'] as const) {
     const queue = iterator[name].bind(iterator);
     iterator[name] = (value: undefined) => {

@@ -18,6 +18,7 @@ import {
   isRefusal,
   jsonIn,
   type Refusal,
+  type RequestOutcome,
   refusal,
   refusalIn,
   type Subjects,
@@ -26,17 +27,18 @@ import {
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
 import { type AskingPorts, notConnected } from '../request/asking.ts';
-import { isDenied, probe } from '../request/discovery.ts';
+import { HINT, probe } from '../request/discovery.ts';
+import { type ProbedStream, SenderProbes } from './sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
 const SILENCE_MS = 4_000;
-/** An orderer sends its first message within 2 s, even without blocks. */
+/** An orderer sends its first message within 2 s. A retry allows more time, for distance. */
 const FIRST_SILENCE_MS = 2_500;
 /** After this much silence, the client probes whether the sender is still running. */
 const FIRST_PROBE_MS = 250;
 /** The interval of further probes. NATS reports no responders as soon as the sender has exited. */
 const PROBE_INTERVAL_MS = 1_000;
-/** Acknowledgments are sent at these sizes, which are at most a quarter of the sender's window. */
+/** Acknowledgments are sent at these sizes, which are at most the sender's smallest window. */
 const ACKNOWLEDGE_BLOCKS = 4;
 const ACKNOWLEDGE_BYTES = 256 * 1024;
 const ACKNOWLEDGE_DELAY_MS = 100;
@@ -105,12 +107,10 @@ export class Delivery {
   #promptAcknowledgments = 0;
   #silence: Cancellable | null = null;
   #probe: Cancellable | null = null;
-  /** False if the login may not send probes, as with credentials that an early release generated. */
-  #mayProbe = true;
-  /** The name of the sending orderer, or null if it is unknown. */
-  #sender: string | null = null;
+  /** Null if the sending orderer is unknown. */
+  #sender: (ProbedStream & { readonly probes: SenderProbes }) | null = null;
 
-  constructor(source: StreamSource, start: number, stop: number | null) {
+  constructor(source: StreamSource, start: number, stop: number | null, isRetry: boolean) {
     const { ports, subjects, content, pin } = source;
     const { bus, connection } = ports;
     this.#source = source;
@@ -122,10 +122,16 @@ export class Delivery {
       if (!connected) this.close(notConnected(connection));
     });
     const body = { start, ...(stop !== null && { stop }), content };
-    const headers = { [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX), ...pinHeaders(pin) };
+    const headers = {
+      [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX),
+      [headerNames.paced]: 'true',
+      ...pinHeaders(pin),
+    };
     bus.publish(subjects.deliver(pin.channel), utf8(JSON.stringify(body)), { reply, headers });
     bus.flush();
-    this.#listen(FIRST_SILENCE_MS);
+    this.#listen(isRetry ? SILENCE_MS : FIRST_SILENCE_MS);
+    if (isRetry)
+      this.#probe = ports.budget.after(pin.channel, FIRST_PROBE_MS, () => this.#probeAccess());
   }
 
   /** Returns true if the block is buffered, or is the next to arrive. */
@@ -149,12 +155,13 @@ export class Delivery {
   }
 
   /** Fails the stream if the login has lost access. A denied stream request looks like silence. */
-  probeAccess(): void {
+  #probeAccess(): void {
     const { ports, subjects, pin } = this.#source;
-    probe(ports.bus, subjects.info(pin.channel), PROBE_INTERVAL_MS, (outcome) => {
+    const probed = (outcome: RequestOutcome): void => {
       const why = outcome.kind === 'reply' ? refusalIn(outcome.message) : null;
       if (why?.error.code === 'NOT_ALLOWED') this.close(why);
-    });
+    };
+    probe(ports.bus, subjects.info(pin.channel), SILENCE_MS, probed, HINT);
   }
 
   /** Ends the stream after the messages that have already arrived. */
@@ -166,6 +173,7 @@ export class Delivery {
     for (const each of [this.#silence, this.#probe, this.#acknowledgeTimer, this.#watch]) {
       each?.cancel();
     }
+    this.#sender?.probes.streams.delete(this.#sender);
     this.#subscription.close();
     this.#wakeConsumers();
   }
@@ -206,6 +214,8 @@ export class Delivery {
     this.#acknowledgeTimer?.cancel();
     this.#acknowledgeTimer = null;
     this.#acknowledged = this.#asked;
+    // The sender may have been silent only because it was waiting for this acknowledgment.
+    if (this.#end === null) this.#listen(SILENCE_MS);
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.next <= this.#asked) {
       const { reply } = this.#unacknowledged.shift()!.message;
       if (reply !== null) bus.publish(reply, NOTHING);
@@ -218,8 +228,9 @@ export class Delivery {
     const status = message.header(headerNames.status);
     const number = message.header(headerNames.block);
     if (status !== '100' && number === undefined) return this.close(refusalOf(message, this.next));
-    this.#sender ??= senderOf(message);
+    if (!this.isServed) this.#watchSender(senderOf(message));
     this.#listen(SILENCE_MS);
+    this.#probeSenderAfter(FIRST_PROBE_MS);
     // Dropping a message leaves a gap, which restarts the stream.
     if (this.#unacknowledged.length >= UNACKNOWLEDGED_MAX) return;
     if (status !== '100') this.#add(Number(number), message);
@@ -249,14 +260,9 @@ export class Delivery {
     for (const { wake } of this.consumers) wake?.();
   }
 
-  /** Probes the sender during a silence, to detect its exit before the silence limit is reached. */
-  #listen(longestMs: number, leftMs = longestMs, pauseMs = FIRST_PROBE_MS): void {
+  #listen(longestMs: number): void {
     this.#silence?.cancel();
-    this.#silence = this.#source.ports.clock.after(Math.min(leftMs, pauseMs), () => {
-      if (leftMs > pauseMs) {
-        this.#listen(longestMs, leftMs - pauseMs, PROBE_INTERVAL_MS);
-        return this.#probeSender();
-      }
+    this.#silence = this.#source.ports.connection.afterSilence(longestMs, () => {
       // Silence is expected if every consumer is busy, because the sender's window is then full.
       const isAwaited = [...this.consumers].some(({ wake }) => wake !== null);
       this.close(
@@ -265,14 +271,23 @@ export class Delivery {
     });
   }
 
-  #probeSender(): void {
-    if (this.#sender === null || !this.#mayProbe) return;
+  #watchSender(name: string | null): void {
+    if (name === null) return;
     const { ports, subjects, pin } = this.#source;
-    const subject = subjects.infoFrom(pin.channel, this.#sender);
+    const probes = SenderProbes.of(ports, name);
+    const onExit = () => this.close(noAnswer(SENDER_ENDED));
+    this.#sender = { probes, subject: subjects.infoFrom(pin.channel, name), onExit };
+    probes.streams.add(this.#sender);
+  }
+
+  /** Probes the sender during a silence, to detect its exit before the silence limit is reached. */
+  #probeSenderAfter(delayMs: number): void {
     this.#probe?.cancel();
-    this.#probe = probe(ports.bus, subject, PROBE_INTERVAL_MS, (outcome) => {
-      if (outcome.kind === 'noResponders') this.close(noAnswer(SENDER_ENDED));
-      if (outcome.kind === 'reply') this.#mayProbe = !isDenied(outcome);
+    const sender = this.#sender;
+    if (sender === null) return;
+    this.#probe = this.#source.ports.clock.after(delayMs, () => {
+      this.#probeSenderAfter(PROBE_INTERVAL_MS);
+      sender.probes.check(sender);
     });
   }
 }

@@ -31,8 +31,7 @@ export class Cursor {
     const { live } = shared;
     this.#shared = shared;
     this.#delivery =
-      live?.isJoinable && live.covers(start) ? live : new Delivery(shared, start, stop);
-    if (isRetry && this.#delivery !== live) this.#delivery.probeAccess();
+      live?.isJoinable && live.covers(start) ? live : new Delivery(shared, start, stop, isRetry);
     this.#delivery.consumers.add(this);
     shared.cursors++;
     this.#promote();

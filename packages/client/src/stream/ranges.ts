@@ -11,9 +11,10 @@ import {
   time,
 } from '../checks.ts';
 import type { BlocksOptions, FollowOptions, SearchOptions, Time } from '../options.ts';
-import type { ChannelReader } from '../read/reader.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
-import { endingOnReturn, endingWith } from '../request/signals.ts';
+import { Deadline } from '../request/deadline.ts';
+import { endingOnReturn } from '../request/signals.ts';
+import type { ChannelStreams } from './channel-streams.ts';
 import type { StreamRange } from './stream.ts';
 import { findFirstSince, streamTimeRange, type TimeRange } from './time-range.ts';
 
@@ -28,66 +29,81 @@ export interface BlockRange extends AsyncIterableIterator<VerifiedBlock> {
   readonly complete: boolean;
 }
 
-export function readBlocks(reader: ChannelReader, options: BlocksOptions): BlockRange {
+export function readBlocks(streams: ChannelStreams, options: BlocksOptions): BlockRange {
   checkOptions('blocks', options, blocksChecks);
   checkRange(options);
   const { from = 'oldest', to = 'newest', stallTimeoutMs = STALL_TIMEOUT_MS_DEFAULT } = options;
   const onComplete = () => void Object.assign(blocks, { complete: true });
-  const range = { from, to, stallTimeoutMs, kind: options.kind, onComplete };
-  const blocks = openStream(reader, range, options, (each) => reader.stream(each));
+  const { since, until, kind, stallTimeoutMs: timeoutMs } = options;
+  const times = { since, until: isSignal(until) ? undefined : until, timeoutMs };
+  const range = { from, to, ...times, stallTimeoutMs, kind, onComplete };
+  const blocks = withSignals(streams, options, (signal) => openBlocks(streams, range, signal));
   return Object.assign(blocks, { complete: false });
 }
 
-export async function firstBlockSince(reader: ChannelReader, since: Time, options: SearchOptions) {
+export async function firstBlockSince(
+  { reader, ports }: ChannelStreams,
+  since: Time,
+  options: SearchOptions,
+) {
   checkOptions('firstBlockSince', options, searchChecks);
   checkRange({ from: options.from, to: options.to });
   const expected = time(since);
   if (expected !== null) throw malformed(`The argument of firstBlockSince must be ${expected}.`);
-  let found = await findFirstSince(reader, since, options);
+  const deadline = Deadline.perStep(ports, options);
+  let found = await findFirstSince(reader, since, options, deadline);
   if (found.first === found.end && !found.isComplete) {
     // Once the leader has reported its height, every search covers at least that many blocks.
-    await reader.height({ timeoutMs: options.timeoutMs, signal: options.signal });
-    found = await findFirstSince(reader, since, { ...options, from: found.end });
+    await reader.height(deadline);
+    found = await findFirstSince(reader, since, { from: found.end, to: options.to }, deadline);
   }
   const { first, end } = found;
   return first < end ? first : null;
 }
 
-export function followBlocks(
-  reader: ChannelReader,
-  options: FollowOptions,
-  onStart?: StreamRange['onStart'],
-) {
+export function followBlocks(streams: ChannelStreams, options: FollowOptions) {
   checkOptions('follow', options, followChecks);
-  return openStream(reader, followRange(options), options, (range) =>
-    reader.stream({ ...range, onStart }),
-  );
+  const range = followRange(options);
+  return withSignals(streams, options, (signal) => openBlocks(streams, range, signal));
 }
 
-export function followHeaders(reader: ChannelReader, options: FollowOptions) {
+export function followHeaders(streams: ChannelStreams, options: FollowOptions) {
   checkOptions('followHeaders', options, followChecks);
-  return openStream(reader, followRange(options), options, (range) => reader.headers(range));
+  const range = followRange(options);
+  const open = (each: StreamRange) => streams.headers(each);
+  return withSignals(streams, options, (signal) => narrowByTime(streams, range, signal, open));
 }
 
-function followRange({ from, since, kind, onConnectionChange }: FollowOptions): StreamRange {
+/** `timeoutMs` applies to each read of a search by time. */
+export type Selection = Omit<TimeRange, 'signal' | 'deadline'> & Pick<SearchOptions, 'timeoutMs'>;
+
+export function followRange({ from, since, kind, onConnectionChange }: FollowOptions): Selection {
   const start = from ?? (since === undefined ? 'next' : 'oldest');
-  return { from: start, to: null, stallTimeoutMs: null, kind, onConnectionChange };
+  const bounds = { from: start, to: null, since, until: undefined };
+  return { ...bounds, stallTimeoutMs: null, kind, onConnectionChange };
 }
 
-/** Opens a range of blocks, narrowed by the application's times and ended by its signals. */
-function openStream<T extends HeaderJson>(
-  reader: ChannelReader,
-  range: StreamRange & Pick<TimeRange, 'onComplete'>,
-  { since, until, signal, stallTimeoutMs: timeoutMs }: Omit<BlocksOptions, 'from'>,
+/** Combines everything that can end a stream into the one signal that `open` receives. */
+export function withSignals<T>(
+  { ports: { closed } }: ChannelStreams,
+  { signal, until }: Pick<BlocksOptions, 'signal' | 'until'>,
+  open: (signal: AbortSignal) => AsyncIterable<T>,
+): AsyncGenerator<T, void, undefined> {
+  return endingOnReturn(signal, open, { closed, until: isSignal(until) ? until : undefined });
+}
+
+export const openBlocks = (streams: ChannelStreams, range: Selection, signal: AbortSignal) =>
+  narrowByTime(streams, range, signal, (each) => streams.blocks(each));
+
+function narrowByTime<T extends HeaderJson>(
+  { reader, ports }: ChannelStreams,
+  range: Selection,
+  signal: AbortSignal,
   open: (range: StreamRange) => AsyncGenerator<T, void, undefined>,
 ): AsyncGenerator<T, void, undefined> {
-  const start = (end: Time | undefined, signal: AbortSignal | undefined) =>
-    since === undefined && end === undefined && typeof range.to !== 'number'
-      ? open({ ...range, signal })
-      : streamTimeRange(reader, { ...range, since, until: end, timeoutMs, signal }, open);
-  return endingOnReturn(signal, (ended) =>
-    isSignal(until)
-      ? endingWith(until, ended, (either) => start(undefined, either))
-      : start(until, ended),
-  );
+  const { since, until, to, timeoutMs } = range;
+  const isUnbounded = since === undefined && until === undefined && typeof to !== 'number';
+  if (isUnbounded) return open({ ...range, signal });
+  const deadline = Deadline.perStep(ports, { timeoutMs, signal });
+  return streamTimeRange(reader, { ...range, signal, deadline }, open);
 }

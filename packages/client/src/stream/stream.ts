@@ -5,30 +5,34 @@
  * block number on any orderer. Invariant: yields from, from + 1, from + 2, ... without gaps or
  * duplicates.
  */
-import { CairnError, type Refusal } from '@cairn/transport';
+import type { HeaderJson } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform/clock';
+import { CairnError, cairnError, type Refusal } from '@cairn/transport';
 import { STRANGE_REPLIES_MAX } from '../limits.ts';
-import type { FollowOptions } from '../options.ts';
+import type { FollowOptions, Place } from '../options.ts';
 import { isMismatch } from '../pin.ts';
-import { notConnected, waitForConnection } from '../request/asking.ts';
+import { type AskingPorts, notConnected } from '../request/asking.ts';
 import { backoffMs } from '../request/backoff.ts';
+import { Deadline } from '../request/deadline.ts';
 import { untilDoneOrAborted } from '../request/signals.ts';
 import { interrupted, noAnswer } from './delivery.ts';
 import { Cursor, type LiveStream } from './live-stream.ts';
 
-export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'signal'> {
+export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange'> {
+  /** Also aborted when the client is closed. */
+  readonly signal: AbortSignal;
   readonly from: NonNullable<FollowOptions['from']>;
   /** The last block, or null to follow the channel indefinitely. */
   readonly to: number | 'newest' | null;
   /** The last error is thrown if no block arrives for this long. Null disables the timeout. */
   readonly stallTimeoutMs: number | null;
-  /** Receives the number of the first block. The stream starts when the call has finished. */
-  readonly onStart?: ((first: number) => Promise<void>) | undefined;
+  /** Receives the position before the first block. */
+  readonly onStart?: ((position: Place) => void) | undefined;
 }
 
 interface StreamOptions extends StreamRange {
   readonly from: number;
   readonly to: number | null;
-  readonly signal: AbortSignal;
 }
 
 /**
@@ -37,6 +41,9 @@ interface StreamOptions extends StreamRange {
  * same bytes, so the result must not expose them.
  */
 export type Check<T> = (bytes: Uint8Array, number: number, isShared: boolean) => Promise<T | null>;
+
+/** The bus has no event for a failed reconnection, so a waiting stream polls for the reason. */
+const LOGIN_CHECK_MS = 1_000;
 
 interface Progress {
   next: number;
@@ -47,22 +54,19 @@ interface Progress {
   connected: boolean;
 }
 
-export async function* streamBlocks<T>(
+export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
   shared: LiveStream,
   options: StreamOptions,
   check: Check<T>,
 ): AsyncGenerator<T, void, undefined> {
   const { ports, pin } = shared;
-  const { clock, connection, random } = ports;
+  const { budget, clock, connection, random } = ports;
   const { from, to, stallTimeoutMs, signal, onConnectionChange } = options;
   const progress = { next: from, atMs: clock.monotonicMs(), failures: 0, connected: true };
   let mismatches = 0;
   while (to === null || progress.next <= to) {
-    await waitForConnection(ports, stallTimeoutMs, [signal]);
+    await waitForConnection(ports, options, progress);
     signal.throwIfAborted();
-    if (stallTimeoutMs !== null && !connection.connected) {
-      throw new CairnError(notConnected(connection));
-    }
     const why = yield* readStream(shared, options, progress, check);
     if (why === null) continue;
     const { code, retryable, retryAfterMs = null } = why.error;
@@ -78,18 +82,49 @@ export async function* streamBlocks<T>(
     // Retry the first interruption immediately, because another orderer can take over.
     if (++progress.failures === 1) continue;
     const delayMs = backoffMs(random, progress.failures, retryAfterMs);
-    await untilDoneOrAborted([signal], (done) => clock.after(delayMs, done));
+    await untilDoneOrAborted([signal], (done) => budget.after(pin.channel, delayMs, done));
+  }
+}
+
+/**
+ * A rejected login is reported, but does not end the stream, because an operator may restore the
+ * login, and another server may accept it.
+ */
+async function waitForConnection(
+  ports: AskingPorts,
+  { stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
+  progress: Progress,
+): Promise<void> {
+  const { bus, clock, connection } = ports;
+  const stall = Deadline.perCall(ports, { timeoutMs: stallTimeoutMs ?? Number.POSITIVE_INFINITY });
+  let isReported = false;
+  while (!connection.connected && !signal.aborted) {
+    if (stall.hasExpired()) throw new CairnError(notConnected(connection));
+    if (bus.isLoginRejected === true && !isReported) {
+      isReported = true;
+      progress.connected = false;
+      onConnectionChange?.(false, cairnError('NOT_AUTHENTICATED', { message: connection.whyNot }));
+    }
+    let timer: Cancellable | undefined;
+    let waiting: Cancellable | undefined;
+    await untilDoneOrAborted([signal], (done) => {
+      timer = clock.after(Math.min(LOGIN_CHECK_MS, stall.remainingMs()), done);
+      waiting = connection.whenConnected(done);
+      return waiting;
+    });
+    timer?.cancel();
+    waiting?.cancel();
   }
 }
 
 /** Returns the reason for an interruption, or null if the range is complete or the consumer lagged. */
-async function* readStream<T>(
+async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
   shared: LiveStream,
-  { to, stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
+  { to, kind, stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
   progress: Progress,
   check: Check<T>,
 ): AsyncGenerator<T, Refusal | null, undefined> {
-  const { clock } = shared.ports;
+  const { budget, clock } = shared.ports;
   const cursor = new Cursor(shared, progress.next, to, progress.failures > 0);
   const abort = () => cursor.close();
   // A stream on an idle channel never fails by itself.
@@ -105,8 +140,11 @@ async function* readStream<T>(
       timer?.cancel();
       signal.throwIfAborted();
       if (arrival.kind === 'end') return arrival.why;
-      if (!progress.connected) onConnectionChange?.(true, null);
-      progress.connected = true;
+      if (!progress.connected) {
+        progress.connected = true;
+        budget.reward();
+        onConnectionChange?.(true, null);
+      }
       if (arrival.kind === 'served') continue;
       for (const bytes of arrival.blocks.slice(progress.next - arrival.number)) {
         if (to !== null && progress.next > to) break;
@@ -125,7 +163,7 @@ async function* readStream<T>(
             return error.refusal;
           throw error;
         }
-        yield checked;
+        if (kind === undefined || checked.kind === kind) yield checked;
         progress.next++;
         progress.failures = 0;
         progress.atMs = clock.monotonicMs();

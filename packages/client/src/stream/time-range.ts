@@ -7,14 +7,15 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import { isCount } from '@cairn/transport';
-import type { ReadOptions, SearchOptions, Time } from '../options.ts';
+import type { SearchOptions, Time } from '../options.ts';
+import type { Deadline } from '../request/deadline.ts';
 import { findLast } from '../search.ts';
 import { hasCode } from '../verify/fork-error.ts';
 import type { StreamRange } from './stream.ts';
 
 interface SearchedChannel {
-  extent(options: ReadOptions): Promise<{ kept: number; height: number; isConfirmed: boolean }>;
-  knownBlock(number: number, options: ReadOptions): Promise<Pick<HeaderJson, 'timestampMs'>>;
+  extent(deadline: Deadline): Promise<{ kept: number; height: number; isConfirmed: boolean }>;
+  knownBlock(number: number, deadline: Deadline): Promise<Pick<HeaderJson, 'timestampMs'>>;
 }
 
 /**
@@ -28,14 +29,15 @@ interface SearchedChannel {
 export async function findFirstSince(
   reader: SearchedChannel,
   since: Time,
-  { from = 0, to = Number.POSITIVE_INFINITY, timeoutMs, signal }: SearchOptions,
+  { from = 0, to = Number.POSITIVE_INFINITY }: Pick<SearchOptions, 'from' | 'to'>,
+  deadline: Deadline,
 ): Promise<{ readonly first: number; readonly end: number; readonly isComplete: boolean }> {
-  const { kept, height, isConfirmed } = await reader.extent({ timeoutMs, signal });
+  const { kept, height, isConfirmed } = await reader.extent(deadline);
   const end = Math.max(from, Math.min(height, to + 1));
   const unreadable = new Map<number, unknown>();
   const isInRange = async (number: number): Promise<boolean> => {
     try {
-      return (await reader.knownBlock(number, { timeoutMs, signal })).timestampMs >= Number(since);
+      return (await reader.knownBlock(number, deadline)).timestampMs >= Number(since);
     } catch (error) {
       if (!hasCode(error, 'ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED')) throw error;
       unreadable.set(number, error);
@@ -64,8 +66,8 @@ export async function findFirstSince(
 export interface TimeRange extends StreamRange {
   readonly since: Time | undefined;
   readonly until: Time | undefined;
-  /** The timeout for each read of the search. */
-  readonly timeoutMs: number | undefined;
+  /** Limits each read of the search. */
+  readonly deadline: Deadline;
   /** Called if the range ends at `until` or at a numbered block, so that it cannot grow. */
   readonly onComplete?: (() => void) | undefined;
 }
@@ -73,15 +75,14 @@ export interface TimeRange extends StreamRange {
 /** Yields the blocks that are in both the range of numbers and the range of times. */
 export async function* streamTimeRange<T extends Pick<HeaderJson, 'kind' | 'timestampMs'>>(
   reader: SearchedChannel,
-  { since, until, kind, timeoutMs, onComplete, ...range }: TimeRange,
+  { since, until, kind, deadline, onComplete, ...range }: TimeRange,
   open: (range: StreamRange) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, undefined> {
   let from = range.from === 'oldest' ? 0 : range.from;
   // The stream rejects invalid block numbers.
   const to = isCount(range.to) ? range.to : undefined;
   if (since !== undefined && isCount(from)) {
-    const { signal } = range;
-    from = (await findFirstSince(reader, since, { from, to, timeoutMs, signal })).first;
+    from = (await findFirstSince(reader, since, { from, to }, deadline)).first;
   }
   // Blocks are filtered by kind here, so that a block of either kind can end the range.
   for await (const block of open({ ...range, from })) {

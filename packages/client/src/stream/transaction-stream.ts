@@ -12,8 +12,8 @@ import type { FollowOptions, Place } from '../options.ts';
 import { type CommittedTransaction, committedAt, jsonOfCommitted } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import type { VerifiedBlock } from '../read/verified-block.ts';
-import { endingOnReturn, endingWith } from '../request/signals.ts';
-import { followBlocks } from './ranges.ts';
+import type { ChannelStreams } from './channel-streams.ts';
+import { followRange, openBlocks, withSignals } from './ranges.ts';
 
 export interface FollowTransactionsOptions extends Omit<FollowOptions, 'kind'> {
   /**
@@ -61,33 +61,26 @@ const checks: Checks<FollowTransactionsOptions> = {
 };
 
 export function followTransactions(
-  reader: ChannelReader,
-  clock: Clock,
+  streams: ChannelStreams,
   options: FollowTransactionsOptions,
 ): AsyncGenerator<TransactionGroup, void, undefined> {
   checkOptions('followTransactions', options, checks);
-  const { until } = options;
-  const open = (signal: AbortSignal) => readGroups(reader, clock, options, signal);
-  return endingOnReturn(options.signal, (signal) =>
-    until === undefined ? open(signal) : endingWith(until, signal, open),
-  );
+  return withSignals(streams, options, (signal) => readGroups(streams, options, signal));
 }
 
 async function* readGroups(
-  reader: ChannelReader,
-  clock: Clock,
+  streams: ChannelStreams,
   { from, since, keyPrefix, onConnectionChange }: FollowTransactionsOptions,
   signal: AbortSignal,
 ): AsyncGenerator<TransactionGroup, void, undefined> {
-  let startAt: (position: Place) => void;
+  const { reader, ports } = streams;
+  const { clock } = ports;
+  let onStart!: (position: Place) => void;
   const start = new Promise<Place>((resolve) => {
-    startAt = resolve;
+    onStart = resolve;
   });
-  const range = { from, since, onConnectionChange, signal };
-  const blocks = followBlocks(reader, range, async (first) => {
-    // No position precedes the genesis block, which has no transactions of applications.
-    startAt(positionOf(await reader.knownBlock(Math.max(first - 1, 0), { signal })));
-  });
+  const range = followRange({ from, since, onConnectionChange });
+  const blocks = openBlocks(streams, { ...range, onStart }, signal);
   let coming: Promise<IteratorResult<VerifiedBlock>> | null = blocks.next();
   let transactions: StreamedTransaction[] = [];
   try {

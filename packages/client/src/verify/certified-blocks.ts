@@ -20,25 +20,25 @@ import {
   toHex,
   utf8Decode,
 } from '@cairn/ledger';
+import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
-import { type CairnError, cairnError } from '@cairn/transport';
-import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
-import type { ProveOptions, ReadOptions } from '../options.ts';
-import type { Question } from '../request/asking.ts';
-import { waitWithin } from '../request/deadline.ts';
+import { CairnError, cairnError } from '@cairn/transport';
+import type { ChannelRequest } from '../request/asking.ts';
+import { Deadline } from '../request/deadline.ts';
 import { CertifiedHeight } from './certified-height.ts';
 import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient, type LightClientOptions } from './light-client.ts';
 import { proofSince } from './proof-endings.ts';
-import { nullIfMissing, TreeSource } from './tree-source.ts';
+import { type LightFetch, nullIfMissing, TreeSource } from './tree-source.ts';
 import { type CertifiedRange, isInRange, VerifiedTiles } from './verified-tiles.ts';
 import { parseState, trustIn } from './verify-proof.ts';
 
 export interface TreeReadOptions
-  extends ReadOptions,
-    Pick<Question<unknown>, 'finalCode' | 'isKnown'> {
+  extends Pick<ChannelRequest<unknown>, 'finalCode' | 'isKnown' | 'retryForMs'> {
+  /** Omit it if a bad reply is retried, because each attempt must be able to reach any orderer. */
+  readonly detour?: 'tile' | 'proof' | undefined;
   /** How long the orderer waits for the block and for its certification. */
   readonly waitMs: number;
 }
@@ -53,7 +53,11 @@ export interface CertifiedBlocksOptions {
   readonly recovered: (height: number) => void;
   /** The default timeout for requests. */
   readonly timeoutMs?: number | undefined;
-  readonly read: (request: string, options: TreeReadOptions) => Promise<Uint8Array>;
+  readonly read: (
+    request: string,
+    deadline: Deadline,
+    options: TreeReadOptions,
+  ) => Promise<Uint8Array>;
 }
 
 export type LightOptions = Pick<LightClientOptions, 'state' | 'checkpoint' | 'signatures'>;
@@ -66,7 +70,12 @@ export interface TransactionPlace {
   readonly timestampMs?: number;
 }
 
-const NO_WAIT = { waitMs: 0, timeoutMs: 2_000, finalCode: 'NOT_CERTIFIED' } as const;
+const NO_WAIT: TreeReadOptions = { waitMs: 0, finalCode: 'NOT_CERTIFIED' };
+/** If a recovery replaced the tree, no orderer has its tiles, and longer retries only delay. */
+const BRIEFLY: TreeReadOptions = { ...NO_WAIT, retryForMs: 1_500 };
+
+const RECOVERY_WAIT_MS = 4_000;
+const RECOVERY_POLL_MS = 500;
 
 const TREE_RETRIES: FromSeveralOptions = {
   answersMax: 3,
@@ -80,6 +89,9 @@ export class CertifiedBlocks {
   /** Each light client follows one history, so it needs its own tile cache. */
   readonly #tiles = new WeakMap<LightClient, VerifiedTiles>();
   readonly #streamChecks = new Map<string, Promise<CertifiedRange | null>>();
+  /** Limits the work that belongs to no single call. */
+  readonly #shared: Deadline;
+  readonly #tileFetches = new Map<string, Promise<Uint8Array>>();
   #light: Promise<LightClient> | null = null;
   #genesis: Promise<Uint8Array> | null = null;
   #following: Promise<Recovery> | null = null;
@@ -87,6 +99,7 @@ export class CertifiedBlocks {
 
   constructor(options: CertifiedBlocksOptions) {
     this.#options = options;
+    this.#shared = Deadline.perStep(options);
     this.#tree = new TreeSource(options.crypto, (request) => this.#fetch(request));
     this.height = new CertifiedHeight(options.clock, () => this.#refresh());
   }
@@ -127,6 +140,19 @@ export class CertifiedBlocks {
     return this.#following;
   }
 
+  /**
+   * For a moment after `cairn recover`, no orderer has a checkpoint of the new history. The wait is
+   * bounded, so that a forger cannot suppress the alarm by withholding checkpoints.
+   */
+  async #awaitRecovery(): Promise<Recovery> {
+    const wait = this.#shared.step(RECOVERY_WAIT_MS);
+    for (;;) {
+      const recovery = await this.followRecovery();
+      if (recovery !== 'unknown' || wait.hasExpired()) return recovery;
+      await new Promise<void>((resolve) => this.#options.clock.after(RECOVERY_POLL_MS, resolve));
+    }
+  }
+
   async #followRecovery(): Promise<Recovery> {
     try {
       const before = await this.light();
@@ -142,7 +168,7 @@ export class CertifiedBlocks {
       return 'followed';
     } catch (error) {
       if (!isHarmless(error)) throw error;
-      return 'none';
+      return error instanceof CairnError && error.retryable ? 'unknown' : 'none';
     }
   }
 
@@ -182,31 +208,37 @@ export class CertifiedBlocks {
     return this.#genesis;
   }
 
-  #fetch(request: string, options: ReadOptions = NO_WAIT): Promise<Uint8Array> {
+  #fetch(request: string, deadline = this.#shared, options = BRIEFLY): Promise<Uint8Array> {
     // A majority has signed this tree, so an orderer that is missing one of the tree's tiles is
     // lagging.
     const isKnown = request.startsWith('tile');
-    return this.#options.read(request, { ...NO_WAIT, ...options, isKnown });
+    return this.#options.read(request, deadline, { ...options, isKnown });
   }
+
+  /** A tile never changes, so concurrent reads share their first request for it. */
+  readonly #fetchSharedTile = (path: string): Promise<Uint8Array> =>
+    getOrCreate(this.#tileFetches, path, () => {
+      const fetching = this.#fetch(path, this.#shared, { ...BRIEFLY, detour: 'tile' });
+      return fetching.finally(() => this.#tileFetches.delete(path));
+    });
 
   /**
    * Starts fetching the tile of a certified block, as a first attempt for `requireHash`. Returns
    * undefined if the block is not known to be certified.
    */
-  prefetchRange(number: number, options: ReadOptions): Promise<CertifiedRange | null> | undefined {
+  prefetchRange(number: number): Promise<CertifiedRange | null> | undefined {
     if (!this.height.covers(number)) return undefined;
-    const timeoutMs = Math.min(NO_WAIT.timeoutMs, options.timeoutMs ?? NO_WAIT.timeoutMs);
-    const range = this.#fetchRange(number, () => ({ timeoutMs, signal: options.signal }));
+    const range = this.#fetchRange(number, this.#fetchSharedTile);
     // If the block itself cannot be fetched, nobody awaits the range.
     range.catch(() => {});
     return range;
   }
 
-  async #fetchRange(number: number, options: () => ReadOptions): Promise<CertifiedRange | null> {
+  async #fetchRange(number: number, fetch: LightFetch): Promise<CertifiedRange | null> {
     const light = await this.light();
     const tiles = this.#tiles.get(light) ?? new VerifiedTiles(this.#options.crypto);
     this.#tiles.set(light, tiles);
-    return tiles.rangeOf(light.checkpoint!, number, (request) => this.#fetch(request, options()));
+    return tiles.rangeOf(light.checkpoint!, number, fetch);
   }
 
   /**
@@ -216,36 +248,30 @@ export class CertifiedBlocks {
   async requireHash(
     number: number,
     hash: Hash,
-    options: ReadOptions = {},
+    deadline = this.#shared,
     prefetched?: Promise<CertifiedRange | null>,
   ): Promise<CertifiedRange | null> {
-    const { channel, clock, crypto, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#options;
+    const { channel, crypto } = this.#options;
     const light = await this.light();
     const recoveries = this.#recoveries;
     const isCovered = this.height.covers(number);
-    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? defaultMs);
-    const within = (longestMs: number) => (): ReadOptions => {
-      const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
-      return { ...options, timeoutMs: Math.min(longestMs, leftMs) };
-    };
+    const step = deadline.step();
     const matches = (range: CertifiedRange | null): boolean =>
       range !== null && isInRange(crypto, range, number, hash);
     if (isCovered) {
-      // Keep the first attempt short: if a recovery replaced the tree, no orderer has its tiles.
-      const attempt = prefetched ?? this.#fetchRange(number, within(NO_WAIT.timeoutMs));
+      const attempt = prefetched ?? this.#fetchRange(number, this.#fetchSharedTile);
       const range = await attempt.catch(nullIfUnanswered);
       if (matches(range)) return range;
-      const recovery = await this.followRecovery();
-      if (recoveries !== this.#recoveries) return this.requireHash(number, hash, options);
+      const recovery = await (range === null ? this.followRecovery() : this.#awaitRecovery());
+      if (recoveries !== this.#recoveries) return this.requireHash(number, hash, deadline);
       if (recovery === 'unproved') throw unapprovedRecoveryError(channel, number);
     }
-    const untilDeadline = within(Number.POSITIVE_INFINITY);
     return await fromSeveral(async () => {
       if (isCovered) {
-        const range = await this.#fetchRange(number, untilDeadline);
+        const range = await this.#fetchRange(number, (path) => this.#fetch(path, step, NO_WAIT));
         if (matches(range)) return range;
       } else {
-        const text = await this.#proofOf(String(number), untilDeadline());
+        const text = await this.#proofOf(String(number), step);
         if (equalBytes((await light.verifyBlock(number, text)).hash, hash)) return null;
       }
       const message =
@@ -273,15 +299,14 @@ export class CertifiedBlocks {
   async prove(
     place: TransactionPlace,
     transaction: Transaction | undefined,
-    options: ProveOptions,
+    deadline: Deadline,
+    state?: string,
   ): Promise<string> {
     // After a recovery, use a new light client. The proof's recipient starts from the genesis block
     // or the given trusted state, and does not know about later recoveries.
     const light = this.#recoveries === 0 ? this.light() : this.openLight({});
-    const { state, timeoutMs, signal } = options;
-    const limits = { state, timeoutMs, signal };
-    const proof = light.then((opened) => this.#prove(opened, place, transaction, limits));
-    return waitWithin(this.#options.clock, options, proof);
+    const proof = light.then((opened) => this.#prove(opened, place, transaction, deadline, state));
+    return deadline.wait(proof);
   }
 
   /**
@@ -289,17 +314,18 @@ export class CertifiedBlocks {
    * position.
    */
   async confirm(receipt: TransactionPlace): Promise<void> {
-    await this.#prove(await this.light(), receipt, undefined, {});
+    await this.#prove(await this.light(), receipt, undefined, this.#shared);
   }
 
   async #prove(
     light: LightClient,
     place: TransactionPlace,
     transaction: Transaction | undefined,
-    { state, ...options }: ProveOptions,
+    deadline: Deadline,
+    state?: string,
   ): Promise<string> {
     const { channel, crypto } = this.#options;
-    const given = await this.#proofOf(`${place.block} ${place.index}`, options);
+    const given = await this.#proofOf(`${place.block} ${place.index}`, deadline, 'proof');
     const genesis = await this.#readGenesis();
     const [text, root] = await (state === undefined
       ? proofFrom(light, place.block, given)
@@ -345,10 +371,10 @@ export class CertifiedBlocks {
    * Fetches the proof for a block that is known to exist, because of a receipt, an earlier read or
    * the certified height.
    */
-  async #proofOf(place: string, options: ReadOptions): Promise<string> {
+  async #proofOf(place: string, deadline: Deadline, detour?: 'proof'): Promise<string> {
     const { channel, read } = this.#options;
-    const readOptions = { ...options, waitMs: 1_000, isKnown: true };
-    const text = await read(`proof ${place}`, readOptions).catch(nullIfMissing);
+    const readOptions = { waitMs: 1_000, isKnown: true, detour };
+    const text = await read(`proof ${place}`, deadline, readOptions).catch(nullIfMissing);
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';
   }
@@ -360,7 +386,7 @@ async function proofFrom(light: LightClient, block: number, text: string): Promi
 }
 
 /** `unproved` means that the new history is valid, but no administrator approved the recovery. */
-type Recovery = 'none' | 'followed' | 'unproved';
+type Recovery = 'none' | 'followed' | 'unproved' | 'unknown';
 
 function unapprovedRecoveryError(channel: string, number: number): CairnError {
   const message =

@@ -29,11 +29,10 @@ import {
   sameConfig,
   TILE_WIDTH,
 } from '@cairn/ledger';
-import type { BlockOptions, ReadOptions } from '../options.ts';
-import type { BlockExcerpt } from '../read/key-replies.ts';
+import { Deadline } from '../request/deadline.ts';
 import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
 import { type CertifiedRange, isInRange } from './verified-tiles.ts';
-import { BlockVerifier, type VerifierOptions } from './verifier.ts';
+import { type BlockExcerpt, BlockVerifier, type VerifierOptions } from './verifier.ts';
 
 export interface ChannelVerifierOptions
   extends Omit<VerifierOptions, 'fetch'>,
@@ -77,7 +76,7 @@ export class ChannelVerifier {
     // is also checked against the certified tree.
     const fetch = async (number: BlockNumber): Promise<Uint8Array> => {
       const block = await options.fetch(number);
-      await this.#isCertified(block, {});
+      await this.#isCertified(block, Deadline.perStep(options));
       return block.bytes;
     };
     this.signatures = new BlockVerifier({ ...options, fetch });
@@ -92,22 +91,22 @@ export class ChannelVerifier {
   async verify(
     fetching: Promise<Block>,
     number: number | null,
-    options: BlockOptions,
-    isNamed = false,
+    deadline: Deadline,
+    { isNamed = false, mustBeCertified = false } = {},
   ): Promise<[Block, Verification]> {
     if (!this.#options.verify) {
       const block = await fetching;
       this.signatures.checkRoot(block);
       return [block, { after: null, certified: false }];
     }
-    const range = number === null ? undefined : this.certified.prefetchRange(number, options);
+    const range = number === null ? undefined : this.certified.prefetchRange(number);
     const block = await fetching;
     const { header, hash } = block;
-    const mayBeLazy = header.kind === 'data' && !isNamed && options.certified !== true;
+    const mayBeLazy = header.kind === 'data' && !isNamed && !mustBeCertified;
     const known = mayBeLazy ? await range?.catch(() => null) : null;
     const isLazy = known != null && isInRange(this.#options.crypto, known, header.number, hash);
     const after = await this.signatures.verify(block, isLazy);
-    const certified = await this.#isCertified(block, options, range);
+    const certified = await this.#isCertified(block, deadline, mustBeCertified, range);
     const checkSignature = isLazy ? () => this.signatures.checkSignature(after, block) : undefined;
     return [block, { after, certified, checkSignature }];
   }
@@ -116,7 +115,7 @@ export class ChannelVerifier {
    * Verifies single transactions without the rest of their blocks. Rejects with
    * `VERIFICATION_FAILED` if an excerpt is invalid.
    */
-  async verifyExcerpts<T extends BlockExcerpt>(excerpts: readonly T[], options: ReadOptions) {
+  async verifyExcerpts<T extends BlockExcerpt>(excerpts: readonly T[], deadline: Deadline) {
     const { signatures } = this;
     for (const excerpt of excerpts) signatures.checkInclusion(excerpt);
     if (!this.#options.verify) return excerpts.map((each) => ({ ...each, certified: false }));
@@ -128,7 +127,7 @@ export class ChannelVerifier {
     const latestByTile = new Map<number, Promise<boolean>>();
     for (const [at, excerpt] of excerpts.entries()) {
       const tile = Math.floor(excerpt.head.header.number / TILE_WIDTH);
-      const check = () => this.#isCertified(excerpt.head, options);
+      const check = () => this.#isCertified(excerpt.head, deadline);
       if (isSameBlock(excerpt, at)) checks.push(checks[at - 1]!);
       else checks.push((latestByTile.get(tile) ?? checks[0])?.then(check) ?? check());
       latestByTile.set(tile, checks[at]!);
@@ -187,12 +186,13 @@ export class ChannelVerifier {
 
   async #isCertified(
     { header: { number }, hash }: BlockHead,
-    { certified: isRequired = false, timeoutMs, signal }: BlockOptions,
+    deadline: Deadline,
+    isRequired = false,
     prefetched?: Promise<CertifiedRange | null>,
   ): Promise<boolean> {
     const height = await this.certified.height.heightFor(number);
     if (!isRequired && (height === null || number >= height)) return false;
-    await this.certified.requireHash(number, hash, { timeoutMs, signal }, prefetched);
+    await this.certified.requireHash(number, hash, deadline, prefetched);
     return true;
   }
 }

@@ -33,6 +33,7 @@ import {
   shareClass,
   startChain,
   stepOver,
+  type Transaction,
   toHex,
   verifyBlockRules,
   verifyInclusion,
@@ -41,7 +42,16 @@ import {
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
 import type { ChannelPin } from '../pin.ts';
-import type { BlockExcerpt } from '../read/key-replies.ts';
+
+/** One transaction of a block, with the evidence that the block contains it. */
+export interface BlockExcerpt {
+  readonly head: BlockHead;
+  readonly index: number;
+  readonly transaction: Transaction;
+  /** The canonical encoding of `transaction`. */
+  readonly bytes: Uint8Array;
+  readonly path: readonly Uint8Array[];
+}
 
 export interface VerifierOptions {
   readonly channel: string;

@@ -77,7 +77,7 @@ describe('without a leader', () => {
     expect(numbers).toEqual([0, 1, 2]);
   });
 
-  test('follow neither replays old blocks nor skips those of the next leader', async () => {
+  test('follow starts early if the next leader does not report its time', async () => {
     const { channel, ledger, elect, settle } = outage();
     const numbers: number[] = [];
     const following = collect(channel.follow(), numbers);
@@ -85,7 +85,7 @@ describe('without a leader', () => {
     ledger.addData(['committed before the reader has heard of the leader']);
     elect();
     await settle(following);
-    expect(numbers).toEqual([6]);
+    expect(numbers).toEqual([3, 4, 5, 6]);
   });
 
   test('the configuration is marked as unconfirmed', async () => {

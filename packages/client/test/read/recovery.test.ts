@@ -2,7 +2,7 @@
  * Tests an application that keeps running across `cairn recover`. Data that it verified and cached
  * earlier must not contradict the recovered chain.
  */
-import { transactionAt, utf8 } from '@cairn/ledger';
+import { toHex, transactionAt, utf8 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { firstVoters, ModelChannel, signerOf } from '@cairn/test/support/model-channel';
 import { type CairnError, subjectsOf } from '@cairn/transport';
@@ -100,6 +100,21 @@ describe('after a recovery that administrators approved, an application', () => 
       return found;
     };
     expect(await settled(world, read())).toEqual([...after.blocks.keys()]);
+  });
+
+  test('that has resumed is told if the recovery discards its position before the next block', async () => {
+    const [before, after] = [grown(7), recovered().after];
+    const world = stage();
+    const script = play(world, before);
+    const served = { blocks: before.blocks };
+    const log = serveDeliver(world, served);
+    const from = { number: 7, hash: toHex(before.blocks[7]!.hash) };
+    const first = world.client.channel(CHANNEL).follow({ from }).next();
+    await world.time.pass(1_000);
+    recover(script, after);
+    served.blocks = after.blocks;
+    log.announce();
+    expect(codeOf(await settled(world, first))).toBe('CHANNEL_MISMATCH');
   });
 
   test('that follows the channel is told if the recovery discarded a block that it has already read', async () => {

@@ -113,9 +113,9 @@ test('without a leader a client stays, and probes every 15 to 30 seconds', async
   expect(client.moves).toEqual([]);
   const times = [...client.probedAtMs];
   for (const [at, timeMs] of times.slice(5).entries()) {
-    // A search itself takes up to two seconds.
+    // A search itself takes up to four seconds.
     expect(timeMs - times[at + 4]!).toBeGreaterThan(15_000);
-    expect(timeMs - times[at + 4]!).toBeLessThan(33_000);
+    expect(timeMs - times[at + 4]!).toBeLessThan(35_000);
   }
   client.leader = 'orderer1';
   await client.failFor(35_000);

@@ -2,7 +2,9 @@ import { startTestLedger, type TestLedger } from '@cairn/test/support/test-ledge
 import { cairnError } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { BlocksOptions, VerifiedBlock } from '../../src/index.ts';
+import { Deadline } from '../../src/request/deadline.ts';
 import { findFirstSince } from '../../src/stream/time-range.ts';
+import { VirtualTime } from '../support/virtual-time.ts';
 
 let ledger: TestLedger;
 let all: VerifiedBlock[];
@@ -82,7 +84,8 @@ describe('a search by time in 900 blocks, of which 512 are pruned,', () => {
         return { timestampMs: number } as VerifiedBlock;
       },
     };
-    return { ...(await findFirstSince(reader, new Date(since), bounds)), reads };
+    const deadline = Deadline.perStep({ clock: new VirtualTime() });
+    return { ...(await findFirstSince(reader, new Date(since), bounds, deadline)), reads };
   }
 
   test('reads no pruned block if the range starts on disk', async () => {

@@ -102,7 +102,7 @@ test('the proofs of a certified batch take the same number of requests, whatever
 test('proofs are not derived from a block that differs from the certified one', async () => {
   const { channel, genesis } = ledger;
   await channel.submitAtomic(transfer('other', 0));
-  const block = vi.spyOn(ChannelReader.prototype, 'block');
+  const block = vi.spyOn(ChannelReader.prototype, 'knownBlock');
   onTestFinished(() => block.mockRestore());
   block.mockResolvedValueOnce(await channel.block(1));
   const receipts = await channel.submitAtomic(transfer('pay-1', 1), { certified: true });

@@ -3,6 +3,7 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 import { answersOf, firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
 import { expect, test } from 'vitest';
 import { ChannelPin } from '../../src/pin.ts';
+import { Deadline } from '../../src/request/deadline.ts';
 import { ChannelVerifier } from '../../src/verify/channel-verifier.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
 import { VirtualTime } from '../support/virtual-time.ts';
@@ -31,7 +32,7 @@ test('excerpts from distant blocks request their tiles concurrently, and each ti
     const path = merklePathOf(crypto, head, 0);
     return { head, index: 0, transaction, bytes: encodeTransaction(transaction), path };
   });
-  const verifying = verifier.verifyExcerpts(excerpts, {});
+  const verifying = verifier.verifyExcerpts(excerpts, Deadline.perStep({ clock }));
   await clock.pass(5_000);
   expect(await verifying).toMatchObject(excerpts.map(() => ({ certified: true })));
   const later = tiles.filter(({ request }) => /00[12]$/.test(request));

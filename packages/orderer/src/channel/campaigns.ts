@@ -98,6 +98,10 @@ export class Campaigns {
     raft.holdBack(this.#isStalled || this.#isYielding || host.diskReserve.isSpent);
   }
 
+  get isStalled(): boolean {
+    return this.#isStalled;
+  }
+
   setStalled(isStalled: boolean): void {
     this.#isStalled = isStalled;
     this.updateHoldBack();

@@ -7,8 +7,12 @@
  * its reader acknowledges nothing for 30 s or its inbox disappears. The last message of a stream is
  * empty and carries a status.
  *
+ * A paced stream keeps only as many bytes in flight as its reader acknowledges in 2 s. On a slow
+ * link, 4 MiB would delay the reader's other requests, and exceed the write deadline of NATS.
+ *
  * An orderer without a leader still sends the blocks that it has. It then ends the stream with
- * `NO_LEADER`, because the channel may be committing blocks beyond a broken link.
+ * `NO_LEADER`, because the channel may be committing blocks beyond a broken link. A follower whose
+ * disk is stalled does the same with `NO_ANSWER`.
  */
 
 import { utf8, utf8Decode } from '@cairn/ledger';
@@ -43,6 +47,8 @@ export const UNACKNOWLEDGED_MESSAGES_MAX = 16;
  */
 export const UNACKNOWLEDGED_OF_USER_MAX = 2_000;
 export const UNACKNOWLEDGED_BYTES_MAX = 4 * 1024 * 1024;
+const PACED_BYTES_MIN = 256 * 1024;
+const PACED_WINDOW_MS = 2_000;
 export const HEARTBEAT_MS = 2_000;
 export const GIVE_UP_MS = 30_000;
 /** Longer than an election, so that an ordinary leader change ends no stream. */
@@ -100,12 +106,23 @@ const NEWEST_UNKNOWN =
   'The newest block is unknown because no leader is reachable. Retry, or start at a block number.';
 const MAY_BE_BEHIND =
   'This orderer cannot reach a leader, so it may be missing newer blocks. Resume at the next block.';
+const STALLED =
+  'This orderer is stalled, so it may be missing newer blocks. Resume at the next block.';
 
 interface StreamReader {
   readonly user: string;
   readonly reply: string;
   /** How many blocks the reader accepts in one message. */
   readonly blocksMax: number;
+  readonly isPaced: boolean;
+}
+
+interface SentMessage {
+  readonly sequence: number;
+  readonly bytes: number;
+  readonly atMs: number;
+  /** The bytes in flight when it was sent, including its own. */
+  readonly flightBytes: number;
 }
 
 export class DeliverEndpoint {
@@ -128,7 +145,8 @@ export class DeliverEndpoint {
     if (parsed === null) return this.#refuse(request, 'MALFORMED_REQUEST', USAGE);
     if (blocksMax === null) return this.#refuse(request, 'BAD_HEADER', BAD_BLOCKS_MAX);
     if (reply === null) return;
-    const reader = { user, reply, blocksMax: parsed.content === 'bytes' ? blocksMax : 1 };
+    const isPaced = request.header(headerNames.paced) === 'true';
+    const reader = { user, reply, isPaced, blocksMax: parsed.content === 'bytes' ? blocksMax : 1 };
     if (!isAboutNewest(parsed)) return this.#begin(request, reader, parsed, channel.height);
     askLeader(request, user, (answer) => {
       if (answer === null) this.#refuse(request, 'NO_LEADER', NEWEST_UNKNOWN);
@@ -171,7 +189,7 @@ export class DeliverEndpoint {
       },
     });
     this.#streams.add(stream);
-    if (!stream.endIfLeaderless()) stream.send();
+    if (!stream.endIfBehind()) stream.send();
   }
 
   /** Caches the latest encoded block, because most streams need the same one. */
@@ -240,7 +258,8 @@ class DeliverStream {
   #timer: Cancellable;
   #next: number;
   #sequence = 0;
-  #sent: { readonly sequence: number; readonly bytes: number }[] = [];
+  #sent: SentMessage[] = [];
+  #windowBytes: number;
   #sentBytes = 0;
   #lastAckAtMs: number;
   #lastSentAtMs: number;
@@ -255,6 +274,7 @@ class DeliverStream {
     this.#range = range;
     this.#context = context;
     this.#next = range.start;
+    this.#windowBytes = reader.isPaced ? PACED_BYTES_MIN : UNACKNOWLEDGED_BYTES_MAX;
     this.#lastAckAtMs = clock.monotonicMs();
     this.#lastSentAtMs = this.#lastAckAtMs;
     this.#inbox = bus.createInbox();
@@ -298,7 +318,7 @@ class DeliverStream {
     const ofUser = this.#context.unacknowledged.heldBy(this.#reader.user);
     return (
       this.#sent.length < UNACKNOWLEDGED_MESSAGES_MAX &&
-      this.#sentBytes < UNACKNOWLEDGED_BYTES_MAX &&
+      this.#sentBytes < this.#windowBytes &&
       ofUser < UNACKNOWLEDGED_OF_USER_MAX
     );
   }
@@ -344,9 +364,10 @@ class DeliverStream {
     const { bus, clock } = this.#context;
     this.#sequence += 1;
     this.#context.unacknowledged.take(this.#reader.user);
-    this.#sent.push({ sequence: this.#sequence, bytes: payload.length });
-    this.#sentBytes += payload.length;
-    this.#lastSentAtMs = clock.monotonicMs();
+    const [bytes, atMs] = [payload.length, clock.monotonicMs()];
+    this.#sentBytes += bytes;
+    this.#sent.push({ sequence: this.#sequence, bytes, atMs, flightBytes: this.#sentBytes });
+    this.#lastSentAtMs = atMs;
     bus.publish(this.#reader.reply, payload, {
       reply: `${this.#inbox}.${this.#sequence}`,
       headers: { ...headers, [headerNames.sequence]: String(this.#sequence) },
@@ -359,23 +380,26 @@ class DeliverStream {
     const sequence = Number(subject.slice(subject.lastIndexOf('.') + 1));
     this.#lastAckAtMs = this.#context.clock.monotonicMs();
     while (this.#sent.length > 0 && this.#sent[0]!.sequence <= sequence) {
-      this.#sentBytes -= this.#sent.shift()!.bytes;
+      const sent = this.#sent.shift()!;
+      this.#sentBytes -= sent.bytes;
+      if (this.#reader.isPaced) this.#windowBytes = pacedWindowBytes(sent, this.#lastAckAtMs);
       this.#context.unacknowledged.giveBack(this.#reader.user);
     }
     this.send();
   }
 
   /** Returns whether the stream was ended. */
-  endIfLeaderless(): boolean {
-    const { visible, leader, peers } = this.#context.channel;
+  endIfBehind(): boolean {
+    const { visible, leader, peers, campaigns, isLeader } = this.#context.channel;
     const isWaiting = !this.#isOver && this.#next >= visible.height;
-    if (!isWaiting || !leader.isMissingFor(LEADERLESS_MS, peers)) return false;
-    this.end('NO_LEADER', MAY_BE_BEHIND);
-    return true;
+    if (!isWaiting) return false;
+    if (leader.isMissingFor(LEADERLESS_MS, peers)) this.end('NO_LEADER', MAY_BE_BEHIND);
+    else if (campaigns.isStalled && !isLeader) this.end('NO_ANSWER', STALLED);
+    return !this.#open;
   }
 
   #beat(): void {
-    if (this.endIfLeaderless()) return;
+    if (this.endIfBehind()) return;
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs - this.#lastAckAtMs >= GIVE_UP_MS) return this.#close();
     if (nowMs - this.#lastSentAtMs >= HEARTBEAT_MS / 2 && this.#mayContinue()) {
@@ -415,6 +439,11 @@ class DeliverStream {
     this.#stopFollowing();
     this.#context.ended();
   }
+}
+
+function pacedWindowBytes({ flightBytes, atMs }: SentMessage, acknowledgedAtMs: number): number {
+  const bytes = (flightBytes * PACED_WINDOW_MS) / Math.max(1, acknowledgedAtMs - atMs);
+  return Math.min(UNACKNOWLEDGED_BYTES_MAX, Math.max(PACED_BYTES_MIN, bytes));
 }
 
 const NO_BYTES = new Uint8Array(0);

@@ -25,7 +25,11 @@ import { answerWhenVisible } from './block-reads.ts';
 import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { handleKeyRead } from './key-reads.ts';
 import { respondJson, respondRefusal } from './replies.ts';
+import { handleTransaction } from './transaction.ts';
 import { handleTreeRead, treeReadOf, usageOfTreeRead } from './tree-reads.ts';
+
+/** Lets a client address a lookup to one orderer, for which `transaction` has no subject. */
+const TRANSACTION_PREFIX = 'transaction ';
 
 const NEWEST_UNKNOWN =
   'The newest block is unknown because no leader is reachable. Retry, fetch a block by its number, or ask one orderer by name.';
@@ -54,6 +58,9 @@ export function handleFetch(
   const { channel } = context;
   const { identity, visible } = channel;
   const text = utf8Decode(request.payload)?.trim() ?? '';
+  if (text.startsWith(TRANSACTION_PREFIX)) {
+    return handleTransaction(context, request, text.slice(TRANSACTION_PREFIX.length));
+  }
   const treeRead = treeReadOf(text);
   const keyQuery = parseKeyQuery(text);
   if (keyQuery === null && isKeyQuery(text)) {

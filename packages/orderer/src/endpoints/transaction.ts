@@ -23,11 +23,15 @@ const WAIT_MS = 1_000;
 
 type WaitingRead = Pick<PendingRead, 'context' | 'request' | 'user'>;
 
-export function handleTransaction(context: EndpointContext, request: ServiceRequest): void {
+export function handleTransaction(
+  context: EndpointContext,
+  request: ServiceRequest,
+  text = utf8Decode(request.payload) ?? '',
+): void {
   const { channel, askLeader } = context;
   const refuse = (code: ErrorCode, message: string) =>
     respondRefusal(request, channel.identity, code, { message });
-  const id = checkTxId(utf8Decode(request.payload)?.trim() ?? '');
+  const id = checkTxId(text.trim());
   if (id instanceof LedgerError) return refuse('BAD_ID', sentenceOf(id.message));
   const user = senderOf(request);
   const reply = transactionReply(channel, id);

@@ -46,6 +46,20 @@ function clusterOf(blocks: number, options: Partial<ClusterOptions> = {}): Memor
 const range = (from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
 
+test.each([
+  [5_000, 1],
+  [10, 4],
+])('a paced stream that is acknowledged after %i ms sends %i more blocks', (delayMs, more) => {
+  const cluster = clusterOf(0);
+  for (const _ of range(1, 6)) cluster.ask(subjects.submit('mychannel'), 'x'.repeat(140_000));
+  const reader = deliver(cluster, { start: 1, content: 'bytes' }, false, { 'Cairn-Paced': 'true' });
+  cluster.world.runFor(delayMs);
+  expect(reader.numbers).toEqual([1, 2]);
+  cluster.clientBus.publish(reader.messages[0]!.reply!, new Uint8Array(0));
+  cluster.world.runFor(100);
+  expect(reader.numbers).toEqual(range(1, 2 + more));
+});
+
 describe('batches of blocks', () => {
   const bytesOf = (cluster: MemoryCluster, from: number, end: number) =>
     concatBytes(

@@ -67,6 +67,8 @@ export class MemoryBroker {
       nextNumber: () => ++this.numbers,
       register: (subject, interest) => this.interests.add(subject, interest),
       route: (from, message) => this.route(from, message),
+      echo: (name, arrive) =>
+        this.options.schedule(arrive, { from: name, to: name, subject: 'PING', payloadBytes: 0 }),
     });
     this.connections.add(connection);
     return connection;

@@ -72,7 +72,12 @@ export interface Router extends Pick<BusCore, 'setTimer' | 'nowMs'> {
   nextNumber(): number;
   register(subject: string, interest: Interest): () => void;
   route(from: MemoryConnection, message: OutgoingMessage): void;
+  /** Schedules an empty delivery from the connection to itself. */
+  echo(name: string, arrive: () => void): void;
 }
+
+/** The scheduler may lose any delivery, whereas TCP would retransmit a ping. */
+const PING_RETRANSMIT_MS = 500;
 
 export class MemoryConnection implements MemoryBus, BusCore {
   readonly name: string;
@@ -160,6 +165,22 @@ export class MemoryConnection implements MemoryBus, BusCore {
 
   flush(): void {
     // Nothing to do: published messages are already at the broker.
+  }
+
+  ping(done: () => void): void {
+    const { epoch } = this;
+    let timer: Cancellable | null = null;
+    const finish = (): void => {
+      if (timer === null) return;
+      timer.cancel();
+      timer = null;
+      done();
+    };
+    const send = (): void => {
+      timer = this.setTimer(PING_RETRANSMIT_MS, () => (this.isAlive(epoch) ? send() : finish()));
+      this.router.echo(this.name, finish);
+    };
+    send();
   }
 
   onConnectionChange(handle: (connected: boolean) => void): void {

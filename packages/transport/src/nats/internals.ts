@@ -36,6 +36,8 @@ const largeBytes = 32 * 1024;
 /** The largest `max_payload`. It caps preallocation, whatever size a message announces. */
 const messageBytesMax = 64 * 1024 * 1024;
 const readingMsMax = 10;
+/** Half of the `ping_interval` in Cairn's server configurations. */
+const keepAliveMs = 500;
 
 /**
  * Bypasses the library's promises and copies between the socket and the protocol. `dialFailed`
@@ -70,14 +72,32 @@ export function followCluster({ options, info, servers, transport }: NatsProtoco
 /** Call this after the handshake, when the library's read loop has parsed all earlier chunks. */
 function parseOnArrival(protocol: NatsProtocol): void {
   const { socket } = protocol.transport;
+  const keepAlive = createKeepAlive(protocol);
   socket?.removeAllListeners('data').on('data', (chunk: Uint8Array) => {
     try {
       protocol.parser.parse(chunk);
+      keepAlive();
     } catch (error) {
       // The server has violated the protocol, so reconnect.
       socket.destroy(error as Error);
     }
   });
+}
+
+/**
+ * Pings and pongs queue behind messages, so both ends would take a slow download for a dead
+ * connection. Received data therefore counts as the server's pong, and the server's queued pings
+ * are answered in advance. A paused process sends nothing, so the server still drops it promptly.
+ */
+function createKeepAlive(protocol: NatsProtocol): () => void {
+  let answeredAtMs = performance.now();
+  return () => {
+    const isDownloading = protocol.parser.msgBuf !== undefined;
+    if (protocol.heartbeats.pendings.length > 0) protocol.heartbeats._reset();
+    if (!isDownloading || performance.now() - answeredAtMs < keepAliveMs) return;
+    answeredAtMs = performance.now();
+    protocol.processPing();
+  };
 }
 
 /** A failed write closes the socket, which the library handles as a lost connection. */
@@ -121,9 +141,6 @@ export function patchNatsLibrary(protocol: NatsProtocol): void {
       takeTurn();
       parse(chunk);
       preallocateMessage(parser);
-      // Any received data proves that the connection is alive. A pong that is queued behind
-      // megabytes of messages can take seconds to arrive.
-      if (protocol.heartbeats.pendings.length > 0) protocol.heartbeats._reset();
     };
   };
   prepareParser();

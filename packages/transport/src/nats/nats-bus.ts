@@ -99,6 +99,8 @@ const outboundBytesMax = 16 * 1024 * 1024;
 /** nats-server's default, which applies until the server announces its limit. */
 const payloadBytesMaxDefault = 1024 * 1024;
 const handshakeTimeoutMs = 2000;
+/** Applies once a handshake was slow. With TLS, a handshake takes up to five round trips. */
+const slowHandshakeTimeoutMs = 4000;
 const reconnectWaitMs = 100;
 const reconnectJitterMs = 150;
 /** A connection without pongs is closed after at most three intervals. */
@@ -123,15 +125,22 @@ export async function connectNatsBus(options: NatsBusOptions): Promise<PooledBus
  * the handshake itself fail, which reveals the cause.
  */
 async function dial(options: ConnectionOptions): Promise<NatsConnection> {
+  const startMs = performance.now();
   try {
     // Without `ignoreClusterUpdates`, the library would try all the other servers in the cluster
     // and never report a rejected login.
     const connection = await connect({ ...options, ignoreClusterUpdates: true });
-    followCluster(protocolOf(connection));
+    const protocol = protocolOf(connection);
+    followCluster(protocol);
+    // A short timeout lets a reconnection skip a dead server sooner.
+    const isSlow = performance.now() - startMs > handshakeTimeoutMs / 2;
+    protocol.options.timeout = isSlow ? slowHandshakeTimeoutMs : handshakeTimeoutMs;
     return connection;
   } catch (error) {
     const { tls } = options;
-    if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout || !tls) throw error;
+    if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout) throw error;
+    options.timeout = slowHandshakeTimeoutMs;
+    if (!tls) throw error;
     const older: TlsOptions & SecureContextOptions = { ...tls, maxVersion: 'TLSv1.2' };
     const connection = await connect({ ...options, tls: older });
     await connection.close();
@@ -261,8 +270,10 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
   private readonly knownServers: () => Server[];
   private readonly probes = new Set<Bus>();
   private readonly listeners: ((connected: boolean) => void)[] = [];
+  private readonly pings = new Set<() => void>();
   private announced = true;
   problem: string | null = null;
+  isLoginRejected = false;
   private closing = false;
   private lastPayloadBytesMax = payloadBytesMaxDefault;
 
@@ -275,7 +286,9 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     useSocketDirectly(this.protocol, (server, error) => {
       if (this.closing) return;
       const dialed = { ...options, servers: [server] };
-      this.problem = connectError(dialed, failureOf(error), error).message;
+      const { code, message } = connectError(dialed, failureOf(error), error);
+      this.problem = message;
+      this.isLoginRejected = code === 'NOT_AUTHENTICATED';
       options.onConnection?.(this.problem);
     });
     if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
@@ -407,6 +420,15 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     this.protocol.flushPending();
   }
 
+  ping(done: () => void): void {
+    const finish = (): void => {
+      if (this.pings.delete(finish)) this.gate.run(done, undefined);
+    };
+    this.pings.add(finish);
+    if (this.connected) this.connection.flush().then(finish, finish);
+    else queueMicrotask(finish);
+  }
+
   onConnectionChange(handle: (connected: boolean) => void): void {
     this.listeners.push(handle);
   }
@@ -440,7 +462,10 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     if (this.announced === connected) return;
     this.announced = connected;
     this.problem = null;
+    this.isLoginRejected = false;
     if (!connected) this.mux.disconnected();
+    // The library never settles the pings of a closed connection.
+    for (const finish of [...this.pings]) finish();
     if (!this.closing)
       this.options.onConnection?.(connected ? null : 'The connection to NATS is lost.');
     for (const listener of this.listeners) this.gate.run(listener, connected);

@@ -42,6 +42,8 @@ export const headerNames = {
   blocksMax: 'Cairn-Blocks-Max',
   /** The number of consecutive blocks in a reply, if there is more than one. */
   blockCount: 'Cairn-Block-Count',
+  /** In `deliver` requests, `true` adapts the window to the rate of acknowledgments. */
+  paced: 'Cairn-Paced',
   sequence: 'Cairn-Sequence',
   status: 'Status',
   errorCode: 'Nats-Service-Error-Code',

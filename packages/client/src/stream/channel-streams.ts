@@ -1,0 +1,249 @@
+/**
+ * Opens the block and header streams of one ledger: resolves where they start and end, and verifies
+ * what they deliver.
+ *
+ * Invariant: a stream that starts after a position delivers only blocks that descend from it.
+ */
+import { type Block, type HeaderJson, toHex } from '@cairn/ledger';
+import { CairnError, cairnError } from '@cairn/transport';
+import { STRANGE_REPLIES_MAX } from '../limits.ts';
+import type { Place } from '../options.ts';
+import { type ChannelPin, isMismatch } from '../pin.ts';
+import { type ChannelReader, checkBlockName, type ReaderOptions } from '../read/reader.ts';
+import type { VerifiedBlock } from '../read/verified-block.ts';
+import type { AskingPorts } from '../request/asking.ts';
+import { Deadline } from '../request/deadline.ts';
+import { headerIn } from '../request/replies.ts';
+import { findLast } from '../search.ts';
+import { nullIfMissing } from '../verify/tree-source.ts';
+import type { LiveStream } from './live-stream.ts';
+import { type Check, type StreamRange, streamBlocks } from './stream.ts';
+
+type Extent = Awaited<ReturnType<ChannelReader['extent']>>;
+
+/** The monotonic time and the known height when an iteration began. */
+interface Beginning {
+  readonly atMs: number;
+  readonly height: number;
+}
+
+export class ChannelStreams {
+  readonly reader: ChannelReader;
+  readonly ports: AskingPorts;
+  readonly #pin: ChannelPin;
+  readonly #live: Readonly<Record<LiveStream['content'], LiveStream>>;
+  /** The blocks that several consumers receive, by their bytes. */
+  readonly #sharedBlocks = new WeakMap<Uint8Array, Block>();
+
+  constructor(
+    { subjects, pin }: Pick<ReaderOptions, 'subjects' | 'pin'>,
+    ports: AskingPorts,
+    reader: ChannelReader,
+  ) {
+    this.reader = reader;
+    this.ports = ports;
+    this.#pin = pin;
+    const idle = { ports, subjects, pin, live: null, cursors: 0 };
+    this.#live = { bytes: { ...idle, content: 'bytes' }, header: { ...idle, content: 'header' } };
+  }
+
+  blocks(range: StreamRange): AsyncGenerator<VerifiedBlock, void, undefined> {
+    return this.#stream(range, this.#live.bytes, (after) => this.#createBlockCheck(after));
+  }
+
+  headers(range: StreamRange): AsyncGenerator<HeaderJson, void, undefined> {
+    return this.#stream(range, this.#live.header, (after) => this.#createHeaderCheck(after));
+  }
+
+  async *#stream<T extends Pick<HeaderJson, 'kind'>>(
+    range: StreamRange,
+    live: LiveStream,
+    createCheck: (after: Place | null) => Check<T>,
+  ): AsyncGenerator<T, void, undefined> {
+    const { from, to, signal, stallTimeoutMs } = range;
+    if (typeof from === 'number') checkBlockName(from);
+    if (typeof to === 'number') checkBlockName(to);
+    const stall = Deadline.perStep(this.ports, { signal, timeoutMs: stallTimeoutMs ?? undefined });
+    const each = Deadline.perStep(this.ports, { signal });
+    const began = { atMs: this.ports.clock.monotonicMs(), height: this.#pin.height };
+    try {
+      const known = await stall.wait(this.reader.extent(each));
+      const start = await this.#resolveStart(range, known, began);
+      const check = createCheck(await stall.wait(this.#resolvePlace(range, start, known, each)));
+      const checkInTime: Check<T> = (...block) => stall.wait(check(...block));
+      const read = (first: number, last: number | null) =>
+        streamBlocks(live, { ...range, from: first, to: last }, checkInTime);
+      if (to !== 'newest') return yield* read(start, to);
+      // Without a leader, the blocks that are known to exist come first.
+      yield* read(start, known.height - 1);
+      yield* read(Math.max(start, known.height), (await this.#confirmHeight(range, known)) - 1);
+    } catch (error) {
+      if (isMismatch(error)) this.#pin.giveUpFor(error.refusal.channelId);
+      throw error;
+    }
+  }
+
+  /** `follow` waits for a leader indefinitely. */
+  #leaderDeadline({ signal, stallTimeoutMs }: StreamRange): Deadline {
+    return stallTimeoutMs === null
+      ? Deadline.perCall(this.ports, { signal, timeoutMs: Number.POSITIVE_INFINITY })
+      : Deadline.perStep(this.ports, { signal }).step(stallTimeoutMs);
+  }
+
+  async #confirmHeight(range: StreamRange, known: Extent): Promise<number> {
+    return known.isConfirmed ? known.height : this.reader.height(this.#leaderDeadline(range));
+  }
+
+  /** Returns the number of the first block, so that the stream can resume after an interruption. */
+  async #resolveStart(range: StreamRange, known: Extent, began: Beginning): Promise<number> {
+    const { from, signal } = range;
+    if (from === 'oldest') return 0;
+    if (from === 'newest') return (await this.#confirmHeight(range, known)) - 1;
+    if (from === 'next') return this.#resolveNext(range, known, began);
+    if (typeof from === 'object') return from.number + 1;
+    if (known.isConfirmed && from > known.height) {
+      await this.reader.requireBlock(from - 1, Deadline.perStep(this.ports, { signal }));
+    }
+    return from;
+  }
+
+  /**
+   * Blocks that were committed while the iteration waited for a leader must not be skipped. They
+   * have a newer term, or a later time on the leader's clock. The client's clock measures only the
+   * wait. In case of doubt, the stream starts early.
+   */
+  async #resolveNext(range: StreamRange, known: Extent, began: Beginning): Promise<number> {
+    if (known.isConfirmed && !known.wasRetried) return known.height;
+    const height = await this.#confirmHeight(range, known);
+    const earliest = known.isConfirmed ? Math.max(1, began.height, known.kept) : known.height;
+    if (height <= earliest) return height;
+    const deadline = this.#leaderDeadline(range);
+    const leaderNowMs = await this.reader.leaderTimeMs(deadline);
+    if (leaderNowMs === null) return known.height;
+    const beganMs = leaderNowMs - (this.ports.clock.monotonicMs() - began.atMs);
+    const isNew = async (back: number): Promise<boolean> => {
+      const { term, timestampMs } = await this.reader.knownBlock(height - back, deadline);
+      return term > known.term || timestampMs >= beganMs;
+    };
+    return height - (await findLast(height - earliest, isNew));
+  }
+
+  /**
+   * Returns the position that the application holds before the first block, if any. Rejects with
+   * `CHANNEL_MISMATCH` if it belongs to an earlier ledger with the same name. The stream would
+   * otherwise wait silently or start in the middle of this ledger.
+   */
+  async #resolvePlace(
+    { from, onStart }: StreamRange,
+    start: number,
+    known: Extent,
+    deadline: Deadline,
+  ): Promise<Place | null> {
+    const given = typeof from === 'object' ? from : null;
+    if (given === null && onStart === undefined) return null;
+    const channelId = this.#pin.channelId!;
+    if ((given?.channelId ?? channelId) !== channelId)
+      throw this.#pin.mismatchOf(given!.channelId!);
+    // No position precedes the genesis block, which has no transactions of applications.
+    const number = Math.max(start - 1, 0);
+    const hash = given?.hash ?? (await this.#hashOf(number, known, deadline));
+    if (given !== null) await this.#requirePlace({ number, hash }, known, deadline);
+    onStart?.({ number, hash, channelId });
+    return start === 0 ? null : { number, hash };
+  }
+
+  async #requirePlace(place: Place, known: Extent, deadline: Deadline): Promise<void> {
+    const found = await this.reader
+      .requireBlock(place.number, deadline)
+      .then(() => this.#hashOf(place.number, known, deadline))
+      .catch(nullIfMissing);
+    if (found !== place.hash) throw this.#notInThisLedger(place, found);
+  }
+
+  /** The hash of the last pruned block is in the next header, so it needs no archive. */
+  async #hashOf(number: number, { kept, height }: Extent, deadline: Deadline): Promise<string> {
+    return number + 1 === kept && kept < height
+      ? (await this.reader.knownBlock(kept, deadline)).previousHash
+      : (await this.reader.knownBlock(number, deadline)).hash;
+  }
+
+  #createBlockCheck(after: Place | null): Check<VerifiedBlock> {
+    const { verifier } = this.reader;
+    const verify = verifier.createStreamVerifier(({ number, hash }) =>
+      this.#requireNotLost({ number, hash: toHex(hash) }),
+    );
+    return async (bytes, number, isShared) => {
+      const block = this.#sharedBlocks.get(bytes) ?? verifier.signatures.read(bytes, number);
+      if (isShared) this.#sharedBlocks.set(bytes, block);
+      if (after?.number === number - 1 && toHex(block.header.previousHash) !== after.hash) {
+        await this.#requireNotLost(after);
+        const { channel } = this.#pin;
+        const message = `Block ${number} of ${channel} does not follow the block with the hash ${after.hash}. Compare the members with \`cairn verify\`.`;
+        throw cairnError('VERIFICATION_FAILED', { channel, message });
+      }
+      const verification = await verify(block, isShared);
+      return this.reader.toVerifiedBlock(isShared ? copyOf(block) : block, verification);
+    };
+  }
+
+  /** Verifies the channel id and the hash chain. */
+  #createHeaderCheck(after: Place | null): Check<HeaderJson> {
+    let newest = after;
+    let unlinked = 0;
+    return async (bytes, number) => {
+      const header = headerIn(bytes, this.#pin);
+      if (header === null || header.number !== number) return null;
+      if (newest !== null && header.previousHash !== newest.hash) {
+        if (++unlinked >= STRANGE_REPLIES_MAX) await this.#requireNotLost(newest);
+        return null;
+      }
+      newest = { number, hash: header.hash };
+      unlinked = 0;
+      return header;
+    };
+  }
+
+  /**
+   * Rejects with `CHANNEL_MISMATCH` if `cairn recover` discarded a block that the application has
+   * processed, because a new block has taken that number. If there was no recovery, this resolves,
+   * and the caller rejects the next block for breaking the hash chain.
+   */
+  async #requireNotLost(place: Place): Promise<void> {
+    const { reader } = this;
+    const deadline = Deadline.perStep(this.ports);
+    try {
+      // Verify the latest config block, which makes the verifier discover every recovery before it.
+      await reader.knownBlock((await reader.info(deadline)).configNumber, deadline);
+      if (reader.verifier.signatures.recoveryUpTo(place.number) === null) return;
+      const present = await reader.knownBlock(place.number, deadline).catch(nullIfMissing);
+      if (present?.hash !== place.hash) throw this.#notInThisLedger(place, present?.hash ?? null);
+    } catch (error) {
+      // After an outage, the stream repeats this check. Otherwise the caller rejects the block.
+      if (isMismatch(error) || (error instanceof CairnError && error.retryable)) throw error;
+    }
+  }
+
+  /**
+   * Returns the error for a position (a block number and hash) that is not in this ledger. `found`
+   * is the hash of this ledger's block with that number, or null if there is no such block.
+   */
+  #notInThisLedger({ number, hash }: Place, found: string | null): CairnError {
+    const pin = this.#pin;
+    const { channel } = pin;
+    const here = found === null ? 'does not exist' : `has the hash ${found}`;
+    const since = this.reader.verifier.signatures.recoveryUpTo(number);
+    const message =
+      since === null
+        ? `This position belongs to a different ledger: block ${number} has the hash ${hash} there, and ${here} in ${channel} ` +
+          `with the channel id ${pin.channelId}. Read from block 0, or check the server address.`
+        : `Block ${number} with the hash ${hash} is not in ${channel} any longer, where it ${here}: \`cairn recover\` has ` +
+          `lost the blocks from ${since} on. Roll back their effects on your data, and read again from block ${since}.`;
+    return cairnError('CHANNEL_MISMATCH', { channel, channelId: pin.channelId!, message });
+  }
+}
+
+/** Payloads are mutable views, so consumers must not share their bytes. */
+function copyOf(block: Block): Block {
+  const bytes = Buffer.from(block.bytes);
+  return { ...block, bytes, body: { ...block.body, bytes } };
+}
