@@ -276,6 +276,16 @@ groups:
           summary: "{{ $labels.instance }} receives nothing from {{ $labels.peer }}"
           description: "{{ $labels.peer }} has been silent for {{ $value | humanizeDuration }}. If it is running, the route between the NATS servers of the two orderers is down."
           runbook_url: docs/operations/alerts.md#cairnpeersilent
+      # Only the leader reports missing members, and another organization may be running the leader.
+      - alert: CairnAwaitingConsent
+        expr: cairn_channel_awaiting_consent > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is waiting for its owner's consent"
+          description: "{{ $labels.instance }} is invited to a channel, but receives no blocks until its owner joins it."
+          runbook_url: docs/operations/alerts.md#cairnawaitingconsent
       # Orderers leave a failed server within seconds, after which every other metric is normal.
       - alert: CairnNatsServerMissing
         expr: cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])

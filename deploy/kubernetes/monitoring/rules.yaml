@@ -254,6 +254,15 @@ spec:
             summary: "{{ $labels.instance }} receives nothing from {{ $labels.peer }}"
             description: "{{ $labels.peer }} has been silent for {{ $value | humanizeDuration }}. If it is running, the route between the NATS servers of the two orderers is down."
             runbook_url: docs/operations/alerts.md#cairnpeersilent
+        - alert: CairnAwaitingConsent
+          expr: cairn_channel_awaiting_consent > 0
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} is waiting for its owner's consent"
+            description: "{{ $labels.instance }} is invited to a channel, but receives no blocks until its owner joins it."
+            runbook_url: docs/operations/alerts.md#cairnawaitingconsent
         - alert: CairnNatsServerMissing
           expr: cairn_transport_reachable_servers < max_over_time(cairn_transport_reachable_servers[1d])
           for: 3m

@@ -160,6 +160,8 @@ tests:
       - eval_time: 50m
         alertname: CairnPeerSilent
       - eval_time: 50m
+        alertname: CairnAwaitingConsent
+      - eval_time: 50m
         alertname: CairnNatsServerMissing
       - eval_time: 50m
         alertname: CairnOnFallbackServer
@@ -944,6 +946,25 @@ tests:
               summary: "orderer1 receives nothing from orderer3"
               runbook_url: docs/operations/alerts.md#cairnpeersilent
               description: "orderer3 has been silent for 4m 0s. If it is running, the route between the NATS servers of the two orderers is down."
+  - name: "one owner joins promptly, and another does not"
+    interval: 15s
+    input_series:
+      - series: 'cairn_channel_awaiting_consent{job="cairn",instance="orderer1"}'
+        values: "1x10"
+      - series: 'cairn_channel_awaiting_consent{job="cairn",instance="orderer2"}'
+        values: "1 1 0x8"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CairnAwaitingConsent
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: orderer1
+              severity: warning
+            exp_annotations:
+              summary: "orderer1 is waiting for its owner's consent"
+              runbook_url: docs/operations/alerts.md#cairnawaitingconsent
+              description: "orderer1 is invited to a channel, but receives no blocks until its owner joins it."
   - name: "a rolling restart of NATS, and then a frozen server"
     interval: 15s
     input_series:

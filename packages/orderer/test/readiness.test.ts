@@ -43,6 +43,17 @@ describe('readiness', () => {
     });
   });
 
+  test('reports a channel without consent, and depends only on the other channels', () => {
+    const channel = (name: string) => (name === 'mychannel' ? well : undefined);
+    const waiting = { channel, withoutConsent: ['trade'] };
+    expect(readinessWith({ ...waiting, wanted: ['mychannel', 'trade'] })).toMatchObject({
+      ready: true,
+      channels: [{ problem: null }, { channel: 'trade', code: 'NO_CONSENT' }],
+    });
+    expect(new Health(() => facts(waiting)).problem).toBeNull();
+    expect(new Health(() => facts({ ...waiting, wanted: [] })).problem).toContain('channel join');
+  });
+
   test('reports a member with an incompatible release, even if nothing else is wrong', () => {
     const message = 'orderer3 sends frames of version 7.';
     const unreadMembers = [{ name: 'orderer3', version: 7, message }];
