@@ -1,8 +1,8 @@
 import { TILE_WIDTH } from '@cairn/ledger';
 import { MemoryArchive } from '@cairn/test/support/memory-archive';
+import { World } from '@cairn/test/support/world';
 import { expect, test } from 'vitest';
 import { Archives } from '../../src/archive/archives.ts';
-import { World } from '../support/world.ts';
 
 const ADDRESS = 'http://archive.example';
 const BLOCK_BYTES = 10_000;

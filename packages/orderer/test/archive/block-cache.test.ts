@@ -2,9 +2,10 @@
  * Memory for archived blocks is reserved before requests are sent, shared by all readers, and
  * released.
  */
+
+import { World } from '@cairn/test/support/world';
 import { beforeEach, expect, test } from 'vitest';
 import { BLOCK_CACHE_BYTES, BlockCache, type CacheEntry } from '../../src/archive/block-cache.ts';
-import { World } from '../support/world.ts';
 
 const MEBIBYTE = 1024 * 1024;
 const STEP = 4 * MEBIBYTE;

@@ -1,8 +1,8 @@
+import { World } from '@cairn/test/support/world';
 import { describe, expect, test } from 'vitest';
 import type { Channel } from '../../src/channel/channel.ts';
 import { Ticker } from '../../src/hosting/ticker.ts';
 import { Quiescence } from '../../src/state/quiescence.ts';
-import { World } from '../support/world.ts';
 
 const TICK_MS = 100;
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { type Region, randomBit, regionsOf } from '@cairn/test/support/bit-flips';
 import { temporaryFolder } from '@cairn/test/support/folder';
+import { seededRandom } from '@cairn/test/support/world';
 import { afterAll, expect, test } from 'vitest';
 import {
   addLegacyRecords,
@@ -12,7 +13,6 @@ import {
   type Scenario,
   VICTIM,
 } from '../support/damage-trial.ts';
-import { seededRandom } from '../support/world.ts';
 
 const isFull = process.env.CAIRN_CAMPAIGN === 'full';
 const TIMEOUT_MS = isFull ? 7_200_000 : 300_000;

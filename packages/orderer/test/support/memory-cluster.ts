@@ -20,6 +20,7 @@ import { Forger } from '@cairn/test/support/forged-frames';
 import type { MemoryBus, MemoryDelivery } from '@cairn/test/support/memory';
 import { MemoryBroker, MemoryDisk } from '@cairn/test/support/memory';
 import { MemoryArchive } from '@cairn/test/support/memory-archive';
+import { World } from '@cairn/test/support/world';
 import { type Bus, type BusMessage, type Payload, subjectsOf } from '@cairn/transport';
 import type { Channel } from '../../src/channel/channel.ts';
 import type { Pin } from '../../src/channel/pins.ts';
@@ -28,7 +29,6 @@ import { Orderer, type OrdererOptions } from '../../src/orderer.ts';
 import type { ArchiveSettings, Signatures } from '../../src/ports.ts';
 import { type Release, thisRelease } from '../../src/release.ts';
 import type { OrdererTelemetry } from '../../src/telemetry.ts';
-import { World } from './world.ts';
 
 export const subjects = subjectsOf('cairn');
 

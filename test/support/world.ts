@@ -3,8 +3,8 @@
  * everything.
  */
 
-import { sfc32 } from '@cairn/test/support/sfc32';
-import type { Clock, Random } from '../../src/ports.ts';
+import type { Clock, Random } from '@cairn/platform/clock';
+import { sfc32 } from './sfc32.ts';
 
 export function seededRandom(seed: number): Random {
   const next = sfc32(seed, 0x9e3779b9);
