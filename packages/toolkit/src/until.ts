@@ -7,6 +7,11 @@ export interface PollOptions {
   readonly signal?: AbortSignal;
 }
 
+interface UntilOptions extends PollOptions {
+  /** Measures the completed work. The timeout restarts whenever this reaches a new maximum. */
+  readonly progress?: () => number;
+}
+
 /** Waits for `delayMs`. An abort ends the wait early and is not an error. */
 export const pause = (delayMs: number, signal: AbortSignal): Promise<void> =>
   sleep(delayMs, undefined, { signal }).catch(() => {});
@@ -15,11 +20,17 @@ export const pause = (delayMs: number, signal: AbortSignal): Promise<void> =>
 export async function until<Result>(
   timeoutMs: number,
   look: () => Promise<Result | null>,
-  { everyMs = 100, signal }: PollOptions = {},
+  { everyMs = 100, signal, progress }: UntilOptions = {},
 ): Promise<Result | null> {
-  const deadlineMs = performance.now() + timeoutMs;
+  let deadlineMs = performance.now() + timeoutMs;
+  let completedMax = 0;
   for (;;) {
     const found = await look();
+    const completed = progress?.() ?? 0;
+    if (completed > completedMax) {
+      completedMax = completed;
+      deadlineMs = performance.now() + timeoutMs;
+    }
     if (found !== null || performance.now() > deadlineMs) return found;
     await sleep(everyMs, undefined, { signal });
   }
