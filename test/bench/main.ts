@@ -18,6 +18,8 @@ import { describeFlags, UsageError } from './options.ts';
 import { peersBench } from './peers/peers.ts';
 import { postgresBench } from './postgres.ts';
 import { profileBench } from './profile/profile.ts';
+import { restartBench } from './restart.ts';
+import { roundTripsBench } from './round-trips.ts';
 import { scaleBench } from './scale/scale.ts';
 import { signedBench } from './signed.ts';
 import { sizingBench } from './sizing/sizing.ts';
@@ -32,7 +34,9 @@ const benches: readonly Bench[] = [
   peersBench,
   lightBench,
   distanceBench,
+  roundTripsBench,
   startBench,
+  restartBench,
   sizingBench,
   scaleBench,
   mixedBench,

@@ -17,14 +17,19 @@ export interface LatencyProxy {
 
 /**
  * `url` is the server's address, such as `nats://127.0.0.1:4222`. `delayMs` is the one-way delay.
+ * The proxy listens on `ownPort`, or on a free port by default.
  */
-export async function startLatencyProxy(url: string, delayMs: number): Promise<LatencyProxy> {
+export async function startLatencyProxy(
+  url: string,
+  delayMs: number,
+  ownPort = 0,
+): Promise<LatencyProxy> {
   const { port } = new URL(url);
   // Use the built file, because some supported Node.js versions cannot run TypeScript.
   const program = fileURLToPath(import.meta.url)
     .replace(/\/test\/support\//, '/test/dist/support/')
     .replace(/\.ts$/, '.js');
-  const proxy = fork(program, [port, String(delayMs)], { execArgv: [] });
+  const proxy = fork(program, [port, String(delayMs), String(ownPort)], { execArgv: [] });
   const [own] = (await once(proxy, 'message')) as [number];
   return {
     url: `nats://127.0.0.1:${own}`,
@@ -57,13 +62,13 @@ function pass(from: Socket, to: Socket, delayMs: number): void {
   });
 }
 
-function serve(port: number, delayMs: number): void {
+function serve(port: number, delayMs: number, ownPort: number): void {
   const server = createServer({ noDelay: true }, (near) => {
     const far = connect({ port, host: '127.0.0.1', noDelay: true });
     pass(near, far, delayMs);
     pass(far, near, delayMs);
   });
-  server.listen(0, '127.0.0.1', () => {
+  server.listen(ownPort, '127.0.0.1', () => {
     const address = server.address();
     process.send?.(typeof address === 'object' ? address?.port : null);
   });
@@ -71,5 +76,5 @@ function serve(port: number, delayMs: number): void {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   process.on('disconnect', () => process.exit(0));
-  serve(Number(process.argv[2]), Number(process.argv[3]));
+  serve(Number(process.argv[2]), Number(process.argv[3]), Number(process.argv[4]));
 }
