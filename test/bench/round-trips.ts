@@ -29,7 +29,7 @@ export const roundTripsBench: Bench = {
 /** Each step throws if it fails. */
 type Steps = readonly (readonly [name: string, run: () => PromiseLike<unknown>])[];
 
-/** Getting started mentions most of these in its text. */
+/** Getting started mentions most of these in its text, before it creates a channel. */
 const MAINTENANCE = [
   'orderer start orderer5',
   'member transfer-leader orderer1 -c mychannel',
@@ -40,6 +40,7 @@ const MAINTENANCE = [
   'logs --pretty',
   'status',
   'doctor',
+  'tour',
 ];
 
 async function runRoundTrips({ apart, rounds, folder }: Values<typeof flags>): Promise<void> {
@@ -74,7 +75,12 @@ async function runRoundTrips({ apart, rounds, folder }: Values<typeof flags>): P
     await measure(restRoutes(cluster, channelId));
     writeFileSync(join(cluster.project, 'channels', 'payments.yaml'), 'channel: payments\n');
     const documented = ['README.md', 'docs/getting-started.md'].map(readPage).flatMap(commandsIn);
-    await measure(commands(cluster, [...documented, ...MAINTENANCE]));
+    documented.splice(
+      documented.findIndex((line) => line.startsWith('channel create')),
+      0,
+      ...MAINTENANCE,
+    );
+    await measure(commands(cluster, documented));
     await measure(tutorial(cluster));
   });
   if (failures > 0) throw new Error(`${failures} steps failed.`);
@@ -111,7 +117,7 @@ function restRoutes(cluster: LocalCluster, channelId: string): Steps {
     [`${channel}/transactions`, '"block"', '{}'],
     [`${channel}/batches`, '"block"', batchOf('batched')],
     [`${channel}/atomic-batches`, '"block"', batchOf('atomic')],
-    [`${channel}/keys/rest?after=0`, '"block"', '{}'],
+    [`${channel}/keys/rest?after=0`, '"block"', '{"eventId":"rest"}'],
     [`${channel}/keys/rest`, '"version":1'],
     [`${channel}/transactions/first?payload=true`, 'committed'],
     [`${channel}/transactions/first/proof`, 'tlog-proof'],
