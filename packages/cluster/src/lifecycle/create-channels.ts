@@ -31,6 +31,9 @@ import { administratorsOf } from '../directory/keys.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import { type ClusterSpec, channelsDirectory } from './init.ts';
 
+/** Each channel takes several round trips, so this many are created or checked together. */
+const BATCH_CHANNELS = 16;
+
 /**
  * Creates a channel. If the definition lists no administrators, uses those of the cluster
  * directory.
@@ -85,28 +88,44 @@ export async function createChannels(
   progress: (step: string) => void,
 ) {
   const directory = channelsDirectory(clusterDir, clusterSpec);
+  // Read the files before connecting, because NATS drops a client that is busy for two seconds.
+  const specs = channelsToCreate(clusterDir, cluster, directory);
+  const known = new Set(knownChannels(clusterDir));
   // The channels that have a quorum and can elect a leader.
   const able: string[] = [];
   const problems: string[] = [];
   await withClusterUser(clusterDir, administratorName, async (connection) => {
-    for (const spec of channelsToCreate(clusterDir, cluster, directory)) {
-      const isKnown = existsSync(clusterDir.genesis(spec.channel));
-      try {
-        const report = await createChannel(spec, connection);
-        await setChannelListed(clusterDir, spec.channel, true);
-        const isOld = report.outcome === 'existed';
-        if (!isOld) progress(describeCreation(report));
-        const lost = [...new Set([...(isOld ? empty : []), ...report.lost])].sort();
-        const { isAble, losses } = await assessChannel({ ...report, lost }, connection);
-        problems.push(...losses);
-        if (isAble) able.push(spec.channel);
-      } catch (error) {
-        if (!isKnown) throw error;
-        problems.push((error as Error).message);
+    while (specs.length > 0) {
+      const batch = specs.splice(0, BATCH_CHANNELS);
+      const results = batch.map((spec) => createAndAssess(spec, empty, connection));
+      await Promise.allSettled(results);
+      for (const [at, { channel }] of batch.entries()) {
+        try {
+          const { report, isAble, losses } = await results[at]!;
+          await setChannelListed(clusterDir, channel, true);
+          if (report.outcome !== 'existed') progress(describeCreation(report));
+          problems.push(...losses);
+          if (isAble) able.push(channel);
+        } catch (error) {
+          if (!known.has(channel)) throw error;
+          problems.push((error as Error).message);
+        }
       }
     }
   });
   return { able, problems };
+}
+
+async function createAndAssess(
+  spec: ChannelWish,
+  empty: readonly string[],
+  connection: Connection,
+) {
+  const report = await createChannel(spec, connection);
+  const lost = [
+    ...new Set([...(report.outcome === 'existed' ? empty : []), ...report.lost]),
+  ].sort();
+  return { report, ...(await assessChannel({ ...report, lost }, connection)) };
 }
 
 export function describeCreation({ genesis, outcome }: FoundingReport): string {
@@ -130,10 +149,10 @@ export async function assessChannel(
   if (outcome === 'founded') return { isAble: true, losses: [] };
   const { channel } = genesis.config;
   const founders = genesis.config.members.map(({ name }) => name);
-  const survey = () => surveyChannel(connection, channel, founders);
-  // Before telling the operator to restore a backup, give a busy orderer a second chance to reply.
-  const first = await survey();
-  const asked = lost.length === 0 || canFormQuorum(first) ? first : await survey();
+  const first = await surveyChannel(connection, channel, founders);
+  // An orderer that is opening many channels is slow, so allow the full timeout before giving up.
+  const patient = { ...connection, timeoutMs: connection.patient.timeoutMs };
+  const asked = canFormQuorum(first) ? first : await surveyChannel(patient, channel, founders);
   const { members } = channelStatus(asked);
   const isAble = canFormQuorum(asked);
   const remedy = isAble

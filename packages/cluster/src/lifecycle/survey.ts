@@ -12,16 +12,33 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import { BEHIND_MAX } from '@cairn/transport';
+import { forEachConcurrently } from '../channels/administration.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 
+/** More requests would time out in the orderers' queues, which would look like an outage. */
+const CHANNELS_IN_FLIGHT = 64;
+
 export async function surveyAllChannels(connection: Connection): Promise<ChannelAnswers[]> {
-  const { channels = [], orderers = [] } = connection.cluster ?? {};
-  const names = orderers.map(({ name }) => name);
-  const all = new Set([...channels, ...(await discoverChannels(connection))]);
-  return Promise.all([...all].sort().map((name) => surveyChannel(connection, name, names)));
+  const known = connection.cluster?.channels ?? [];
+  const all = new Set([...known, ...(await discoverChannels(connection))]);
+  return await surveyChannels(connection, [...all].sort());
+}
+
+export async function surveyChannels(
+  connection: Connection,
+  channels: readonly string[],
+): Promise<ChannelAnswers[]> {
+  const orderers = connection.cluster?.orderers.map(({ name }) => name) ?? [];
+  const surveys: ChannelAnswers[] = [];
+  const survey = async ([at, channel]: [number, string]): Promise<void> => {
+    surveys[at] = await surveyChannel(connection, channel, orderers);
+  };
+  const failures = await forEachConcurrently([...channels.entries()], survey, CHANNELS_IN_FLIGHT);
+  if (failures.length > 0) throw failures[0];
+  return surveys;
 }
 
 /**

@@ -43,7 +43,7 @@ import {
   startOrderer,
 } from './start.ts';
 import { guardCluster, refreshPids, stopCluster } from './stop.ts';
-import { describeMissingConsent, surveyAllChannels } from './survey.ts';
+import { describeMissingConsent, surveyAllChannels, surveyChannels } from './survey.ts';
 
 export interface UpSpec extends ClusterSpec {
   /**
@@ -58,6 +58,7 @@ export type Progress = (step: string) => void;
 export type RunningCluster = Awaited<ReturnType<typeof bringUp>>;
 
 const ASK_TIMEOUT_MS = 2_000;
+/** The longest wait for the next channel to elect a leader. */
 const LEADER_TIMEOUT_MS = 30_000;
 
 /** Returns the cluster and the names of its stopped processes, or null if no process is running. */
@@ -96,20 +97,30 @@ async function startOrderers(
  * it.
  */
 async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly string[]) {
-  const { orderers } = requireClusterFile(clusterDir);
+  const { orderers, channels: listed } = requireClusterFile(clusterDir);
   const running = orderers.filter(({ name }) => runningProcess(clusterDir, name) !== null);
   const electionDeadlineMs = performance.now() + ELECTION_MS;
-  let leaders = new Map<string, string>();
+  const leaders = new Map<string, string>();
+  // Only these channels are polled again, so that waiting does not slow down their elections.
+  let unsettled: readonly string[] | null = null;
   let problems: string[] = [];
   const look = async (connection: Connection): Promise<true | null> => {
-    const asked = await surveyAllChannels(connection);
-    const led = asked.map(channelStatus).filter(({ channel }) => channels.includes(channel));
-    leaders = new Map(led.flatMap(({ channel, leader }) => (leader ? [[channel, leader]] : [])));
-    if (leaders.size < channels.length) return null;
+    const asked = await (unsettled === null
+      ? surveyAllChannels(connection)
+      : surveyChannels(connection, unsettled));
+    for (const { channel, leader } of asked.map(channelStatus)) {
+      if (leader === null) leaders.delete(channel);
+      else leaders.set(channel, leader);
+    }
+    const isSettled = (each: ChannelAnswers): boolean =>
+      leaders.has(each.channel) && !running.some(({ name }) => isWaitingIn(each, name));
+    unsettled = asked.filter((each) => !isSettled(each)).map(({ channel }) => channel);
+    if (!channels.every((channel) => leaders.has(channel))) return null;
     const late = running.flatMap(({ name }) => {
       const waiting = asked.filter((each) => isWaitingIn(each, name));
       return waiting.length === 0 ? [] : [{ name, waiting }];
     });
+    problems = [];
     if (late.length === 0) return true;
     if (performance.now() < electionDeadlineMs) return null;
     const judged = late.map(({ name, waiting }) => explainMissingLeader(clusterDir, name, waiting));
@@ -120,9 +131,10 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
     return reasons.every((reason) => reason !== null) ? true : null;
   };
   await withClusterUser(clusterDir, clientName, (connection) =>
-    until(LEADER_TIMEOUT_MS, () => look(connection)),
+    until(LEADER_TIMEOUT_MS, () => look(connection), { progress: () => leaders.size }),
   );
-  return { leaders, problems };
+  const led = listed.filter((channel) => leaders.has(channel));
+  return { leaders: new Map(led.map((channel) => [channel, leaders.get(channel)!])), problems };
 }
 
 /** The first line of the console's plain-text page contains its version. */
