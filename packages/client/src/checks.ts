@@ -20,6 +20,7 @@ import type {
   SearchOptions,
   SubmitManyOptions,
   SubmitOptions,
+  TraceHeaders,
   TreeOptions,
 } from './options.ts';
 import { rejectHarmful, releasedCalls } from './released-options.ts';
@@ -64,6 +65,15 @@ export const channelChecks: Checks<ChannelChoice> = {
 export const isBytes = (value: unknown, length: number): boolean =>
   asBytes(value)?.length === length;
 
+export const isTrace = (value: unknown): value is TraceHeaders =>
+  typeof (value as Partial<TraceHeaders> | null | undefined)?.traceparent === 'string';
+
+/** OpenTelemetry injects no headers if there is no active span. */
+const isEmptyTrace = (value: unknown): boolean =>
+  kindOf(value) === 'an object' &&
+  isPlain(value as object) &&
+  Object.keys(value as object).length === 0;
+
 export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   timeoutMs: duration,
   signal,
@@ -76,7 +86,7 @@ export const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   ),
   certified: boolean,
   trace: must(
-    (value) => typeof Object(value).traceparent === 'string',
+    (value) => isTrace(value) || isEmptyTrace(value),
     'headers of W3C Trace Context: { traceparent, tracestate? }',
   ),
 };
@@ -92,7 +102,12 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
   ),
   untilCommitted: boolean,
   ordered: boolean,
-  trace: writeChecks.trace,
+  // Before 0.8, this name was free for an application's own option.
+  trace: (value) => {
+    const wanted = writeChecks.trace(value);
+    if (wanted !== null) warnOnce(`submitMany ignores the option trace, unless it is ${wanted}.`);
+    return null;
+  },
 };
 
 export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };
@@ -210,10 +225,14 @@ export function checkRange(
   range: Partial<Record<'from' | 'to' | 'after' | 'before' | 'since' | 'until', unknown>>,
 ): void {
   const { from, to, after, before, since, until } = range;
-  if (Number(until) < Number(since)) throw malformed('until must not be earlier than since.');
-  if (Number(to) + 1 < Number(from)) throw malformed('to must not be less than from.');
-  if (Number(before) < Number(after)) throw malformed('before must not be less than after.');
+  if (boundOf(until) < boundOf(since)) throw malformed('until must not be earlier than since.');
+  if (boundOf(to) + 1 < boundOf(from)) throw malformed('to must not be less than from.');
+  if (boundOf(before) < boundOf(after)) throw malformed('before must not be less than after.');
 }
+
+/** Names, positions and signals are not compared. `Number` throws if an object has no prototype. */
+const boundOf = (value: unknown): number =>
+  typeof value === 'number' || isDate(value) ? Number(value) : Number.NaN;
 
 function checkOption<Options extends object>(
   call: string,

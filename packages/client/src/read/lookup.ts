@@ -77,13 +77,15 @@ export function detach(reader: ChannelReader, transaction: Transaction): Detache
   const copyOf = (bytes: Uint8Array) => asBuffer(new Uint8Array(bytes));
   const copy = { id, payload: copyOf(payload) };
   if (author === undefined || signature === undefined) return copy;
-  let isVerified: boolean | undefined;
-  const signed = { ...copy, author: copyOf(author), signature: copyOf(signature) };
+  const copyAuthorship = () => ({ author: copyOf(author), signature: copyOf(signature) });
+  // The check runs later, so it needs bytes that the application cannot modify in the meantime.
+  let state: Transaction | boolean = { id, payload: copyOf(payload), ...copyAuthorship() };
   return {
-    ...signed,
+    ...copy,
+    ...copyAuthorship(),
     get authorVerified() {
-      isVerified ??= reader.isSignedByAuthor(signed);
-      return isVerified;
+      if (typeof state !== 'boolean') state = reader.isSignedByAuthor(state);
+      return state;
     },
   };
 }

@@ -48,10 +48,19 @@ type LazyField = 'signature' | 'bytes' | 'transactions';
 const READ = Symbol('read');
 const VISIBLE = { enumerable: true, configurable: true };
 const dataProperty = (value: unknown) => ({ value, writable: true, ...VISIBLE });
+
+interface LazyFields {
+  readonly [READ]?: (name: LazyField) => unknown;
+}
+
 const getterOf = (name: LazyField) => ({
   ...VISIBLE,
-  get(this: { readonly [READ]: (name: LazyField) => unknown }) {
-    return this[READ](name);
+  get(this: LazyFields & { readonly toJSON: LazyFields }) {
+    // A copy of the block's named properties has no symbols, but it does have `toJSON`.
+    return (this[READ] ?? this.toJSON[READ])!(name);
+  },
+  set(this: object, value: unknown) {
+    Object.defineProperty(this, name, dataProperty(value));
   },
 });
 /**
@@ -96,8 +105,9 @@ export function createVerifiedBlock(
     certified: dataProperty(certified),
     bytes: isChecked ? dataProperty(bytes) : GETTERS.bytes,
     transactions: GETTERS.transactions,
-    toJSON: dataProperty(toJSON),
-    [READ]: { value: read },
+    toJSON: dataProperty(Object.assign(toJSON, { [READ]: read })),
+    // A Proxy may wrap a function only if the property is configurable.
+    [READ]: { value: read, configurable: true },
   });
 }
 

@@ -72,7 +72,10 @@ export class ReceiptAudit {
     const nowMs = this.#clock.monotonicMs();
     if (this.#sample !== null || nowMs < this.#dueMs || !isReceipt(outcome)) return;
     const { recoveries } = this.#blocks;
-    this.#sample = { receipt: outcome, recoveries, missedAtMs: null };
+    // The application owns the receipt, and may modify it. Its timestamp is not enumerable.
+    const { timestampMs } = outcome;
+    const receipt = { ...outcome, ...(timestampMs !== undefined && { timestampMs }) };
+    this.#sample = { receipt, recoveries, missedAtMs: null };
     this.#dueMs = nowMs + PROVE_AFTER_MS;
   }
 

@@ -39,7 +39,8 @@ export function transactionOf(
   isSigned = false,
 ): Transaction | Refusal {
   checkSubmission(submission);
-  const { id, payload, authorship } = submission;
+  const { id, payload } = submission;
+  const authorship = authorshipOf(submission);
   const checkedId = id === undefined ? freshId() : checkClientTxId(id);
   if (checkedId instanceof LedgerError) {
     const code = checkedId.code === 'RESERVED_ID' ? 'RESERVED_ID' : 'BAD_ID';
@@ -66,6 +67,17 @@ export function transactionOf(
 }
 
 /**
+ * Before 0.8, an item could have its own field named `authorship`. A value with a signature or a key
+ * is never ignored, because the transaction would be committed unsigned.
+ */
+function authorshipOf({ authorship }: Submission): Authorship | null {
+  if (authorship == null) return null;
+  if (authorship.signature !== undefined || asBytes(authorship.author) !== null) return authorship;
+  warnOnce('The field authorship of a submission is ignored, unless it is { author, signature }.');
+  return null;
+}
+
+/**
  * An application may pass a whole signed record as the authorship. The signature of another record
  * is invalid here, and a channel without a writer policy would store it forever.
  */
@@ -81,7 +93,8 @@ export function checkSubmission(submission: Submission): void {
   if (!isObject || asBytes(submission) !== null) {
     throw malformed(`A submission must be an object { payload, id? }, not ${kindOf(submission)}.`);
   }
-  const { id, payload, authorship } = submission;
+  const { id, payload } = submission;
+  const authorship = authorshipOf(submission);
   rejectConditionalItem(submission);
   const wanted = authorship == null ? null : writeChecks.authorship(authorship);
   if (wanted !== null) throw malformed(`The field authorship of a submission must be ${wanted}.`);

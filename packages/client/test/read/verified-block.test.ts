@@ -24,6 +24,17 @@ test('a block with a lazily checked signature has the same fields, and checks on
     expect(each.bytes).toBe(each.bytes);
   }
   expect(checks).toBe(1);
+
+  const named = Object.fromEntries(Object.entries(Object.getOwnPropertyDescriptors(lazy)));
+  const binding = new Proxy(lazy, {
+    get(target, name, receiver) {
+      const value: unknown = Reflect.get(target, name, receiver);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+  for (const each of [Object.defineProperties({}, named), binding])
+    expect({ ...each }).toEqual(plain);
+  expect(Object.assign(lazy, { bytes: undefined })).toEqual({ ...plain, bytes: undefined });
 });
 
 test("a block's JSON from the native base64 encoder equals the ledger's portable JSON", () => {
