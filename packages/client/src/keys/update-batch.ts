@@ -10,13 +10,21 @@
  *   an item is rejected        | That call fails. The others decide again.
  *   anything else              | Each call that was sent fails.
  *
+ * A nearer client would win every conflict. A batch that has taken long therefore asks the leader to
+ * reserve its keys for the next attempt, in case this attempt conflicts.
+ *
  * Invariants:
  * - The writer resends the same bytes until the last deadline of the batch, and reports a rejection
  *   only if no attempt can still commit. Calls therefore decide again only after such a rejection.
- * - No call joins a running batch, so every version was read after every call began.
+ * - Every version that a call sees was read after the call began.
  */
-import type { Signer } from '@cairn/ledger';
-import { CairnError, cairnError } from '@cairn/transport';
+import {
+  CairnError,
+  cairnError,
+  type HeaderRecord,
+  reservationHeaders,
+  withoutItemPrefix,
+} from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
@@ -28,29 +36,14 @@ import { type CheckedItem, checkFrameSize, frameBytesOf } from '../submit/atomic
 import { frameLimits } from '../submit/request.ts';
 import { timed } from '../submit/timed-receipt.ts';
 import type { ChannelWriter } from '../submit/writer.ts';
-import {
-  type Decide,
-  decideItems,
-  type KeyVersion,
-  type UpdateOptions,
-  type UpdateReceipt,
-} from './decision.ts';
-import { readNewest } from './key-history.ts';
+import { decideItems } from './decision.ts';
+import { remainingMsOf, type UpdateCall } from './update-call.ts';
+import { newestVersionsOf, type UpdateReads } from './update-reads.ts';
 
 export const CALLS_MAX = 100;
-/** How long a batch waits for a key. Calls that need a slower key must not delay the others. */
-const READ_MS_MAX = 3_000;
 const CONFLICT_DELAY_MS = { first: 4, max: 64 };
-
-export interface UpdateCall extends UpdateOptions {
-  readonly decide: Decide;
-  readonly author: Signer | undefined;
-  readonly deadline: Deadline;
-  readonly resolve: (receipt: UpdateReceipt) => void;
-  readonly reject: (error: unknown) => void;
-  batch: UpdateBatch | null;
-  hasFailed: boolean;
-}
+/** A reserved key is idle until the next attempt arrives, so a younger batch simply retries. */
+const RESERVE_AFTER_MS = 100;
 
 export interface UpdateLedger {
   readonly ports: AskingPorts;
@@ -63,7 +56,7 @@ export interface UpdateQueue {
   readonly ledger: UpdateLedger;
   /** The number of calls that a batch may send at a time. It adapts to the size of a block. */
   callsMax: number;
-  enqueue(call: UpdateCall): void;
+  readonly reads: UpdateReads;
 }
 
 interface Decided {
@@ -75,22 +68,30 @@ export class UpdateBatch {
   /** The calls that still need this batch, oldest first. */
   readonly #calls: Set<UpdateCall>;
   readonly #queue: UpdateQueue;
-  readonly #newest = new Map<string, KeyVersion | null>();
+  readonly #startMs: number;
   readonly #abandoned = new AbortController();
   #delayMsMax = CONFLICT_DELAY_MS.first;
+  /** The height of the ledger at the first attempt, which ranks competing batches by age. */
+  #firstHeight: number | null = null;
+  #lastAttemptMs = 0;
 
   constructor(calls: UpdateCall[], queue: UpdateQueue) {
     this.#calls = new Set(calls);
-    for (const call of calls) call.batch = this;
+    const nowMs = queue.ledger.ports.clock.monotonicMs();
+    for (const call of calls) call.batchedAtMs ??= nowMs;
+    this.#startMs = Math.min(...calls.map(({ batchedAtMs }) => batchedAtMs!));
     this.#queue = queue;
   }
 
   async run(): Promise<void> {
+    const { clock } = this.#queue.ledger.ports;
     while (this.#calls.size > 0) {
-      await this.#read();
+      const startMs = clock.monotonicMs();
+      await this.#queue.reads.read(this.#calls);
       const decided = await this.#decide();
       if (decided.length === 0) continue;
       await this.#commit(decided).catch((error: unknown) => this.#recover(decided, error));
+      this.#lastAttemptMs = clock.monotonicMs() - startMs;
     }
   }
 
@@ -99,35 +100,25 @@ export class UpdateBatch {
     if (this.#calls.delete(call) && this.#calls.size === 0) this.#abandoned.abort();
   }
 
-  get #remainingMs(): number {
-    return Math.max(1, ...Array.from(this.#calls, ({ deadline }) => deadline.remainingMs()));
+  get #isOverdue(): boolean {
+    return this.#queue.ledger.ports.clock.monotonicMs() - this.#startMs >= RESERVE_AFTER_MS;
   }
 
-  async #read(): Promise<void> {
-    const { ports, reader } = this.#queue.ledger;
-    const isUnread = (key: string) => !this.#newest.has(key);
-    const keys = new Set([...this.#calls].flatMap((call) => call.keys.filter(isUnread)));
-    const timeoutMs = Math.min(READ_MS_MAX, this.#remainingMs);
-    const limits = { timeoutMs, signal: this.#abandoned.signal };
-    await Promise.allSettled(
-      Array.from(keys, async (key) =>
-        this.#newest.set(key, await readNewest(reader, key, Deadline.perCall(ports, limits))),
-      ),
-    );
-    for (const call of this.#calls) {
-      const unread = call.keys.find(isUnread);
-      if (unread === undefined) continue;
-      // The call waits for the key on its own, so that it holds none of its other keys.
-      this.#calls.delete(call);
-      readNewest(reader, unread, call.deadline).then(() => this.#queue.enqueue(call), call.reject);
-    }
+  #reservationHeaders(): HeaderRecord | null {
+    const { ledger, reads } = this.#queue;
+    this.#firstHeight ??= ledger.pin.height;
+    if (!this.#isOverdue) return null;
+    // An attempt is a read and a submission. The reservation ends early when the attempt arrives.
+    const attemptMs = Math.max(RESERVE_AFTER_MS, 2 * reads.latencyMs, this.#lastAttemptMs);
+    return reservationHeaders({ height: this.#firstHeight, durationMs: 2 * attemptMs });
   }
 
   /** Decides the oldest calls that fit in one request. Each sees the decisions before it. */
   async #decide(): Promise<Decided[]> {
     const { pin, ports, writer } = this.#queue.ledger;
     const limits = frameLimits(ports.bus.payloadBytesMax);
-    const newest = new Map(this.#newest);
+    const committed = newestVersionsOf(this.#calls);
+    const newest = new Map(committed);
     const decided: Decided[] = [];
     let [count, bytes] = [0, 0];
     for (const call of this.#calls) {
@@ -146,7 +137,7 @@ export class UpdateBatch {
         decided.push({ call, items });
       } catch (error) {
         // A failure must not rest on versions that may never be committed, so it waits its turn.
-        const isFinal = call.keys.every((key) => newest.get(key) === this.#newest.get(key));
+        const isFinal = call.keys.every((key) => newest.get(key) === committed.get(key));
         if (isFinal) this.#answerFromLedger([call], error);
       }
     }
@@ -155,21 +146,22 @@ export class UpdateBatch {
 
   async #commit(decided: readonly Decided[]): Promise<void> {
     const all = decided.flatMap(({ items }) => items);
-    const limits = { timeoutMs: this.#remainingMs, signal: this.#abandoned.signal };
-    const receipts = await this.#queue.ledger.writer.commitItems(
-      all,
-      Deadline.perCall(this.#queue.ledger.ports, limits),
-    );
     const queue = this.#queue;
+    const { ports, writer } = queue.ledger;
+    const limits = { timeoutMs: remainingMsOf(this.#calls), signal: this.#abandoned.signal };
+    const deadline = Deadline.perCall(ports, limits);
+    const receipts = await writer.commitItems(all, deadline, this.#reservationHeaders());
+    this.#firstHeight = null;
     if (decided.length >= queue.callsMax) queue.callsMax = Math.min(CALLS_MAX, decided.length + 1);
     let at = 0;
     for (const { call, items } of decided) {
       this.#calls.delete(call);
-      for (const key of call.keys) this.#newest.delete(key);
       const payload = asBuffer(items[0]!.transaction.payload);
       call.resolve(Object.assign(receipts[at]!, { payload }));
       at += items.length;
     }
+    const written = decided.flatMap(({ call, items }) => (items.length > 1 ? call.keys : []));
+    queue.reads.invalidate(this.#calls, written);
   }
 
   async #recover(decided: readonly Decided[], error: unknown): Promise<void> {
@@ -183,7 +175,7 @@ export class UpdateBatch {
       this.#queue.callsMax = Math.ceil(decided.length / 2);
     } else {
       // The rejection may be for a version that `cairn recover` has discarded.
-      this.#newest.clear();
+      if (refused?.code === 'VERSION_CONFLICT') for (const call of this.#calls) call.reads.clear();
       for (const call of culprit === undefined ? new Set(owners) : [culprit]) {
         this.#calls.delete(call);
         call.reject(error instanceof CairnError ? errorOfCall(error, call) : error);
@@ -196,16 +188,21 @@ export class UpdateBatch {
     const repeated = decided.map(({ call }) => call).filter(({ id }) => taken.has(id));
     this.#answerFromLedger(repeated, cairnError('NO_ANSWER', {}, error));
     if (repeated.length === taken.size) return;
+    const changed: string[] = [];
     const unused = new Set<string | null>();
     for (const [position, { call, items }] of decided.entries()) {
       for (const [at, { transaction, requiredId }] of items.slice(1).entries()) {
-        if (taken.has(transaction.id)) this.#newest.delete(call.keys[at]!);
+        if (taken.has(transaction.id)) changed.push(call.keys[at]!);
         else unused.add(transaction.id);
         // A version beyond a gap is not found until the calls before this one have closed the gap.
         const isBeyondGap = taken.has(transaction.id) && unused.has(requiredId);
         if (isBeyondGap) this.#queue.callsMax = Math.min(this.#queue.callsMax, position);
       }
     }
+    this.#queue.reads.invalidate(this.#calls, changed);
+    for (const call of this.#calls) call.lastConflict = error;
+    // Other clients may be waiting for this batch's reservation.
+    if (this.#isOverdue) this.#delayMsMax = CONFLICT_DELAY_MS.first;
     const { clock, random, closed } = this.#queue.ledger.ports;
     const delayMs = random.below(this.#delayMsMax);
     this.#delayMsMax = Math.min(2 * this.#delayMsMax, CONFLICT_DELAY_MS.max);
@@ -216,7 +213,10 @@ export class UpdateBatch {
   /** Answers each call with the transaction that has its id, or with `error` if there is none. */
   #answerFromLedger(calls: readonly UpdateCall[], error: unknown): void {
     const { pin, ports, reader } = this.#queue.ledger;
-    const lookup = createLookup(reader, Deadline.perCall(ports, { timeoutMs: this.#remainingMs }));
+    const lookup = createLookup(
+      reader,
+      Deadline.perCall(ports, { timeoutMs: remainingMsOf(calls) }),
+    );
     for (const call of calls) {
       this.#calls.delete(call);
       lookup(call.id).then((found) => {
@@ -233,6 +233,7 @@ export class UpdateBatch {
 
 /** The error of a batch has the id of its first call, and an item that no caller can identify. */
 function errorOfCall({ refusal, cause }: CairnError, { id }: UpdateCall): CairnError {
-  const { item: _, ...error } = refusal.error;
+  const { item: _, ...rest } = refusal.error;
+  const error = { ...rest, message: withoutItemPrefix(rest.message) };
   return new CairnError({ ...refusal, id, error }, cause === undefined ? {} : { cause });
 }

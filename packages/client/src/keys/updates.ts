@@ -5,13 +5,16 @@
  * - A key or id belongs to at most one running batch, so a client never conflicts with itself.
  * - A call that waits for a key holds all its keys, so later calls cannot starve it.
  */
-import { type CairnError, cairnError } from '@cairn/transport';
+import { AsyncResource } from 'node:async_hooks';
+import { CairnError, cairnError } from '@cairn/transport';
 import { Deadline } from '../request/deadline.ts';
 import { checkUpdate, type Decide, type UpdateOptions, type UpdateReceipt } from './decision.ts';
-import { CALLS_MAX, UpdateBatch, type UpdateCall, type UpdateLedger } from './update-batch.ts';
+import { CALLS_MAX, UpdateBatch, type UpdateLedger } from './update-batch.ts';
+import type { UpdateCall } from './update-call.ts';
+import { UpdateReads } from './update-reads.ts';
 import { isOutage } from './versions.ts';
 
-/** Keeps the reads of one client within the number that an orderer queues. */
+/** Further calls wait, and then share larger batches. */
 const BATCHES_MAX = 16;
 
 /** Ids contain no `@`, so the names of keys never collide with them. */
@@ -20,7 +23,8 @@ const namesOf = ({ id, keys }: UpdateCall): string[] => [id, ...keys.map((key) =
 export class Updates {
   callsMax = CALLS_MAX;
   readonly ledger: UpdateLedger;
-  readonly #running = new Set<readonly UpdateCall[]>();
+  readonly reads: UpdateReads;
+  readonly #running = new Map<UpdateBatch, readonly UpdateCall[]>();
   /** For each key and id, the calls of the batch that holds it, or `#skipped`. */
   readonly #holders = new Map<string, readonly UpdateCall[]>();
   /** These calls are examined again when a batch ends. They are older than `#arrived`. */
@@ -30,6 +34,7 @@ export class Updates {
 
   constructor(ledger: UpdateLedger) {
     this.ledger = ledger;
+    this.reads = new UpdateReads(ledger.ports, ledger.reader, (call) => this.#enqueue(call));
   }
 
   async update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
@@ -38,22 +43,37 @@ export class Updates {
     const { id, keys } = options;
     const author = writer.beginUpdate(options) ?? undefined;
     const deadline = Deadline.perCall(ports, options);
+    // A batch runs in the async context of whichever call started it.
+    const context = new AsyncResource('CairnUpdate');
     let call!: UpdateCall;
     const outcome = new Promise<UpdateReceipt>((resolve, reject) => {
-      const state = { batch: null, hasFailed: false };
-      call = { id, keys: [...keys], decide, author, deadline, resolve, reject, ...state };
+      call = {
+        id,
+        keys: [...keys],
+        decide: (newest) => context.runInAsyncScope(decide, undefined, newest),
+        author,
+        deadline,
+        resolve,
+        reject,
+        reads: new Map(),
+        batchedAtMs: null,
+        lastConflict: null,
+        hasFailed: false,
+      };
     });
-    this.enqueue(call);
+    this.#enqueue(call);
     try {
       return await deadline.wait(outcome);
     } catch (error) {
       call.hasFailed = true;
-      call.batch?.remove(call);
-      throw isOutage(error) ? outcomeUnknown(pin.channel, id, error) : error;
+      for (const batch of this.#running.keys()) batch.remove(call);
+      throw isOutage(error) ? outcomeUnknown(pin.channel, call, error) : error;
+    } finally {
+      this.reads.remove(call);
     }
   }
 
-  enqueue(call: UpdateCall): void {
+  #enqueue(call: UpdateCall): void {
     this.#arrived.push(call);
     this.#startSoon();
   }
@@ -88,22 +108,29 @@ export class Updates {
   }
 
   async #run(calls: UpdateCall[]): Promise<void> {
-    this.#running.add(calls);
-    await new UpdateBatch(calls, this).run();
-    this.#running.delete(calls);
+    const batch = new UpdateBatch(calls, this);
+    this.#running.set(batch, calls);
+    await batch.run();
+    this.#running.delete(batch);
     this.#holders.clear();
-    for (const batch of this.#running) for (const call of batch) this.#hold(call, batch);
+    for (const held of this.#running.values()) for (const call of held) this.#hold(call, held);
     this.#arrived = this.#skipped.splice(0).concat(this.#arrived);
     if (this.#arrived.length > 0) this.#startSoon();
   }
 }
 
 /** Even if this call has sent nothing, an earlier call with the same id may be committed. */
-function outcomeUnknown(channel: string, id: string, error: CairnError): CairnError {
+function outcomeUnknown(channel: string, call: UpdateCall, error: CairnError): CairnError {
+  const { id, lastConflict } = call;
   const isUnknown = error.code === 'OUTCOME_UNKNOWN';
-  const cause = isUnknown ? error.refusal.error.cause : error.code;
-  const why = isUnknown ? '' : ` ${error.message}`;
-  const message = `The update ${id} may or may not be committed (${cause}). Repeating it with the same id is always safe.${why}`;
-  const details = { channel, id, cause, message };
-  return cairnError('OUTCOME_UNKNOWN', details, isUnknown ? error.cause : error);
+  const last = isUnknown && error.cause instanceof CairnError ? error.cause : error;
+  // A deadline always interrupts some request, even if all the earlier requests were answered.
+  const isOvertaken = lastConflict !== null && last.code === 'NO_ANSWER';
+  const reason = isOvertaken ? lastConflict : last;
+  const cause = reason.refusal.error.cause ?? reason.code;
+  let message = `The update ${id} may or may not be committed (${cause}). Repeating it with the same id is always safe.`;
+  if (isOvertaken)
+    message += ' Another client changed its keys first, and no retry finished in time.';
+  else if (!isUnknown) message += ` ${error.message}`;
+  return cairnError('OUTCOME_UNKNOWN', { channel, id, cause, message }, reason);
 }

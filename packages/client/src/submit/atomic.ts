@@ -5,7 +5,14 @@
  * that splits frames and retries individual submissions therefore cannot separate the items.
  */
 import { AUTHORSHIP_BYTES, type Authorship, type Transaction, versionId } from '@cairn/ledger';
-import { CairnError, cairnError, type Receipt, refusal, requiredIdsBytes } from '@cairn/transport';
+import {
+  CairnError,
+  cairnError,
+  type Receipt,
+  refusal,
+  requiredIdsBytes,
+  withItemPrefix,
+} from '@cairn/transport';
 import { type Checks, checkOptions, kindOf, malformed, writeChecks } from '../checks.ts';
 import { checkKeyName, requireEventId, versionCheck } from '../keys/versions.ts';
 import type { AtomicOptions } from '../options.ts';
@@ -86,7 +93,7 @@ export function checkItems(
       return checked;
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
-      const message = `Item ${at} of the atomic batch: ${error.message}`;
+      const message = withItemPrefix(at, error.message);
       throw new CairnError(refusal(error.code, { channel, item: at, message }));
     }
   });

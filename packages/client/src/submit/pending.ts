@@ -78,7 +78,7 @@ export interface Pending {
   heightThen: number;
 }
 
-type PendingDetails = Partial<Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group'>>;
+export type PendingDetails = Partial<Pick<Pending, 'headers' | 'hasNewId' | 'batch' | 'group'>>;
 
 export const bodyBytesOf = (transaction: Transaction): number =>
   TRANSACTION_PREFIX_BYTES + encodedTransactionBytes(transaction);

@@ -14,7 +14,14 @@ import {
   type Receipt,
   TIMEOUT_MS_MAX,
 } from '@cairn/transport';
-import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } from '../checks.ts';
+import {
+  checkOptions,
+  isTrace,
+  malformed,
+  submitChecks,
+  submitManyChecks,
+  warnOnce,
+} from '../checks.ts';
 import type { UpdateOptions } from '../keys/decision.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
@@ -35,12 +42,12 @@ import { AwaitableSubmissions, warnIfUnread } from './awaited.ts';
 import type { OpenIds } from './open-ids.ts';
 import { OpenLimit } from './open-limit.ts';
 import {
-  type AtomicBatch,
   bodyBytesOf,
   errorOf,
   isReceipt,
   type Outcome,
   type Pending,
+  type PendingDetails,
   pendingOf,
 } from './pending.ts';
 import { withProof, withProofs } from './proof-of-receipt.ts';
@@ -95,9 +102,12 @@ export class ChannelWriter {
     this.#batchSubmitter = new Submitter(options, ports);
   }
 
-  async submit(payload: Uint8Array | string, options: SubmitOptions): Promise<Receipt> {
+  async submit(
+    payload: Uint8Array | string,
+    options: SubmitOptions & { readonly [LINGER]?: boolean },
+  ): Promise<Receipt> {
     const { channel, ids } = this.#options;
-    checkOptions('submit', options, submitChecks);
+    checkOptions<SubmitOptions>('submit', options, submitChecks);
     this.#audit.report();
     throwIfAborted(options.signal);
     const author = this.#authorOf(options);
@@ -111,7 +121,9 @@ export class ChannelWriter {
     const transaction = author === null ? plain : await this.#sign(plain, author, deadline);
     // The signal may have been aborted while the transaction was being signed.
     throwIfAborted(options.signal);
-    const receipt = await this.#receiptOf(transaction, deadline, options);
+    const hasNewId = id === undefined && authorship === undefined;
+    const headers = traceHeaders(options.trace) ?? (options[LINGER] ? lingerHeaders : null);
+    const receipt = await this.#receiptOf(transaction, deadline, { headers, hasNewId });
     if (options.certified === true) {
       await withProof(this.#reader.certified, receipt, transaction, deadline);
     }
@@ -132,7 +144,7 @@ export class ChannelWriter {
     let checked = checkItems(this.#options.channel, items, author !== null);
     checkFrameSize(checked, author !== null, frameLimits(bus.payloadBytesMax));
     if (author !== null) checked = await this.signItems(checked, author, deadline);
-    const receipts = await this.commitItems(checked, deadline, options.trace);
+    const receipts = await this.commitItems(checked, deadline, traceHeaders(options.trace));
     if (options.certified !== true) return receipts;
     const source = { reader: this.#reader, crypto: this.#options.crypto };
     const transactions = checked.map(({ transaction }) => transaction);
@@ -168,7 +180,7 @@ export class ChannelWriter {
   async commitItems(
     items: readonly CheckedItem[],
     deadline: Deadline,
-    trace?: AtomicOptions['trace'],
+    headers: HeaderRecord | null,
   ) {
     throwIfAborted(deadline.signal);
     const members = items.map(({ transaction }) => ({
@@ -178,7 +190,7 @@ export class ChannelWriter {
     const requiredIds = items.map(({ requiredId }) => requiredId);
     const ids = items.map(({ transaction }) => transaction.id);
     const batch = { ids, frame: encodeBatch(members, requiredIds) };
-    const first = await this.#receiptOf(items[0]!.transaction, deadline, { trace }, batch);
+    const first = await this.#receiptOf(items[0]!.transaction, deadline, { headers, batch });
     this.#audit.received(first);
     return receiptsOf(first, items);
   }
@@ -264,14 +276,9 @@ export class ChannelWriter {
   #receiptOf(
     transaction: Transaction,
     { atMs, signal }: Deadline,
-    options: SubmitOptions & { readonly [LINGER]?: boolean },
-    batch: AtomicBatch | null = null,
+    details: PendingDetails,
   ): Promise<Receipt> {
-    const { id, authorship, trace, [LINGER]: mayLinger } = options;
-    const hasNewId = id === undefined && authorship === undefined && batch === null;
-    const headers = traceHeaders(trace) ?? (mayLinger ? lingerHeaders : null);
-    const details = { headers, hasNewId, batch };
-    const submitter = batch === null ? this.#submitter : this.#batchSubmitter;
+    const submitter = details.batch === undefined ? this.#submitter : this.#batchSubmitter;
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome) => {
         signal?.removeEventListener('abort', giveUp);
@@ -295,7 +302,7 @@ const isList = (submissions: Submissions): submissions is readonly Submission[] 
 const lingerHeaders: HeaderRecord = { [headerNames.linger]: 'true' };
 
 function traceHeaders(trace: SubmitOptions['trace']): HeaderRecord | null {
-  if (trace === undefined) return null;
+  if (!isTrace(trace)) return null;
   const { traceparent, tracestate } = trace;
   return {
     [headerNames.traceparent]: traceparent,

@@ -1,9 +1,10 @@
 /** Tests `update` against the real orderer, on a bus whose requests a test can delay or lose. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { encodeKey, settingsOf } from '@cairn/ledger';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { type ObservedLedger, startObservedLedger } from '@cairn/test/support/observed-ledger';
 import { errorOf } from '@cairn/test/support/rejection';
-import type { RequestOutcome } from '@cairn/transport';
+import { headerNames, type RequestOutcome } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   type ChannelClient,
@@ -19,6 +20,7 @@ import { BlockVerifier } from '../../src/verify/verifier.ts';
 interface Request {
   readonly text: string;
   readonly isBatch: boolean;
+  readonly reservation: string | undefined;
   /** Forwards the request, and passes its outcome to `done` instead of the client if given. */
   send(done?: () => void): void;
   end(outcome: RequestOutcome): void;
@@ -32,6 +34,8 @@ let batches: string[];
 let reads: string[];
 let intercept: (request: Request) => void;
 let skippedMs: number;
+/** The timers with which batches check whether their reads have stalled. */
+let stallChecks: Set<() => void>;
 /** The timers of calls with the timeout `MANUAL_MS`, which only a test fires. */
 let deadlines: (() => void)[];
 const MANUAL_MS = 10_000_000;
@@ -39,6 +43,7 @@ const MANUAL_MS = 10_000_000;
 beforeEach(async () => {
   ledger = await startObservedLedger();
   [batches, reads, deadlines, skippedMs] = [[], [], [], 0];
+  stallChecks = new Set();
   intercept = (request) => request.send();
   const { bus } = ledger.observe();
   const send = bus.request.bind(bus);
@@ -50,7 +55,14 @@ beforeEach(async () => {
       send(subject, payload, { ...options, timeoutMs: 60_000 }, instead);
       bus.flush();
     };
-    intercept({ text, isBatch, send: forward, end: (outcome) => setImmediate(done, outcome) });
+    const reservation = options.headers?.[headerNames.reserve];
+    intercept({
+      text,
+      isBatch,
+      reservation,
+      send: forward,
+      end: (outcome) => setImmediate(done, outcome),
+    });
     return { cancel() {} };
   };
   const clock: typeof realClock = {
@@ -58,8 +70,11 @@ beforeEach(async () => {
     monotonicMs: () => realClock.monotonicMs() + skippedMs,
     after(delayMs, callback) {
       if (delayMs > MANUAL_MS / 2) deadlines.push(callback);
+      if (delayMs === 100) stallChecks.add(callback);
       // Only the delays after a conflict are this short. A slow machine must cause no retries.
-      return delayMs < 100 ? realClock.after(delayMs, callback) : { cancel() {} };
+      return delayMs < 100
+        ? realClock.after(delayMs, callback)
+        : { cancel: () => stallChecks.delete(callback) };
     },
   };
   client = createClient(bus, { clock, random: realRandom, crypto: nodeCrypto, timeoutMs: 60_000 });
@@ -90,6 +105,19 @@ const holdNextBatch = () =>
     };
   });
 
+/** Starts a call whose read of the key `slow` stalls. `finish` lets that read continue. */
+async function stallOnSlowKey<T>(start: () => Promise<T>) {
+  const held = new Promise<Request>((resolve) => {
+    intercept = (each) => (each.text.startsWith('key slow ') ? resolve(each) : each.send());
+  });
+  const result = start();
+  const request = await held;
+  await channel.key('barrier').newest();
+  skippedMs += 3_000;
+  for (const check of [...stallChecks]) check();
+  return { result, finish: () => request.send() };
+}
+
 async function configure(change: (settings: ReturnType<typeof settingsOf>) => object) {
   const { settledBy, config } = await ledger.channel.configuration();
   const settings = settingsOf(config);
@@ -108,6 +136,14 @@ describe('decisions', () => {
     await channel.update({ id: 'second', keys: ['a', 'new'] }, decide);
     expect(decide.mock.calls).toEqual([[[{ version: 1, payload: Buffer.from('1') }, null]]]);
     expect((await ledger.channel.block(2)).transactions).toMatchObject([{ id: 'second' }]);
+  });
+
+  test('decide runs in the async context of its caller', async () => {
+    const user = new AsyncLocalStorage<string>();
+    const record = (id: string) =>
+      channel.update({ id, keys: ['hot'] }, () => ({ payload: String(user.getStore()) }));
+    const calls = [user.run('ann', record, 'a'), user.run('bob', record, 'b'), record('c')];
+    expect((await Promise.all(calls)).map(textOf)).toEqual(['ann', 'bob', 'undefined']);
   });
 
   test('a refusal is not reported before its commit', async () => {
@@ -283,19 +319,26 @@ describe('batching', () => {
     expect(error).toMatchObject({ code: 'BATCH_EXCEEDS_BLOCK', refusal: { id: 'wide' } });
   });
 
-  test('a key that cannot be read delays only the calls that need it', async () => {
-    const held: Request[] = [];
-    intercept = (request) => {
-      if (!request.text.startsWith('key slow ')) return request.send();
-      if (skippedMs > 0) return void held.push(request);
-      skippedMs = 3_000;
-      request.end({ kind: 'timeout' });
-    };
-    const slow = add('slow', ['hot', 'slow']);
-    expect([await add('same-batch'), await add('later')].map(textOf)).toEqual(['saw 0', 'saw 1']);
-    intercept = (request) => request.send();
-    for (const request of held) request.send();
-    expect(textOf(await slow)).toBe('saw 2,0');
+  test('a slow key delays only its own call, which then reads only the keys that have changed', async () => {
+    const slow = await stallOnSlowKey(() => add('slow', ['hot', 'slow', 'own']));
+    expect(textOf(await add('later'))).toBe('saw 0');
+    reads = [];
+    slow.finish();
+    expect([textOf(await slow.result), reads, batches.length]).toEqual(['saw 1,0,0', ['hot'], 2]);
+  });
+
+  test('a call never sees a version that an earlier call of its batch read before it began', async () => {
+    const report: Decide = ([hot]) => ({ payload: `version ${hot?.version}` });
+    const look = (id: string, keys: string[]) => channel.update({ id, keys }, report);
+    const slow = await stallOnSlowKey(() => look('slow', ['hot', 'slow']));
+    // Both calls wait for this batch, and then share the next one.
+    const [blocking, request] = [look('blocking', ['hot']), await holdNextBatch()];
+    slow.finish();
+    await addElsewhere('rival');
+    const later = look('later', ['hot']);
+    request.send();
+    const [first, second] = await Promise.all([slow.result, later, blocking]);
+    expect([textOf(second), second.block]).toEqual(['version 1', first.block]);
   });
 });
 
@@ -320,6 +363,39 @@ describe('conflicts and rejections', () => {
     expect(reads).toEqual(['hot', 'own-0', 'own-1', 'hot', 'hot']);
   });
 
+  test('a batch that keeps losing reserves its key, and the faster client waits for it', async () => {
+    const call = add('distant');
+    const first = await holdNextBatch();
+    await addElsewhere('rival-1');
+    skippedMs += 3_000;
+    first.send();
+    const second = await holdNextBatch();
+    expect(second.reservation).toMatch(/^1 \d+$/);
+    // A slow machine makes even the first attempt reserve, and the rival then waits for the expiry.
+    await addElsewhere('rival-2');
+    second.send();
+    const third = await holdNextBatch();
+    const items = [
+      { id: 'rival-3', payload: '-' },
+      { key: 'hot', after: 2, payload: '3' },
+    ];
+    const rival = errorOf(ledger.channel.submitAtomic(items));
+    await addElsewhere('unrelated', ['other']);
+    third.send();
+    expect([textOf(await call), (await rival).code]).toEqual(['saw 2', 'BATCH_CONFLICT']);
+  });
+
+  test('a timeout after a conflict reports the conflict as its cause', async () => {
+    const call = errorOf(add('distant', ['hot'], { timeoutMs: MANUAL_MS }));
+    const first = await holdNextBatch();
+    await addElsewhere('rival');
+    first.send();
+    await holdNextBatch();
+    deadlines[0]!();
+    const cause = { code: 'BATCH_CONFLICT' };
+    expect(await call).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: true, cause });
+  });
+
   test('a version beyond a gap does not block the key', async () => {
     await ledger.channel.submit('7', { id: 'hot@3' });
     expect((await addMany(4)).map(textOf)).toEqual(['saw 0', 'saw 1', 'saw 7', 'saw 8']);
@@ -339,6 +415,7 @@ describe('conflicts and rejections', () => {
     ]);
     expect(error).toMatchObject({ code: 'NOT_A_WRITER', refusal: { id: 'foreign' } });
     expect(error.refusal.error.item).toBeUndefined();
+    expect(error.message).not.toContain('atomic batch');
     expect(textOf(last)).toBe('saw 1');
     expect(await channel.key('hot').newest()).toMatchObject({ version: 2, authorVerified: true });
   });
@@ -364,6 +441,7 @@ describe('unknown outcomes', () => {
       expect(errors).toMatchObject(
         ['a', 'b'].map((id) => ({ code: 'OUTCOME_UNKNOWN', retryable: true, refusal: { id } })),
       );
+      expect(errors[0]!.message).toContain('(NO_ANSWER)');
       const again = await addElsewhere('b');
       expect([again.duplicate, textOf(again)]).toEqual([committed, committed ? 'saw 1' : 'saw 0']);
     },

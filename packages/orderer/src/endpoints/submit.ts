@@ -12,6 +12,7 @@ import {
   headerNames,
   type RefusalDetails,
   type RequestProblem,
+  reservationOf,
   type ServiceRequest,
   type SubmissionCode,
   sentWithinMsOf,
@@ -107,6 +108,7 @@ export function readBatch(context: ChannelServices, request: ServiceRequest): Ad
   const user = senderOf(request);
   const sentWithinMs = sentWithinMsOf(request);
   const mayLinger = request.header(headerNames.linger) === 'true';
+  const reservation = frame.requiredIds === undefined ? undefined : reservationOf(request);
   const refusal = channel.refusalNow() ?? channel.submissions.queue.refusalOfFrame(user, frame);
   if (refusal !== null) {
     const count = frame.bounds.length - 1;
@@ -124,7 +126,8 @@ export function readBatch(context: ChannelServices, request: ServiceRequest): Ad
     else respondAll(channel, request, linesOf(channel.identity, outcome, false));
     answered(outcome);
   };
-  return () => channel.submit({ sentWithinMs, mayLinger, ...frame }, timeoutMs!, reply, user);
+  return () =>
+    channel.submit({ sentWithinMs, mayLinger, reservation, ...frame }, timeoutMs!, reply, user);
 }
 
 /**

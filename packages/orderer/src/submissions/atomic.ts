@@ -10,6 +10,7 @@
  *   any id is committed                               | 409 BATCH_CONFLICT    | #judgeIds
  *   any id is queued or in the log's tail             | ID_PENDING            | #judgeIds
  *   an id that an item requires does not exist        | 409 VERSION_CONFLICT  | #unmet
+ *   an older batch has reserved one of its keys       | ID_PENDING            | #takeTurn
  *   an item breaks a rule, or no block fits the batch | rejected              | brokenBatchRule
  *
  * `outcomes.ts` decides which of these rejections are final. `BATCH_CONFLICT` always is: a batch
@@ -19,19 +20,22 @@
  * Otherwise, a request that waits for one item could keep that item in the queue after the rest of
  * the batch has expired.
  */
-import { bodyBytesMax, equalBytes, utf8, type WriteRules } from '@cairn/ledger';
-import { type BatchConflict, errorRow } from '@cairn/transport';
+import { bodyBytesMax, equalBytes, parseVersionId, utf8, type WriteRules } from '@cairn/ledger';
+import { type BatchConflict, errorRow, withItemPrefix } from '@cairn/transport';
 import { leafMarkOf } from '../blocks/leaf-mark.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import { brokenRuleIn, faultIn } from './admission.ts';
 import type { Outcomes, RefusalReason, TransactionRefusal } from './outcomes.ts';
 import type { SubmitRequest } from './request.ts';
+import { KeyReservations } from './reservations.ts';
 import type { Known } from './waiters.ts';
 
-type ChannelFields = Pick<ChannelRecord, 'crypto' | 'counters'>;
+type ChannelFields = Pick<ChannelRecord, 'crypto' | 'counters' | 'clock' | 'log' | 'authors'>;
 
 /** About the time that a block takes to commit, after which the id's outcome is known. */
 const PENDING_RETRY_AFTER_MS = 10;
+/** The most retries that a batch makes while it yields to one reservation. */
+const RETRIES_PER_RESERVATION = 16;
 const CONFLICTS_NAMED_MAX = 3;
 
 export type FindId = (bytes: Uint8Array, start: number, length: number) => Known | null;
@@ -40,6 +44,7 @@ export class AtomicBatches {
   readonly #channel: ChannelFields;
   readonly #outcomes: Outcomes;
   readonly #find: FindId;
+  readonly #reservations = new KeyReservations();
 
   constructor(channel: ChannelFields, outcomes: Outcomes, find: FindId) {
     this.#channel = channel;
@@ -53,7 +58,7 @@ export class AtomicBatches {
    */
   answerUnlessNew(request: SubmitRequest): boolean {
     const malformed = this.#malformed(request);
-    const refusal = malformed ?? this.#judgeIds(request);
+    const refusal = malformed ?? this.#takeTurn(request, this.#judgeIds(request));
     // The first item of a malformed batch may have no valid id.
     const first = malformed === null ? request.refTo(0) : { request, position: 0 };
     if (refusal !== null) this.#outcomes.refuse(first, refusal.code, refusal.details);
@@ -113,6 +118,35 @@ export class AtomicBatches {
     return null;
   }
 
+  /** Updates the reservations, and returns `refusal`, or the reason why a new batch must yield. */
+  #takeTurn(request: SubmitRequest, refusal: TransactionRefusal | null): TransactionRefusal | null {
+    const { reservation, count } = request;
+    const reservations = this.#reservations;
+    const nowMs = this.#channel.clock.monotonicMs();
+    if (reservation === undefined && !reservations.isAnyActive(nowMs)) return refusal;
+    const ids = Array.from({ length: count }, (_, item) => request.idOf(item));
+    const isNew = refusal === null && request.open;
+    const older = isNew ? reservations.findOlder(ids, reservation, nowMs) : null;
+    if (older !== null) return keyReserved(older.key, older.durationMs);
+    if (reservation === undefined) return refusal;
+    if (this.#canRetry(request, ids, refusal)) reservations.reserve(ids, reservation, nowMs);
+    else reservations.release(reservation);
+    return refusal;
+  }
+
+  /** Whether a batch has lost a conflict, and has an unused id that its sender may write. */
+  #canRetry(
+    request: SubmitRequest,
+    ids: readonly string[],
+    refusal: TransactionRefusal | null,
+  ): boolean {
+    if (refusal?.code !== 'BATCH_CONFLICT' && refusal?.code !== 'ID_PENDING') return false;
+    const { log, authors } = this.#channel;
+    const taken = new Set(refusal.details?.conflicts?.map(({ id }) => id));
+    const item = ids.findIndex((id) => !taken.has(id) && parseVersionId(id) === null);
+    return item >= 0 && brokenRuleIn(request, item, log.config, authors) === null;
+  }
+
   /** A required id must be committed, or belong to an earlier item of the same batch. */
   #unmet(request: SubmitRequest): TransactionRefusal | null {
     const earlier = new Set<string>();
@@ -154,13 +188,22 @@ export function brokenBatchRule(
 
 function ofItem(item: number, { code, details }: TransactionRefusal): TransactionRefusal {
   const { meaning, whatToDo } = errorRow(code);
-  const message = `Item ${item} of the atomic batch: ${details?.message ?? `${meaning} ${whatToDo}`}`;
+  const message = withItemPrefix(item, details?.message ?? `${meaning} ${whatToDo}`);
   return { code, details: { message, item } };
 }
 
 function idPending(id: string): TransactionRefusal {
   const message = `A transaction with the id ${id} is still being ordered.`;
   return { code: 'ID_PENDING', details: { message, retryAfterMs: PENDING_RETRY_AFTER_MS } };
+}
+
+function keyReserved(key: string, durationMs: number): TransactionRefusal {
+  const retryAfterMs = Math.max(
+    PENDING_RETRY_AFTER_MS,
+    Math.ceil(durationMs / RETRIES_PER_RESERVATION),
+  );
+  const message = `The key ${key} is reserved for up to ${durationMs} ms for a client that has waited longer.`;
+  return { code: 'ID_PENDING', details: { message, retryAfterMs } };
 }
 
 function describeConflicts(conflicts: readonly BatchConflict[]): RefusalReason {

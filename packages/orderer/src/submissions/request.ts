@@ -11,7 +11,7 @@
  */
 import { concatBytes, readAscii, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
-import { type RequiredIds, UNNAMED_USER } from '@cairn/transport';
+import { type RequiredIds, type Reservation, UNNAMED_USER } from '@cairn/transport';
 import type { LeafMark } from '../blocks/leaf-mark.ts';
 import type { TransactionLocation } from '../blocks/transaction-lookup.ts';
 import { assert } from '../errors.ts';
@@ -33,6 +33,8 @@ export interface SubmittedFrame {
   readonly mayLinger?: boolean;
   /** Present if the transactions are an atomic batch (`atomic.ts`). */
   readonly requiredIds?: RequiredIds;
+  /** Present if an atomic batch asks for a turn after a conflict (`reservations.ts`). */
+  readonly reservation?: Reservation | undefined;
 }
 
 /** Receives the outcomes of all transactions, in frame order. */
@@ -84,6 +86,7 @@ export class SubmitRequest {
   readonly receivedAtMs: number;
   readonly deadlineAtMs: number;
   readonly requiredIds: RequiredIds | undefined;
+  readonly reservation: Reservation | undefined;
   /** This request's transactions that are waiting for other transactions. */
   readonly waiters: Waiter[] = [];
   /** Whether each transaction's signature is valid, or undefined if it has not been verified. */
@@ -112,7 +115,7 @@ export class SubmitRequest {
   #unanswered: number;
 
   constructor(
-    { bytes, bounds, id, requiredIds }: SubmittedFrame,
+    { bytes, bounds, id, requiredIds, reservation }: SubmittedFrame,
     receivedAtMs: number,
     deadlineAtMs: number,
     reply: ReplyToRequest,
@@ -131,6 +134,7 @@ export class SubmitRequest {
     this.receivedAtMs = receivedAtMs;
     this.deadlineAtMs = deadlineAtMs;
     this.requiredIds = requiredIds;
+    this.reservation = reservation;
   }
 
   /**

@@ -137,3 +137,10 @@ function decodeBody(bytes: Uint8Array, start: number, count: number): Batch | Re
 function malformed(message: string): RequestProblem {
   return { code: 'MALFORMED_REQUEST', message };
 }
+
+export const withItemPrefix = (item: number, message: string): string =>
+  `Item ${item} of the atomic batch: ${message}`;
+
+/** Rewords a rejection for a caller that did not build the batch itself. */
+export const withoutItemPrefix = (message: string): string =>
+  message.replace(/^Item \d+ of the atomic batch: /, '');

@@ -84,3 +84,23 @@ export function findIgnoredHeader(request: BusMessage): RequestProblem | null {
 function badHeader(message: string): RequestProblem {
   return { code: 'BAD_HEADER', message };
 }
+
+/** Bounds the time for which a client that never retries delays the other writers of a key. */
+const RESERVATION_MS_MAX = 5_000;
+
+export interface Reservation {
+  /** The height of the ledger at the batch's first attempt. The lowest height has priority. */
+  readonly height: number;
+  readonly durationMs: number;
+}
+
+export const reservationHeaders = ({ height, durationMs }: Reservation) => ({
+  [headerNames.reserve]: `${height} ${Math.ceil(durationMs)}`,
+});
+
+/** The header is only a hint, so a malformed value counts as absent. */
+export function reservationOf(source: HeaderSource): Reservation | undefined {
+  const match = /^(\d{1,15}) (\d{1,15})$/.exec(source.header(headerNames.reserve) ?? '');
+  if (match === null) return undefined;
+  return { height: Number(match[1]), durationMs: Math.min(RESERVATION_MS_MAX, Number(match[2])) };
+}

@@ -30,6 +30,8 @@ export const headerNames = {
   sentWithinMs: 'Cairn-Sent-Within-Ms',
   /** A hint that other batches will arrive shortly, so that they can share a block with this one. */
   linger: 'Cairn-Linger',
+  /** A hint that the keys of an atomic batch should be reserved for a retry if it conflicts. */
+  reserve: 'Cairn-Reserve',
   author: 'Cairn-Author',
   signature: 'Cairn-Signature',
   /** In an operator's request, and in the rejection of a request that needs an operator. */

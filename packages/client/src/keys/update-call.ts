@@ -1,0 +1,34 @@
+/** The state of one `update` call, which it keeps when it moves to another batch. */
+import type { Signer } from '@cairn/ledger';
+import type { CairnError } from '@cairn/transport';
+import type { Deadline } from '../request/deadline.ts';
+import type { Decide, KeyVersion, UpdateReceipt } from './decision.ts';
+
+/** A read of a key's newest version. The calls of a batch share it. */
+export interface KeyRead {
+  /** A read with a higher number was started later. */
+  readonly sequence: number;
+  /** Null for a new key, and until the read has finished. */
+  newest: KeyVersion | null;
+}
+
+export interface UpdateCall {
+  readonly id: string;
+  readonly keys: readonly string[];
+  readonly decide: Decide;
+  readonly author: Signer | undefined;
+  readonly deadline: Deadline;
+  readonly resolve: (receipt: UpdateReceipt) => void;
+  readonly reject: (error: unknown) => void;
+  /** Invariant: each of these reads was started after the call began. */
+  readonly reads: Map<string, KeyRead>;
+  /** When the call joined its first batch. */
+  batchedAtMs: number | null;
+  /** The rejection of the last attempt that another client overtook. */
+  lastConflict: CairnError | null;
+  hasFailed: boolean;
+}
+
+/** Returns the time until the last of the calls gives up. */
+export const remainingMsOf = (calls: Iterable<UpdateCall>): number =>
+  Math.max(1, ...Array.from(calls, ({ deadline }) => deadline.remainingMs()));
