@@ -10,6 +10,7 @@
  * I4 An atomic batch is one submission in a frame of its own, so it is never split.
  * I5 A group is never divided among frames. If it no longer fits in a request, each attempt sends
  *    its oldest submissions. After one of them fails, the others are not sent again.
+ * I6 Every request stays open until its frame is settled, so a late reply still counts.
  *
  * The state machine of a frame:
  *
@@ -19,16 +20,17 @@
  *   in flight | some submissions must be resent          | paused     | #conclude
  *   in flight | the connection is lost                   | paused     | #handleOutcome
  *   in flight | rejected as too large                    | split      | #sendSmaller
- *   in flight | timeout: look up the leader              | querying   | #handleOutcome
+ *   in flight | overdue, and the leader was looked up    | paused     | #supersede
  *   in flight | no responders: check the channel exists  | querying   | #handleOutcome
- *   in flight | the leader has changed                   | paused     | #outlived
- *   querying  | the query returns or times out           | paused or  | #conclude
+ *   in flight | the leader has changed                   | paused     | #supersede
+ *   querying  | the check returns or times out           | paused or  | #conclude
  *             |                                          | settled    |
  *   paused    | the pause ends or the leader changes     | in flight  | #endPause
  *   paused    | likewise, but there is no connection     | parked     | #parkUntilConnected
  *   paused    | likewise, but the size limit has dropped | split      | #split
  *   parked    | the connection is restored               | in flight  | #attemptAgain
  *   split     | each part becomes a new frame            | in flight  | launch
+ *   any       | a late reply settles all submissions     | settled    | #handleLateReply
  *   settled   | the frame leaves the window              |            | #release
  */
 
@@ -40,6 +42,7 @@ import {
   type RequestOutcome,
   refusal,
   type Subjects,
+  TIMEOUT_MS_MAX,
   unknownBecauseOf,
 } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
@@ -47,7 +50,7 @@ import type { ChannelPin } from '../pin.ts';
 import type { AskingPorts } from '../request/asking.ts';
 import { createPresenceCheck, noAnswer } from '../request/presence.ts';
 import { type Answers, answersFor, forAll, isTooLarge, silence } from './answers.ts';
-import { type Leader, type LeaderWait, LeaderWatch } from './leader-watch.ts';
+import { type LeaderWait, LeaderWatch } from './leader-watch.ts';
 import {
   attemptTimeoutMs,
   FIRST_ROUTE,
@@ -57,6 +60,7 @@ import {
   pauseMs,
 } from './next-attempt.ts';
 import {
+  isUnlimited,
   markSent,
   type Outcome,
   outcomeAfter,
@@ -98,21 +102,25 @@ interface Frame {
   attempts: number;
   /** The number of consecutive attempts that timed out on the same orderer. */
   timeouts: number;
+  /** The attempt whose reply decides the next step, or null if the frame is not in flight. */
+  current: Attempt | null;
+  /** The requests that can still get a reply. */
+  readonly requests: Set<Cancellable>;
 }
 
 /** One request, containing the frame's submissions that were unsettled when it was sent. */
 interface Attempt extends LeaderWait {
   readonly frame: Frame;
   readonly open: readonly Pending[];
+  /** The silence after which the attempt is overdue. */
   readonly timeoutMs: number;
+  readonly timer: Cancellable;
+  /** The time in transit that a resend has declared to the leader. Null for other attempts. */
+  readonly transitMsMax: number | null;
   /** The orderer addressed by name, or null if the request went to the current leader. */
   readonly orderer: string | null;
   /** The number of times the congestion window had shrunk when the attempt started. */
   readonly shrunk: number;
-  /**
-   * Set when a newer attempt has started. From then on, only the receipts in a late reply are used.
-   */
-  isOver: boolean;
 }
 
 interface Pause extends LeaderWait {
@@ -126,6 +134,7 @@ export class FrameSender {
   readonly #channel: string;
   readonly #checkPresence: ReturnType<typeof createPresenceCheck>;
   readonly #leaders: LeaderWatch;
+  readonly #frames = new Set<Frame>();
   readonly #pauses = new Set<Pause>();
   readonly #window = new Window();
   #route = FIRST_ROUTE;
@@ -153,17 +162,41 @@ export class FrameSender {
   launch(members: readonly Pending[], attempts = 0): void {
     const bytes = bytesOf(members);
     this.#window.enter(bytes);
-    this.#attempt({ members, bytes, attempts, timeouts: 0 });
+    const frame: Frame = {
+      members,
+      bytes,
+      attempts,
+      timeouts: 0,
+      current: null,
+      requests: new Set(),
+    };
+    this.#frames.add(frame);
+    this.#attempt(frame);
   }
 
   close(): void {
     for (const { timer } of this.#pauses) timer.cancel();
+    for (const frame of this.#frames) this.#remove(frame);
     this.#leaders.close();
   }
 
   #release(frame: Frame): void {
-    this.#window.leave(frame.bytes);
+    this.#remove(frame);
     this.#needs.released();
+  }
+
+  #remove(frame: Frame): void {
+    if (!this.#frames.delete(frame)) return;
+    this.#window.leave(frame.bytes);
+    if (frame.current !== null) this.#endAttempt(frame.current);
+    for (const request of frame.requests) request.cancel();
+  }
+
+  #endAttempt(attempt: Attempt): void {
+    attempt.frame.current = null;
+    attempt.timer.cancel();
+    this.#leaders.remove(attempt);
+    for (const pending of attempt.open) pending.inFlight = false;
   }
 
   #attempt(frame: Frame): void {
@@ -189,19 +222,20 @@ export class FrameSender {
   }
 
   #split(frame: Frame): void {
-    this.#window.leave(frame.bytes);
+    this.#remove(frame);
     const rest = new WaitingQueue();
     for (const pending of frame.members) rest.push(pending);
     while (!rest.isEmpty) this.launch(rest.takeFrame(this.limits), frame.attempts);
   }
 
   #send(frame: Frame, open: readonly Pending[]): void {
-    const { bus, clock } = this.#ports;
+    const { bus, clock, connection } = this.#ports;
     const { orderer } = this.#route;
     const nowMs = clock.monotonicMs();
     const remainingMs = deadlinesOf(open).latestMs - nowMs;
     const timeoutMs = attemptTimeoutMs(this.#route, frame.timeouts, remainingMs);
-    const limits = requestLimits(open, bus.payloadBytesMax, nowMs, timeoutMs);
+    const transitMsMax = Math.max(timeoutMs, 2 * this.#route.slowestMs);
+    const limits = requestLimits(open, bus.payloadBytesMax, nowMs, transitMsMax);
     const { subject, payload, headers } = requestOf(this.#needs, open, limits, orderer);
     frame.attempts++;
     for (const pending of open) markSent(pending, nowMs, this.#needs.pin.height);
@@ -211,26 +245,33 @@ export class FrameSender {
       timeoutMs,
       orderer,
       shrunk: this.#window.shrunk,
-      isOver: false,
+      timer: connection.afterSilence(timeoutMs, () => this.#handleOverdue(attempt)),
+      transitMsMax: limits.sentWithinMs === null ? null : transitMsMax,
       startMs: nowMs,
       leaderThen: this.#leaders.known,
       patienceMs: LEADER_POLL_DELAY_MS,
-      outlived: (leader) => this.#outlived(attempt, leader),
+      outlived: ({ name }) => this.#supersede(attempt, name),
     };
-    bus.request(subject, payload, { timeoutMs, headers }, (outcome) =>
-      this.#received(attempt, outcome),
-    );
+    frame.current = attempt;
+    const openMs = Math.max(timeoutMs, Math.min(remainingMs, TIMEOUT_MS_MAX));
+    const request = bus.request(subject, payload, { timeoutMs: openMs, headers }, (outcome) => {
+      frame.requests.delete(request);
+      this.#received(attempt, outcome);
+    });
+    frame.requests.add(request);
     this.#leaders.add(attempt);
   }
 
   /** An exception here is a bug, which the bus reports. It leaves the transactions in doubt. */
   #received(attempt: Attempt, outcome: RequestOutcome): void {
-    if (attempt.isOver) return this.#handleLateOutcome(attempt, outcome);
-    if (outcome.kind === 'reply') this.#leaders.answered(attempt);
-    else this.#leaders.remove(attempt);
+    if (attempt.frame.current !== attempt) {
+      if (outcome.kind === 'reply') this.#handleLateReply(attempt, outcome.message);
+      return;
+    }
     try {
       this.#handleOutcome(attempt, outcome);
     } catch (error) {
+      this.#endAttempt(attempt);
       for (const pending of attempt.open) pending.mayBeOrdered = true;
       this.#attemptLater(attempt.frame, 'jitter', null);
       throw error;
@@ -248,20 +289,12 @@ export class FrameSender {
   }
 
   #handleOutcome(attempt: Attempt, outcome: RequestOutcome): void {
-    const { frame, open, shrunk } = attempt;
-    for (const pending of open) pending.inFlight = false;
-    if (outcome.kind === 'timeout' || outcome.kind === 'noResponders') {
-      this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
-    }
+    if (outcome.kind === 'timeout') return this.#handleOverdue(attempt);
+    const { frame, open } = attempt;
+    this.#endAttempt(attempt);
     switch (outcome.kind) {
       case 'reply':
         this.#replied(attempt, outcome.message);
-        break;
-      case 'timeout':
-        // Set this immediately, because a deadline may pass before the leader is known.
-        for (const pending of open) pending.mayBeOrdered = true;
-        this.#window.timedOut(shrunk);
-        this.#leaders.ask((leader) => this.#unanswered(attempt, leader?.name ?? null));
         break;
       case 'disconnected': {
         const pause = this.#plan(frame, outcome);
@@ -269,6 +302,7 @@ export class FrameSender {
         break;
       }
       case 'noResponders': {
+        this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
         const pause = this.#plan(frame, outcome);
         this.#checkPresence((answer, isSure) => {
           this.#conclude(frame, open, this.#absenceFor(open, answer, isSure), pause);
@@ -306,14 +340,28 @@ export class FrameSender {
     });
   }
 
-  #replied({ frame, open, startMs }: Attempt, message: BusMessage): void {
+  #replied(attempt: Attempt, message: BusMessage): void {
+    const { frame, open, startMs } = attempt;
     const tookMs = this.#ports.clock.monotonicMs() - startMs;
     const isRefused = message.header(headerNames.errorCode) !== undefined;
     const pause = this.#plan(frame, { kind: 'reply', tookMs, isRefused });
     this.#window.answered();
-    const answers = answersFor(this.#needs.pin, open, message);
+    const answers = this.#readReply(attempt, message, tookMs);
     if (open.length > 1 && answers.every(isTooLarge)) return this.#sendSmaller(frame, open);
     this.#conclude(frame, open, answers, pause);
+    if (frame.attempts > 1 && !this.#frames.has(frame)) this.#ports.budget.reward();
+  }
+
+  #readReply(attempt: Attempt, message: BusMessage, tookMs: number): Answers {
+    this.#leaders.answered(attempt);
+    const answers = answersFor(this.#needs.pin, attempt.open, message);
+    if (attempt.transitMsMax === null || tookMs <= attempt.transitMsMax) return answers;
+    // If a resend was slower than it declared, the leader may have mistaken the first attempt for an
+    // earlier submission. The next resend declares enough time.
+    const unclear = silence('OUTCOME_UNKNOWN', `The reply took ${Math.round(tookMs)} ms.`);
+    return answers.map((each) =>
+      each.kind === 'receipt' && each.receipt.duplicate ? unclear : each,
+    );
   }
 
   /**
@@ -329,30 +377,34 @@ export class FrameSender {
     this.#ports.bus.flush();
   }
 
-  #unanswered({ frame, open, timeoutMs, orderer }: Attempt, leader: string | null): void {
+  /** The attempt remains current during the lookup, so its reply can still prevent a resend. */
+  #handleOverdue(attempt: Attempt): void {
+    attempt.timer.cancel();
+    this.#ports.connection.noteFailure(this.#needs.pin, 'NO_ANSWER');
+    this.#window.timedOut(attempt.shrunk);
+    this.#leaders.ask((leader) => this.#supersede(attempt, leader?.name ?? null));
+  }
+
+  /** Prepares a resend, because this attempt may never get a reply. */
+  #supersede(attempt: Attempt, leader: string | null): void {
+    const { frame, open, timeoutMs, orderer } = attempt;
+    if (frame.current !== attempt) return;
+    this.#endAttempt(attempt);
     const pause = this.#plan(frame, { kind: 'unanswered', orderer, leader });
     const message = `No reply arrived within ${timeoutMs} ms.`;
     this.#conclude(frame, open, forAll(open, silence('OUTCOME_UNKNOWN', message)), pause);
   }
 
-  /** Takes the receipts from a late reply. The next attempt settles the other submissions. */
-  #handleLateOutcome({ open }: Attempt, outcome: RequestOutcome): void {
-    if (outcome.kind !== 'reply') return;
-    for (const [at, answer] of answersFor(this.#needs.pin, open, outcome.message).entries()) {
-      const pending = open[at]!;
-      if (answer.kind === 'receipt' && !pending.settled)
-        this.#needs.settle(pending, answer.receipt);
+  /** Takes the answers that hold for every attempt. A newer attempt settles the other submissions. */
+  #handleLateReply(attempt: Attempt, message: BusMessage): void {
+    const { frame, open, startMs } = attempt;
+    const tookMs = this.#ports.clock.monotonicMs() - startMs;
+    this.#plan(frame, { kind: 'reply', tookMs, isRefused: false });
+    for (const [at, answer] of this.#readReply(attempt, message, tookMs).entries()) {
+      const verdict = verdictOf(answer, true);
+      if (verdict.kind === 'settled' && !open[at]!.settled) this.#apply(open[at]!, verdict);
     }
-  }
-
-  /** Abandons an attempt after a leader change, because the old leader may never reply. */
-  #outlived(attempt: Attempt, { name }: Leader): void {
-    attempt.isOver = true;
-    for (const pending of attempt.open) {
-      pending.inFlight = false;
-      pending.mayBeOrdered = true;
-    }
-    this.#unanswered(attempt, name);
+    if (frame.members.every((pending) => pending.settled)) this.#release(frame);
   }
 
   #conclude(frame: Frame, open: readonly Pending[], answers: Answers, pause: PauseKind): void {
@@ -376,18 +428,23 @@ export class FrameSender {
 
   #apply(pending: Pending, verdict: AnswerAction): void {
     if (verdict.kind === 'settled') return this.#needs.settle(pending, verdict.outcome);
+    const isRepeated = pending.lastRefusal?.error.code === verdict.refusal.error.code;
     pending.lastRefusal = verdict.refusal;
-    if (verdict.kind === 'unknown') {
-      return this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
+    if (verdict.kind === 'again') {
+      pending.mayBeOrdered = verdict.inDoubt;
+      pending.isRefusalOfId = verdict.isOfId;
+    } else if (!isUnlimited(pending)) {
+      this.#needs.settle(pending, outcomeUnknown(this.#channel, pending));
+    } else if (isRepeated) {
+      // `untilCommitted` does what `OUTCOME_UNKNOWN` advises: resubmit, and accept that answer.
+      this.#needs.settle(pending, verdict.refusal);
     }
-    pending.mayBeOrdered = verdict.inDoubt;
-    pending.isRefusalOfId = verdict.isOfId;
   }
 
   #attemptLater(frame: Frame, kind: PauseKind, retryAfterMs: number | null): void {
-    const { clock, random } = this.#ports;
+    const { budget, clock, random } = this.#ports;
     const delayMs = pauseMs(random, kind, frame.attempts, retryAfterMs);
-    const timer = clock.after(delayMs, () => this.#endPause(pause));
+    const timer = budget.after(this.#channel, delayMs, () => this.#endPause(pause));
     const pause: Pause = {
       frame,
       timer,

@@ -8,6 +8,7 @@
  *
  * No query is sent while earlier requests, to any channel of this client, are still being answered.
  * In that case the orderers are only busy, and queries for every channel would add to the load.
+ * Every query also waits for the connection's retry budget.
  *
  * Invariant: This class never reports an earlier leader after a later one, even though an orderer
  * that was paused may return stale information.
@@ -23,7 +24,12 @@ import { infoIn } from '../request/replies.ts';
 /** An orderer that takes longer than this may be paused, so the query is also sent to another. */
 const HEDGE_DELAY_MS = 50;
 const REQUESTS_MAX = 5;
-const QUERY_TIMEOUT_MS = 250;
+/** The silence after its last request at which a query reports that no leader is known. */
+const QUERY_SILENCE_MS = 250;
+/** A request outlasts its query, so that the reply of a distant orderer still counts. */
+const REQUEST_TIMEOUT_MS = 10_000;
+/** Bounds the time by which one delayed reply can postpone the detection of a failover. */
+const ROUND_TRIP_MS_MAX = 1_000;
 /** The polling interval grows by this factor, so that many clients do not disrupt an election. */
 const POLL_BACKOFF_FACTOR = 1.5;
 const POLL_INTERVAL_MS_MIN = 50;
@@ -35,8 +41,15 @@ interface Reply {
   readonly startMs: number;
 }
 
-/** Each client's recent replies, in ascending order of both times. */
-const repliesByBus = new WeakMap<object, Reply[]>();
+/** The observations that all channels of a client share. */
+interface Link {
+  /** The recent replies, in ascending order of both times. */
+  readonly replies: Reply[];
+  /** The latency of the last query, or of a faster submission since then. */
+  roundTripMs: number;
+}
+
+const linksByBus = new WeakMap<object, Link>();
 /** Forgetting an older reply only makes a query start sooner. */
 const REPLIES_MAX = 256;
 
@@ -62,26 +75,33 @@ export interface LeaderWait {
 /** Receives the leader, or null if no leader is known. */
 type LeaderCallback = (leader: Leader | null) => void;
 
+interface Query {
+  readonly callers: LeaderCallback[];
+  /** Sends the next request, or ends the query after the last request. */
+  timer: Cancellable | null;
+  hasReply: boolean;
+}
+
+type WatchPorts = Pick<AskingPorts, 'bus' | 'clock' | 'budget' | 'connection'>;
+
 export class LeaderWatch {
-  readonly #ports: Pick<AskingPorts, 'bus' | 'clock'>;
+  readonly #ports: WatchPorts;
   readonly #subject: string;
   readonly #pin: ChannelPin;
   readonly #open = new Set<LeaderWait>();
   #poll: { readonly atMs: number; readonly timer: Cancellable } | null = null;
   /** Grows until a leader replies, because many clients are waiting during a long outage. */
   #pollIntervalMs = POLL_INTERVAL_MS_MIN;
-  readonly #replies: Reply[];
-  /** The callers waiting for the current query, and the number of its requests that timed out. */
-  #query: { readonly asking: LeaderCallback[]; silent: number } | null = null;
-  #next: Cancellable | null = null;
+  readonly #link: Link;
+  #query: Query | null = null;
   /** The newest leadership that an orderer has reported. */
   #newest: (Leader & { readonly sinceMs: number }) | null = null;
 
-  constructor(ports: Pick<AskingPorts, 'bus' | 'clock'>, subjects: Subjects, pin: ChannelPin) {
+  constructor(ports: WatchPorts, subjects: Subjects, pin: ChannelPin) {
     this.#ports = ports;
     this.#subject = subjects.info(pin.channel);
     this.#pin = pin;
-    this.#replies = getOrCreate(repliesByBus, ports.bus, () => []);
+    this.#link = getOrCreate(linksByBus, ports.bus, () => ({ replies: [], roundTripMs: 0 }));
   }
 
   get known(): string | null {
@@ -99,9 +119,11 @@ export class LeaderWatch {
 
   answered(each: LeaderWait): void {
     this.#pollIntervalMs = POLL_INTERVAL_MS_MIN;
-    const replies = this.#replies;
+    const atMs = this.#ports.clock.monotonicMs();
+    const { replies, roundTripMs } = this.#link;
+    this.#link.roundTripMs = Math.min(roundTripMs, atMs - each.startMs);
     while (replies.length > 0 && replies.at(-1)!.startMs >= each.startMs) replies.pop();
-    replies.push({ atMs: this.#ports.clock.monotonicMs(), startMs: each.startMs });
+    replies.push({ atMs, startMs: each.startMs });
     if (replies.length > REPLIES_MAX) replies.shift();
     this.remove(each);
   }
@@ -109,11 +131,11 @@ export class LeaderWatch {
   close(): void {
     this.#open.clear();
     this.#stop();
-    this.#query = null;
-    this.#next?.cancel();
   }
 
   #stop(): void {
+    this.#query?.timer?.cancel();
+    this.#query = null;
     this.#poll?.timer.cancel();
     this.#poll = null;
   }
@@ -129,9 +151,11 @@ export class LeaderWatch {
   #pollNow(): void {
     this.#poll = null;
     const dueMs = [...this.#open].map((each) => this.#quietSinceMs(each) + each.patienceMs);
-    const leftMs = Math.min(...dueMs) - this.#ports.clock.monotonicMs();
+    // A commit takes one round trip to the leader, and one from there to the followers.
+    const leftMs =
+      Math.min(...dueMs) + 2 * this.#link.roundTripMs - this.#ports.clock.monotonicMs();
     if (leftMs > 0) return this.#pollWithin(leftMs);
-    this.ask((leader) => this.#compare(leader));
+    this.#startQuery();
     this.#pollWithin(this.#pollIntervalMs);
     const longerMs = Math.round(this.#pollIntervalMs * POLL_BACKOFF_FACTOR);
     this.#pollIntervalMs = Math.min(POLL_INTERVAL_MS_MAX, longerMs);
@@ -142,7 +166,10 @@ export class LeaderWatch {
    * reply. Replies to later requests do not count.
    */
   #quietSinceMs({ startMs }: LeaderWait): number {
-    return Math.max(startMs, this.#replies.findLast((each) => each.startMs <= startMs)?.atMs ?? 0);
+    return Math.max(
+      startMs,
+      this.#link.replies.findLast((each) => each.startMs <= startMs)?.atMs ?? 0,
+    );
   }
 
   #compare(leader: Leader | null): void {
@@ -152,38 +179,55 @@ export class LeaderWatch {
       const isOther = each.leaderThen !== null && each.leaderThen !== leader.name;
       if (each.startMs >= sinceMs && !isOther) continue;
       this.remove(each);
+      this.#ports.budget.reward();
       each.outlived(leader);
     }
   }
 
-  /** Looks up the leader. Concurrent callers share one query. */
+  /** Looks up the leader for an open wait. The lookup is dropped if all waits end first. */
   ask(done: LeaderCallback): void {
-    if (this.#query !== null) return void this.#query.asking.push(done);
-    const query = { asking: [done], silent: 0 };
-    this.#query = query;
-    this.#sendQuery(query, 1);
+    this.#startQuery().callers.push(done);
   }
 
-  /**
-   * Uses the first reply. The other requests are left open, because the bus would otherwise report
-   * their replies as unexpected.
-   */
-  #sendQuery(query: { readonly asking: LeaderCallback[]; silent: number }, asked: number): void {
-    const { bus, clock } = this.#ports;
+  #startQuery(): Query {
+    if (this.#query !== null) return this.#query;
+    const query: Query = { callers: [], timer: null, hasReply: false };
+    query.timer = this.#ports.budget.after(this.#pin.channel, 0, () => this.#sendQuery(query, 1));
+    this.#query = query;
+    return query;
+  }
+
+  #sendQuery(query: Query, count: number): void {
+    const { bus, budget, clock, connection } = this.#ports;
     const askedAtMs = clock.monotonicMs();
+    const { roundTripMs } = this.#link;
+    const hedge = () => this.#sendQuery(query, count + 1);
+    query.timer =
+      count < REQUESTS_MAX
+        ? budget.after(this.#pin.channel, Math.max(HEDGE_DELAY_MS, 1.5 * roundTripMs), hedge)
+        : connection.afterSilence(QUERY_SILENCE_MS + roundTripMs, () =>
+            this.#endQuery(query, null),
+          );
     // Ask for an immediate hint, which does not require a quorum check.
-    const options = { timeoutMs: QUERY_TIMEOUT_MS, headers: { [headerNames.waitMs]: '0' } };
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, headers: { [headerNames.waitMs]: '0' } };
     bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
-      if (this.#query !== query) return;
-      if (outcome.kind === 'timeout' && ++query.silent < REQUESTS_MAX) return;
-      this.#query = null;
-      this.#next?.cancel();
+      if (outcome.kind === 'timeout' || query.hasReply) return;
+      query.hasReply = true;
+      if (outcome.kind === 'reply') {
+        this.#link.roundTripMs = Math.min(ROUND_TRIP_MS_MAX, clock.monotonicMs() - askedAtMs);
+      }
       const leader = this.#leaderIn(outcome, askedAtMs);
-      for (const done of query.asking) done(leader);
+      this.#endQuery(query, leader);
+      this.#compare(leader);
     });
     bus.flush();
-    if (asked === REQUESTS_MAX) return;
-    this.#next = clock.after(HEDGE_DELAY_MS, () => this.#sendQuery(query, asked + 1));
+  }
+
+  #endQuery(query: Query, leader: Leader | null): void {
+    if (this.#query !== query) return;
+    this.#query = null;
+    query.timer?.cancel();
+    for (const done of query.callers) done(leader);
   }
 
   #leaderIn(outcome: RequestOutcome, askedAtMs: number): Leader | null {

@@ -103,7 +103,7 @@ export function pauseMs(
 }
 
 /**
- * Returns the timeout for an attempt. It exceeds the recent latency, because resending a frame
+ * Returns the silence after which a frame is resent. It exceeds the recent latency, because a resend
  * would only lengthen the queue. It grows after each timeout, because an orderer that is merely
  * slow would have to repeat the work. It is capped by the latest deadline among the submissions
  * (`remainingMs`), because the frame occupies the window until the attempt ends.

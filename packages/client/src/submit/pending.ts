@@ -58,6 +58,7 @@ export interface Pending {
   readonly transaction: Transaction;
   /** The encoded size, including the length and 0x00 prefix. */
   readonly bodyBytes: number;
+  /** The `atMs` of the call's deadline. A bulk load needs no `Deadline` for each transaction. */
   readonly deadlineMs: number;
   /** Extra request headers. Submissions share a frame only if this is the same object, or null. */
   readonly headers: HeaderRecord | null;
@@ -110,6 +111,10 @@ export function pendingOf(
   };
 }
 
+/** Whether the submission is from `untilCommitted`, which never ends with a retryable error. */
+export const isUnlimited = ({ deadlineMs }: Pending): boolean =>
+  deadlineMs === Number.POSITIVE_INFINITY;
+
 /** Records that an attempt was sent. `height` is the channel height known at that time. */
 export function markSent(pending: Pending, nowMs: number, height: number): void {
   pending.inFlight = true;
@@ -152,7 +157,12 @@ export function errorOf(refused: Refusal, { lastRefusal }: Pending): CairnError 
 
 /** Returns the outcome of a submission that reached its deadline or whose client was closed. */
 export function lastKnownOutcome(channel: string, pending: Pending, otherwise: Refusal): Refusal {
-  if (pending.inFlight || pending.mayBeOrdered) return outcomeUnknown(channel, pending);
+  const isInDoubt = pending.inFlight || pending.mayBeOrdered;
+  if (isUnlimited(pending)) {
+    const isUnordered = !isInDoubt && (pending.hasNewId || pending.isRefusalOfId);
+    return isUnordered ? otherwise : unknownBecauseOf(otherwise, channel, pending.id);
+  }
+  if (isInDoubt) return outcomeUnknown(channel, pending);
   const last = pending.lastRefusal ?? otherwise;
   const { cause, message } = last.error;
   const { id, hasNewId, isRefusalOfId } = pending;

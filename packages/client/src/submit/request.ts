@@ -94,16 +94,14 @@ export function requestLimits(
   members: readonly Pending[],
   payloadBytesMax: number,
   nowMs: number,
-  attemptTimeoutMs: number,
+  transitMsMax: number,
 ): RequestLimits {
   const { bodyBytesMax } = frameLimits(payloadBytesMax);
   const timeoutMs = deadlinesOf(members).earliestMs - nowMs;
   const isInDoubt = members.some(({ mayBeOrdered }) => mayBeOrdered);
   if (!isInDoubt) return { bodyBytesMax, timeoutMs, sentWithinMs: null };
   const firstMs = Math.min(...members.map(({ firstSentMs }) => firstSentMs ?? nowMs));
-  // A reply that arrives after the attempt's timeout is ignored, so the timeout bounds the
-  // request's time in transit.
-  return { bodyBytesMax, timeoutMs, sentWithinMs: Math.ceil(nowMs - firstMs + attemptTimeoutMs) };
+  return { bodyBytesMax, timeoutMs, sentWithinMs: Math.ceil(nowMs - firstMs + transitMsMax) };
 }
 
 /** The target channel. The leader rejects the request if its channel has a different id. */

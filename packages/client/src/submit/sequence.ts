@@ -7,12 +7,12 @@
  *
  * Invariants:
  * - Only one group is with the submitter at a time, and a group fits in one frame.
- * - After a failure, no later transaction is sent, unless the failed one is resent before it.
+ * - After a failure, no later transaction is sent.
  */
 import type { Transaction } from '@cairn/ledger';
+import type { Clock } from '@cairn/platform/clock';
 import { type ErrorCode, type HeaderRecord, type Refusal, refusal } from '@cairn/transport';
-import type { AskingPorts } from '../request/asking.ts';
-import { backoffMs } from '../request/backoff.ts';
+import type { Deadline } from '../request/deadline.ts';
 import {
   bodyBytesOf,
   type Group,
@@ -40,9 +40,8 @@ const SKIPPED_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 
 export interface SequenceOptions {
   readonly headers: HeaderRecord | null;
-  /** Returns the deadline of a group that becomes the oldest now. */
-  readonly deadlineMs: () => number;
-  readonly untilCommitted: boolean;
+  /** Each group is one step. */
+  readonly deadline: Deadline;
   /** Called when a failure has stopped the sequence. */
   readonly stopped: () => void;
 }
@@ -50,13 +49,13 @@ export interface SequenceOptions {
 interface Entry extends Begun {
   readonly transaction: Transaction;
   readonly done: (outcome: Outcome) => void;
-  hasNewId: boolean;
+  readonly hasNewId: boolean;
   outcome: Outcome | null;
 }
 
 export class Sequence {
   readonly #submitter: Submitter;
-  readonly #ports: AskingPorts;
+  readonly #clock: Clock;
   readonly #options: SequenceOptions;
   /** The transactions of the current group and those after it, oldest first. */
   #entries: Entry[] = [];
@@ -65,9 +64,9 @@ export class Sequence {
   #isBusy = false;
   #failure: Refusal | null = null;
 
-  constructor(submitter: Submitter, ports: AskingPorts, options: SequenceOptions) {
+  constructor(submitter: Submitter, clock: Clock, options: SequenceOptions) {
     this.#submitter = submitter;
-    this.#ports = ports;
+    this.#clock = clock;
     this.#options = options;
   }
 
@@ -76,7 +75,7 @@ export class Sequence {
     const entry = { id: transaction.id, bodyBytes, outcome: null, transaction, hasNewId, done };
     this.#entries.push(entry);
     // Transactions that are read in the same event loop iteration share a group.
-    if (!this.#isBusy) this.#ports.clock.soon(() => this.#advance());
+    if (!this.#isBusy) this.#clock.soon(() => this.#advance());
     this.#isBusy = true;
     return entry;
   }
@@ -105,14 +104,13 @@ export class Sequence {
     const count = entries.length;
     const positionsMax = Math.min(...entries.map(orderedPositionsMax));
     const group: Group = { count, bytes: bytesOf(entries), positionsMax, failure: null };
-    const deadlineMs = this.#options.deadlineMs();
+    const deadlineMs = this.#options.deadline.step().atMs;
     let open = count;
     this.#current = entries.map((entry) => {
       const done = (outcome: Outcome): void => {
         const isFailure = !isReceipt(outcome) && !SKIPPED_CODES.has(outcome.error.code);
         if (isFailure) group.failure ??= outcome;
-        if (isFailure && this.#retries(group)) entry.hasNewId = false;
-        else finish(entry, outcome);
+        finish(entry, outcome);
         if (--open === 0) this.#ended(group);
       };
       const { transaction, hasNewId } = entry;
@@ -121,21 +119,11 @@ export class Sequence {
     this.#submitter.addGroup(this.#current, count < this.#entries.length);
   }
 
-  #retries({ failure }: Group): boolean {
-    return this.#options.untilCommitted && failure?.error.retryable === true;
-  }
-
   #ended(group: Group): void {
-    const { clock, random } = this.#ports;
     this.#entries = this.#entries.filter(({ outcome }) => outcome === null);
-    if (this.#failure === null && this.#retries(group)) {
-      const delayMs = backoffMs(random, 1, group.failure?.error.retryAfterMs ?? null);
-      clock.after(delayMs, () => this.#advance());
-      return;
-    }
     this.#failure ??= group.failure;
     // A group that the client rejects ends synchronously, so continuing here would recurse.
-    if (this.#current[0]?.firstSentMs === null) clock.soon(() => this.#advance());
+    if (this.#current[0]?.firstSentMs === null) this.#clock.soon(() => this.#advance());
     else this.#advance();
   }
 }

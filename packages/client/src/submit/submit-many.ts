@@ -8,10 +8,8 @@
  * outcome is returned without waiting, and each transaction costs only the one promise that `for
  * await` requires, with no timer and no copy.
  */
-import type { Clock, Random } from '@cairn/platform/clock';
 import { kindOf, malformed } from '../checks.ts';
-import { backoffMs } from '../request/backoff.ts';
-import { isReceipt, type Outcome, type Pending } from './pending.ts';
+import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 
 const OPEN_BYTES_MAX = 16 * 1024 * 1024;
@@ -240,31 +238,4 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     const close = async () => this.#input.return?.();
     close().catch(() => {});
   }
-}
-
-/** Makes one attempt. `done` may be called synchronously. */
-type Attempt = (done: (outcome: Outcome) => void) => Pick<Pending, 'id' | 'bodyBytes'>;
-
-/**
- * Retries a transaction with the same id until it is committed or permanently rejected. Each
- * attempt uses the longest timeout that orderers allow, so one is usually enough. Retrying after an
- * unknown outcome is always safe.
- */
-export function untilCommitted(
-  { clock, random }: { readonly clock: Clock; readonly random: Random },
-  attempt: Attempt,
-  settled: (outcome: Outcome) => void,
-): Begun {
-  const begun = { id: '', bodyBytes: 0, outcome: null as Outcome | null };
-  let attempts = 1;
-  const onOutcome = (each: Outcome): void => {
-    if (isReceipt(each) || !each.error.retryable) {
-      begun.outcome = each;
-      return settled(each);
-    }
-    const delayMs = backoffMs(random, attempts++, each.error.retryAfterMs ?? null);
-    clock.after(delayMs, () => attempt(onOutcome));
-  };
-  ({ id: begun.id, bodyBytes: begun.bodyBytes } = attempt(onOutcome));
-  return begun;
 }

@@ -13,6 +13,7 @@ import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
 import type { OpenIds } from './open-ids.ts';
 import {
+  isUnlimited,
   lastKnownOutcome,
   type Outcome,
   type OwnRefusal,
@@ -91,7 +92,9 @@ export class Submitter {
     const { pin, openIds } = this.#options;
     const mismatch = openIds.mismatchOf(pending.id, pin);
     if (mismatch !== null) return this.#settle(pending, mismatch);
-    const obstacle = this.#obstacleTo(pending) ?? (isOverloaded ? 'OVERLOADED' : null);
+    // A submission without a deadline waits instead. `submitMany` bounds the bytes that it holds.
+    const isShed = isOverloaded && !isUnlimited(pending);
+    const obstacle = this.#obstacleTo(pending) ?? (isShed ? 'OVERLOADED' : null);
     if (obstacle !== null) {
       const refused = ownRefusal(obstacle, pin.channel, pending);
       const { id } = pending;

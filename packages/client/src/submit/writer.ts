@@ -12,7 +12,6 @@ import {
   LINGER,
   ONE_DEADLINE,
   type Receipt,
-  TIMEOUT_MS_MAX,
 } from '@cairn/transport';
 import {
   checkOptions,
@@ -46,7 +45,6 @@ import {
   errorOf,
   isReceipt,
   type Outcome,
-  type Pending,
   type PendingDetails,
   pendingOf,
 } from './pending.ts';
@@ -62,7 +60,6 @@ import {
   readAfter,
   type Submissions,
   type Submitted,
-  untilCommitted,
 } from './submit-many.ts';
 import { Submitter } from './submitter.ts';
 import {
@@ -204,23 +201,24 @@ export class ChannelWriter {
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { channel, pin, ids, author, crypto } = this.#options;
     let { channelId } = pin;
-    const { concurrency, untilCommitted: isRepeated = false } = options;
-    if (isRepeated && options.timeoutMs !== undefined) {
+    const { concurrency, untilCommitted = false } = options;
+    if (untilCommitted && options.timeoutMs !== undefined) {
       warnOnce(
         'submitMany ignores timeoutMs, because untilCommitted retries without a time limit.',
       );
     }
-    const timeoutMs = isRepeated ? TIMEOUT_MS_MAX : (options.timeoutMs ?? defaultMs);
+    const timeoutMs = untilCommitted ? Number.POSITIVE_INFINITY : (options.timeoutMs ?? defaultMs);
     const headers = traceHeaders(options.trace);
     const limit = new OpenLimit(clock);
     const freshId = () => ids.next();
-    const startMs = clock.monotonicMs();
+    const deadline = options[ONE_DEADLINE]
+      ? Deadline.perCall(this.#ports, { timeoutMs })
+      : Deadline.perStep(this.#ports, { timeoutMs });
     const sequence =
       options.ordered === true
-        ? new Sequence(this.#submitter, this.#ports, {
+        ? new Sequence(this.#submitter, clock, {
             headers,
-            untilCommitted: isRepeated,
-            deadlineMs: () => (options[ONE_DEADLINE] ? startMs : clock.monotonicMs()) + timeoutMs,
+            deadline,
             // An array is finite, so each of its items gets an outcome.
             stopped: () => isList(submissions) || submitted.endInput(),
           })
@@ -234,21 +232,18 @@ export class ChannelWriter {
       if (sequence !== null) {
         return sequence.add(transaction, hasNewId, this.#audit.listening(settled));
       }
-      const attempt = (done: (outcome: Outcome) => void): Pending => {
-        const deadlineMs = clock.monotonicMs() + timeoutMs;
-        const pending = pendingOf(transaction, deadlineMs, done, { headers, hasNewId });
-        this.#submitter.add(pending);
-        return pending;
-      };
       const done = this.#audit.listening(limit.measuring(settled));
-      return isRepeated ? untilCommitted(this.#ports, attempt, done) : attempt(done);
+      const deadlineMs = clock.monotonicMs() + timeoutMs;
+      const pending = pendingOf(transaction, deadlineMs, done, { headers, hasNewId });
+      this.#submitter.add(pending);
+      return pending;
     };
     const hasRoom: HasRoom =
       concurrency === undefined
         ? (open, openBytes) => limit.hasRoom(open, openBytes)
         : (open) => open < Math.max(1, concurrency);
     const readChannelId = async () => {
-      ({ channelId } = await this.#reader.info(Deadline.perCall(this.#ports, { timeoutMs })));
+      ({ channelId } = await this.#reader.info(deadline.step()));
     };
     const canStart = author === null || channelId !== null;
     const input = canStart ? submissions : readAfter(readChannelId(), submissions);

@@ -1,7 +1,9 @@
 /** Tests when a client that waits for replies on several channels starts to look for new leaders. */
 import { subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
+import { Connection } from '../../src/connect/connection.ts';
 import { ChannelPin } from '../../src/pin.ts';
+import { RetryBudget } from '../../src/request/budget.ts';
 import { LeaderWatch } from '../../src/submit/leader-watch.ts';
 import { stage } from '../support/scripted-orderer.ts';
 
@@ -13,10 +15,16 @@ function watchChannels() {
   const originMs = clock.monotonicMs();
   const queriesMs: number[] = [];
   const subjects = subjectsOf();
+  const ports = {
+    bus,
+    clock,
+    budget: new RetryBudget(clock),
+    connection: new Connection(bus, clock),
+  };
   const send = (channel: string) => {
     const record = () => queriesMs.push(clock.monotonicMs() - originMs);
     ordererBus.subscribe(subjects.info(channel), record);
-    const watch = new LeaderWatch({ bus, clock }, subjects, new ChannelPin(channel, null));
+    const watch = new LeaderWatch(ports, subjects, new ChannelPin(channel, null));
     const startMs = clock.monotonicMs();
     const wait = { startMs, leaderThen: null, patienceMs: PATIENCE_MS, outlived: () => {} };
     watch.add(wait);

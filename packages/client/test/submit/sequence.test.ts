@@ -155,7 +155,7 @@ test.each([
   expect(codesOf(seen.items).filter((code) => code === 200)).toHaveLength(count);
 });
 
-test('untilCommitted resumes at the oldest transaction after an attempt has expired', async () => {
+test('untilCommitted outlasts the longest timeout that an orderer accepts', async () => {
   const world = stage();
   const endMs = world.time.monotonicMs() + 700_000;
   const heard = serveBatch(world, ({ ids, atMs }) =>
@@ -164,7 +164,7 @@ test('untilCommitted resumes at the oldest transaction after an attempt has expi
   const seen = start(world, numbered(6), { untilCommitted: true });
   await world.time.pass(900_000);
   const frames = [...new Set(heard.map(({ ids }) => ids.join()))];
-  expect(frames).toEqual(['t0,t1,t2,t3', 't1,t2,t3', 't1,t2,t3,t4', 't5']);
+  expect(frames).toEqual(['t0,t1,t2,t3', 't1,t2,t3', 't4,t5']);
   expect(codesOf(seen.items)).toEqual([200, 200, 200, 200, 200, 200]);
 });
 
