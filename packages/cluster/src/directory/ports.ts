@@ -1,4 +1,5 @@
 /** Chooses the ports of a local cluster and checks them before anything is started. */
+import { randomInt } from 'node:crypto';
 import { type AddressInfo, createServer } from 'node:net';
 import { unavailable, usageError } from '@cairn/toolkit';
 import type { ClusterFile } from './cluster-file.ts';
@@ -54,11 +55,26 @@ export function tryBind(port: number, host = HOST): Promise<number | NodeJS.Errn
 
 const isFree = async (port: number): Promise<boolean> => typeof (await tryBind(port)) === 'number';
 
+/**
+ * A chosen port is unbound until its orderer starts, and whenever the orderer is stopped. It must
+ * therefore be below the ephemeral range, from which any outgoing connection could take it.
+ */
+const FREE_PORT_MIN = 20_000;
+const FREE_PORT_COUNT = 10_000;
+
+/** Two clusters are less likely to overlap with consecutive ports than with scattered ports. */
+let nextOffset = randomInt(FREE_PORT_COUNT);
+
 async function freePort(taken: ReadonlySet<number>): Promise<number> {
-  for (;;) {
-    const port = await tryBind(0);
-    if (typeof port === 'number' && !taken.has(port) && !blockedPorts.has(port)) return port;
+  for (let tried = 0; tried < FREE_PORT_COUNT; tried++) {
+    const port = FREE_PORT_MIN + (nextOffset++ % FREE_PORT_COUNT);
+    if (!taken.has(port) && (await isFree(port))) return port;
   }
+  const range = `${FREE_PORT_MIN} to ${FREE_PORT_MIN + FREE_PORT_COUNT - 1}`;
+  throw unavailable(
+    'PORT_IN_USE',
+    `No port from ${range} is free on ${HOST}. Specify a port instead of 0.`,
+  );
 }
 
 /**
@@ -101,8 +117,9 @@ export async function choosePorts(
 /**
  * Chooses ports for an additional orderer: the next in sequence if they are free, otherwise any.
  */
-export async function chooseNextPorts({ orderers }: ClusterFile): Promise<OrdererPorts> {
-  const taken = new Set(orderers.flatMap(({ http, operations }) => [http, operations]).map(portOf));
+export async function chooseNextPorts({ console, orderers }: ClusterFile): Promise<OrdererPorts> {
+  const urls = [console, ...orderers.flatMap(({ http, operations }) => [http, operations])];
+  const taken = new Set(urls.filter((url) => url != null).map(portOf));
   const choose = async (kind: keyof OrdererPorts): Promise<number> => {
     const next = Math.max(...orderers.map((orderer) => portOf(orderer[kind]))) + 1;
     const isAllowed = !taken.has(next) && next <= PORT_MAX && !blockedPorts.has(next);

@@ -1,22 +1,24 @@
 import { createServer } from 'node:net';
 import { listenDuringTest } from '@cairn/test/support/listen';
+import { findFreePorts } from '@cairn/test/support/ports';
 import { expect, test } from 'vitest';
 import { choosePorts, requireFreePorts } from '../../src/directory/ports.ts';
 
 test('orderer i gets the base port plus i', async () => {
-  const bases = { natsPort: 4222, httpPort: 8080, operationsPort: 9100 };
+  const { http } = await findFreePorts();
+  const bases = { natsPort: 4222, httpPort: http, operationsPort: 9100 };
   expect(await choosePorts(bases, 2)).toEqual({
     nats: 4222,
-    console: 8080,
+    console: http,
     orderers: [
-      { http: 8081, operations: 9101 },
-      { http: 8082, operations: 9102 },
+      { http: http + 1, operations: 9101 },
+      { http: http + 2, operations: 9102 },
     ],
   });
 });
 
 test('ports that browsers and fetch block are rejected', async () => {
-  const bases = { natsPort: 6000, httpPort: 8080, operationsPort: 9100 };
+  const bases = { natsPort: 6000, httpPort: 0, operationsPort: 9100 };
   expect((await choosePorts(bases, 1)).nats).toBe(6000);
   await expect(choosePorts({ ...bases, httpPort: 10_079 }, 1)).rejects.toMatchObject({
     code: 'USAGE',
@@ -24,10 +26,11 @@ test('ports that browsers and fetch block are rejected', async () => {
   });
 });
 
-test('port 0 selects distinct free ports', async () => {
+test('port 0 selects distinct free ports that no outgoing connection can take', async () => {
   const ports = await choosePorts({ natsPort: 0, httpPort: 0, operationsPort: 0 }, 5);
   const all = [ports.nats, ...ports.orderers.flatMap(({ http, operations }) => [http, operations])];
   expect(new Set(all).size).toBe(11);
+  expect(Math.max(ports.console, ...all)).toBeLessThan(32_768);
   await requireFreePorts(ports);
 });
 
