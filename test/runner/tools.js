@@ -74,6 +74,7 @@ async function checkPrometheus() {
 /** Returns one message for each missing tool, which says which tests are skipped. */
 export async function findMissingTools(isLong) {
   return [
+    checkTool('git', 'the tests that read a git history cannot run'),
     checkTool('strace', 'the tests that trace disk writes cannot run'),
     checkTool('faketime', 'the tests of orderers with wrong clocks cannot run'),
     checkTool('gcc', 'the tests that intercept disk calls cannot run'),

@@ -1,9 +1,11 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { expect, test } from 'vitest';
 import { gitHistory, sampleText, tourInput } from '../../src/tour/input.ts';
+
+const hasGit = spawnSync('git', ['--version']).status === 0;
 
 function repository(): string {
   const folder = temporaryFolder();
@@ -19,21 +21,27 @@ function repository(): string {
   return folder;
 }
 
-test('a git history yields one transaction per commit, oldest first, with the hash as its id', () => {
-  const input = gitHistory(repository());
-  expect(input?.submissions).toHaveLength(2);
-  const [first] = input?.submissions ?? [];
-  expect(first?.id).toMatch(/^[0-9a-f]{40}$/);
-  const text = Buffer.from(first?.payload ?? '').toString();
-  expect(text).toMatch(/^first\n\nwith a body\n\nAuthor: A\nDate: \d{4}-/);
-});
+test.runIf(hasGit)(
+  'a git history yields one transaction per commit, oldest first, with the hash as its id',
+  () => {
+    const input = gitHistory(repository());
+    expect(input?.submissions).toHaveLength(2);
+    const [first] = input?.submissions ?? [];
+    expect(first?.id).toMatch(/^[0-9a-f]{40}$/);
+    const text = Buffer.from(first?.payload ?? '').toString();
+    expect(text).toMatch(/^first\n\nwith a body\n\nAuthor: A\nDate: \d{4}-/);
+  },
+);
 
-test("no git history is found in a repository's subfolder, or where there are no commits", () => {
-  const folder = repository();
-  mkdirSync(join(folder, 'inner'));
-  expect(gitHistory(join(folder, 'inner'))).toBeNull();
-  expect(gitHistory(temporaryFolder())).toBeNull();
-});
+test.runIf(hasGit)(
+  "no git history is found in a repository's subfolder, or where there are no commits",
+  () => {
+    const folder = repository();
+    mkdirSync(join(folder, 'inner'));
+    expect(gitHistory(join(folder, 'inner'))).toBeNull();
+    expect(gitHistory(temporaryFolder())).toBeNull();
+  },
+);
 
 test('a text yields one transaction per line, with stable ids', () => {
   const path = join(temporaryFolder(), 'text');
