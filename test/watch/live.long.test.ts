@@ -228,8 +228,6 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     expect(troubles).toEqual(expect.arrayContaining(ofOneDown));
     // These can fire during the election, or because other tests keep the machine busy.
     const passing = ['CairnNoLeader', 'CairnEventLoopLag', 'CairnSlowDisk', 'CairnPeerSilent'];
-    // Targets are scraped at different times, so one evaluation can see both leaders of a transfer.
-    passing.push('CairnSeveralLeaders');
     expect([...ofOneDown, ...passing]).toEqual(expect.arrayContaining(troubles));
   });
 
@@ -239,6 +237,9 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     const names = await until('the alerts are pending', async () => {
       const samples = await query(alerts);
       const found = new Set(samples.map(({ labels }) => labels.alertname ?? ''));
+      // Targets are scraped at different times, so one evaluation can see both leaders of a
+      // transfer. A later one must not.
+      if (found.has('CairnSeveralLeaders')) return false;
       return ofOneDown.every((name) => found.has(name)) && found;
     });
     return [...names].sort();
